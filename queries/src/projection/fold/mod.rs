@@ -72,6 +72,8 @@ pub(crate) struct Fold<R> {
     rotations: FxHashMap<RotationId, RotationRow>,
     orders: Orders,
     remembers_orders: bool,
+    // How often neighbours were looked up in rotations that are not remembered.
+    lookups: FxHashMap<RotationId, usize>,
     // Airplanes of which something is not in the rows yet.
     due: Due,
     value: Vec<u8>,
@@ -88,6 +90,7 @@ impl<R: Rows> Fold<R> {
             rotations: FxHashMap::default(),
             orders: Orders::default(),
             remembers_orders: false,
+            lookups: FxHashMap::default(),
             due: Due::default(),
             value: Vec::new(),
         }

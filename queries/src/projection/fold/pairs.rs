@@ -228,13 +228,28 @@ impl<R: Rows> Fold<R> {
 
     /// The legs before and after a leg, whether it has its place or not.
     fn neighbours(&mut self, leg: &RotationLeg) -> Result<Neighbours> {
-        if self.remembers_orders && self.orders.get(leg.rotation).is_none() {
+        if self.orders.get(leg.rotation).is_none() && self.is_worth_remembering(leg.rotation) {
             self.remember_order(leg.rotation)?;
         }
         match self.orders.get(leg.rotation) {
             Some(legs) => Ok(order::neighbours(legs, leg)),
             None => Ok((self.previous(leg)?, self.next(leg)?)),
         }
+    }
+
+    /// Whether a rotation is read whole. A fold of one statement cannot know how many of its legs will change, so it
+    /// looks neighbours up until that has cost about as much.
+    fn is_worth_remembering(&mut self, rotation: RotationId) -> bool {
+        const LOOKUPS_MAX: usize = if cfg!(test) { 2 } else { 16 };
+        if self.remembers_orders {
+            return true;
+        }
+        if self.lookups.len() >= ROTATIONS_REMEMBERED_MAX {
+            self.lookups.clear();
+        }
+        let lookups = self.lookups.entry(rotation).or_default();
+        *lookups += 1;
+        *lookups == LOOKUPS_MAX
     }
 
     fn remember_order(&mut self, rotation: RotationId) -> Result<()> {
