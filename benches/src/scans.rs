@@ -12,7 +12,7 @@ use crate::report::{Report, some};
 use crate::{Options, load};
 
 /// What is asked, with its name in the report. The answers of both sides have to be the same.
-const QUERIES: [(&str, &str); 7] = [
+const QUERIES: [(&str, &str); 8] = [
     (
         "continuity as SQL",
         "SELECT count(*) FROM (SELECT arrival_airport, lead(departure_airport) OVER (PARTITION BY rotation_id ORDER BY departure_time) AS next FROM legs WHERE rotation_id IS NOT NULL) pairs WHERE arrival_airport <> next",
@@ -32,6 +32,10 @@ const QUERIES: [(&str, &str); 7] = [
     (
         "group by airport",
         "SELECT departure_airport, count(*) FROM legs GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10",
+    ),
+    (
+        "group the legs of one carrier by airport",
+        "SELECT departure_airport, count(*) FROM legs WHERE carrier = 'RB' GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 10",
     ),
     (
         "group by flight",

@@ -110,6 +110,10 @@ impl Relation for AsOf {
         self.relation.columns(&self.then(context)?, columns)
     }
 
+    fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
+        self.relation.finds_more(&self.then(context)?, access, entries)
+    }
+
     fn keeps_columns(&self, columns: &[usize]) -> bool {
         self.relation.keeps_columns(columns)
     }

@@ -54,6 +54,8 @@ pub struct Index {
     pub primary: bool,
     /// Whether rows can be read in its order; else only those that have values for all its columns are found by it.
     pub ordered: bool,
+    /// How many of its first columns most rows may have in common, as the legs of an airline have its carrier.
+    pub shared: usize,
 }
 
 impl Index {
@@ -69,7 +71,21 @@ impl Index {
 
     /// An index whose rows may share all of its columns.
     pub fn plain(oid: u32, name: &'static str, columns: &[usize]) -> Self {
-        Self { name, oid, columns: columns.to_vec(), unique: false, primary: false, ordered: true }
+        Self {
+            name,
+            oid,
+            columns: columns.to_vec(),
+            unique: false,
+            primary: false,
+            ordered: true,
+            shared: 0,
+        }
+    }
+
+    /// Says that most rows may have the first column in common.
+    #[must_use]
+    pub fn sharing_first(self) -> Self {
+        Self { shared: 1, ..self }
     }
 }
 
@@ -234,6 +250,11 @@ pub trait Relation: Debug + Send + Sync {
         _columns: &[usize],
     ) -> Result<Option<Arc<dyn ColumnSource>>> {
         Ok(None)
+    }
+
+    /// Whether an access by an index reads more entries of it than so many; false where that is not known.
+    fn finds_more(&self, _context: &ExecContext, _access: &Access, _entries: u64) -> Result<bool> {
+        Ok(false)
     }
 
     /// Whether [`Relation::columns`] has these columns now.

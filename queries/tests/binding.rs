@@ -58,6 +58,7 @@ fn table(name: &'static str, key: &[usize], columns: &'static str) -> Arc<dyn Re
         unique: true,
         primary: true,
         ordered: true,
+        shared: 0,
     };
     Arc::new(Table(Arc::new(RelationSchema {
         oid: 16000,

@@ -171,6 +171,25 @@ fn access_paths_are_chosen() {
 }
 
 #[test]
+fn several_keys_are_found_within_bounds() {
+    let catalog = numbers(5_000);
+    let rows = |of: &str, bounds: &str| {
+        let query = format!(
+            "SELECT n FROM numbers WHERE {of} = ANY (ARRAY['number 00000007', NULL, 'number 00000003']) AND {bounds} ORDER BY n"
+        );
+        let shown = explained(&catalog, &query);
+        (common::run(&optimised(&catalog, &query), &common::context()).unwrap(), shown)
+    };
+    for (bounds, count) in [("k > 993 AND k <= 3997", 7), ("k < 1000", 2), ("k >= NULL::int4", 0)] {
+        let (found, shown) = rows("t", bounds);
+        assert!(shown.contains("Index Cond: ((t = ANY ("), "{shown}");
+        assert!(shown.contains(") AND (k ") && !shown.contains("Filter"), "{shown}");
+        assert_eq!(found, rows("t || ''", bounds).0, "{bounds}");
+        assert_eq!(found.len(), count, "{bounds}");
+    }
+}
+
+#[test]
 fn joins_by_comma_are_no_cross_products() {
     let catalog = common::catalog();
     let shown = explained(

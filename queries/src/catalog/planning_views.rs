@@ -145,6 +145,10 @@ impl Relation for ReadByView {
         self.relation.columns(context, columns)
     }
 
+    fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
+        self.relation.finds_more(context, access, entries)
+    }
+
     fn keeps_columns(&self, columns: &[usize]) -> bool {
         self.relation.keeps_columns(columns)
     }

@@ -104,6 +104,7 @@ fn read_index(columns: &[Column], text: &'static str) -> Option<Index> {
         unique: kind != "plain",
         primary: kind == "primary",
         ordered: true,
+        shared: 0,
     };
     ordered.then_some(index)
 }

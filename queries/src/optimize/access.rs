@@ -13,12 +13,18 @@ use crate::types::{Datum, PgType};
 
 /// Chooses for a plan, its subqueries and its common table expressions.
 pub(super) fn choose(plan: &mut Plan) {
+    choose_in(plan, false);
+}
+
+/// The same, knowing whether all rows of the plan go into aggregates.
+fn choose_in(plan: &mut Plan, is_aggregated: bool) {
     walk::expressions_mut(&mut plan.node, &mut choose_in_expression);
     prefer_lookups(plan);
-    walk::inputs_mut(&mut plan.node, &mut |input, _| choose(input));
+    let are_aggregated = aggregates_inputs(&plan.node, is_aggregated);
+    walk::inputs_mut(&mut plan.node, &mut |input, _| choose_in(input, are_aggregated));
     match &mut plan.node {
         PlanNode::Scan { relation, columns, access, filter, .. } => {
-            choose_index(&**relation, columns, access, filter);
+            choose_index(&**relation, columns, access, filter, is_aggregated);
         }
         PlanNode::Sort { .. } => drop_sort(plan, false),
         PlanNode::Limit { input, ties: None, .. } => drop_sort(input, true),
@@ -27,6 +33,21 @@ pub(super) fn choose(plan: &mut Plan) {
             take_extreme(plan);
         }
         _ => {}
+    }
+}
+
+/// Whether all rows of a node's inputs go into aggregates: none of them is wanted first, or in the order of an index.
+fn aggregates_inputs(node: &PlanNode, is_aggregated: bool) -> bool {
+    match node {
+        PlanNode::Aggregate { group, aggregates, .. } => match &**aggregates {
+            // `take_extreme` may look at one row.
+            [call] if group.is_empty() => !matches!(call.function.name, "min" | "max"),
+            _ => true,
+        },
+        PlanNode::Project { .. }
+        | PlanNode::Filter { .. }
+        | PlanNode::Join { lateral: false, .. } => is_aggregated,
+        _ => false,
     }
 }
 
@@ -42,6 +63,7 @@ fn choose_index(
     columns: &[usize],
     access: &mut ScanAccess,
     filter: &mut Option<Expr>,
+    is_aggregated: bool,
 ) {
     if !matches!(access, ScanAccess::Full) {
         return;
@@ -51,7 +73,8 @@ fn choose_index(
     match index_choice::choose(relation.schema(), columns, &conditions) {
         Some(choice) if is_worth_it(relation, columns, &choice.access) => {
             *access = choice.access;
-            *filter = walk::conjunction(choice.rest);
+            let is_broad = is_aggregated && note_broad(relation, columns, access);
+            *filter = walk::conjunction(if is_broad { conditions } else { choice.rest });
         }
         _ => *filter = walk::conjunction(conditions),
     }
@@ -63,6 +86,19 @@ fn is_worth_it(relation: &dyn Relation, columns: &[usize], access: &ScanAccess) 
     let ScanAccess::Index { index, .. } = access else { return true };
     let primary = relation.schema().indexes.get(*index).is_some_and(|index| index.primary);
     primary || !index_choice::is_range(access) || !relation.keeps_columns(columns)
+}
+
+/// Notes whether an index may lead to most rows of a relation that keeps columns; how many there are is seen when the plan
+/// is opened.
+fn note_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAccess) -> bool {
+    let (index, equal, noted) = match access {
+        ScanAccess::Index { index, prefix, broad, .. } => (*index, prefix.len(), broad),
+        ScanAccess::IndexAny { index, broad, .. } => (*index, 1, broad),
+        ScanAccess::Full | ScanAccess::Count => return false,
+    };
+    let shared = relation.schema().indexes.get(index).map_or(0, |index| index.shared);
+    *noted = equal <= shared && relation.keeps_columns(columns);
+    *noted
 }
 
 /// A join whose few left rows can each be looked up on the right becomes a lateral one over an index.
@@ -258,8 +294,14 @@ fn order_scan(
             let Some((index, backward)) = schema.indexes.iter().enumerate().find_map(usable) else {
                 return false;
             };
-            *access =
-                ScanAccess::Index { index, prefix: Vec::new(), lower: None, upper: None, backward };
+            *access = ScanAccess::Index {
+                index,
+                prefix: Vec::new(),
+                lower: None,
+                upper: None,
+                backward,
+                broad: false,
+            };
             true
         }
         ScanAccess::IndexAny { .. } | ScanAccess::Count => false,

@@ -22,10 +22,13 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
             let found = match access {
                 ScanAccess::Full => all,
                 ScanAccess::Count => 1.0,
-                ScanAccess::IndexAny { index, .. } => 10.0 * keyed(&**relation, *index, 1),
+                ScanAccess::IndexAny { index, lower, upper, .. } => {
+                    10.0 * keyed(&**relation, *index, 1)
+                        * bounded([lower.is_some(), upper.is_some()])
+                }
                 ScanAccess::Index { index, prefix, lower, upper, .. } => {
-                    let bounds = i32::from(lower.is_some()) + i32::from(upper.is_some());
-                    keyed(&**relation, *index, prefix.len()) * CONDITION.powi(bounds)
+                    keyed(&**relation, *index, prefix.len())
+                        * bounded([lower.is_some(), upper.is_some()])
                 }
             };
             filter
@@ -63,6 +66,11 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
         PlanNode::RecursiveUnion { start, .. } => rows(start) * 10.0,
     };
     estimate.max(1.0)
+}
+
+/// The part of rows that the bounds of a column leave.
+fn bounded([has_lower, has_upper]: [bool; 2]) -> f64 {
+    CONDITION.powi(i32::from(has_lower) + i32::from(has_upper))
 }
 
 /// A number that stands in the statement, or is cast there.

@@ -91,41 +91,12 @@ fn candidate(
     if !(index.ordered || prefix.is_empty() || prefix.len() == index.columns.len()) {
         return None;
     }
-    let next = index.columns.get(prefix.len());
-    let (mut lower, mut upper) = (None, None);
-    for (number, said) in said.iter().enumerate() {
-        let Some((of, Said::Compared(comparison, value))) = said else { continue };
-        if Some(of) != next || !index.ordered {
-            continue;
-        }
-        let bound = match comparison {
-            Comparison::Greater | Comparison::GreaterOrEqual => &mut lower,
-            Comparison::Less | Comparison::LessOrEqual => &mut upper,
-            Comparison::Equal | Comparison::NotEqual => continue,
-        };
-        if bound.is_none() {
-            *bound = Some((
-                value.clone(),
-                matches!(comparison, Comparison::GreaterOrEqual | Comparison::LessOrEqual),
-            ));
-            used.push(number);
-        }
+    if prefix.is_empty()
+        && let Some((bounds, access, used)) = among_keys(place, index, schema, said)
+    {
+        return Some(((2, bounds, order), access, used));
     }
-    if prefix.is_empty() {
-        let among = said.iter().enumerate().find_map(|(number, said)| match said {
-            Some((of, Said::Among(keys))) if Some(of) == next => Some((number, keys)),
-            _ => None,
-        });
-        if let Some((number, keys)) = among
-            && holds_all_rows(index, schema, 1)
-        {
-            return Some((
-                (2, 0, order),
-                ScanAccess::IndexAny { index: place, keys: keys.clone() },
-                vec![number],
-            ));
-        }
-    }
+    let [lower, upper] = bounds(index, prefix.len(), said, &mut used);
     let decided = prefix.len() + usize::from(lower.is_some() || upper.is_some());
     if used.is_empty() || !holds_all_rows(index, schema, decided) {
         return None;
@@ -143,7 +114,65 @@ fn candidate(
         prefix.len() * 2 + usize::from(lower.is_some()) + usize::from(upper.is_some()),
         order,
     );
-    Some((score, ScanAccess::Index { index: place, prefix, lower, upper, backward: false }, used))
+    Some((
+        score,
+        ScanAccess::Index { index: place, prefix, lower, upper, backward: false, broad: false },
+        used,
+    ))
+}
+
+/// What an index finds by several values of its first column, with the number of bounds that the second one has.
+fn among_keys(
+    place: usize,
+    index: &Index,
+    schema: &RelationSchema,
+    said: &[Option<(usize, Said)>],
+) -> Option<(usize, ScanAccess, Vec<usize>)> {
+    let (number, keys) = said.iter().enumerate().find_map(|(number, said)| match said {
+        Some((of, Said::Among(keys))) if Some(of) == index.columns.first() => Some((number, keys)),
+        _ => None,
+    })?;
+    if !holds_all_rows(index, schema, 1) {
+        return None;
+    }
+    let mut used = vec![number];
+    let [lower, upper] = bounds(index, 1, said, &mut used);
+    let access = ScanAccess::IndexAny {
+        index: place,
+        keys: Box::new(keys.clone()),
+        lower,
+        upper,
+        broad: false,
+    };
+    Some((used.len() - 1, access, used))
+}
+
+/// The bounds that conditions give a column of an index; notes which they are.
+fn bounds(
+    index: &Index,
+    column: usize,
+    said: &[Option<(usize, Said)>],
+    used: &mut Vec<usize>,
+) -> [Option<(Expr, bool)>; 2] {
+    let (mut lower, mut upper) = (None, None);
+    for (number, said) in said.iter().enumerate() {
+        let Some((of, Said::Compared(comparison, value))) = said else { continue };
+        if Some(of) != index.columns.get(column) || !index.ordered {
+            continue;
+        }
+        let bound = match comparison {
+            Comparison::Greater | Comparison::GreaterOrEqual => &mut lower,
+            Comparison::Less | Comparison::LessOrEqual => &mut upper,
+            Comparison::Equal | Comparison::NotEqual => continue,
+        };
+        if bound.is_none() {
+            let included =
+                matches!(comparison, Comparison::GreaterOrEqual | Comparison::LessOrEqual);
+            *bound = Some((value.clone(), included));
+            used.push(number);
+        }
+    }
+    [lower, upper]
 }
 
 /// Whether an index holds all rows that have no null in its first columns: those with a null in another one may

@@ -378,16 +378,35 @@ pub enum ScanAccess {
         upper: Option<(Expr, bool)>,
         /// Whether to read from the end.
         backward: bool,
+        /// Whether that may be most rows. The filter has all conditions then, since the whole relation is read if it is.
+        broad: bool,
     },
     /// The rows whose first index column equals one of an array's elements (`= ANY($1)`, `IN (..)`).
     IndexAny {
         /// Which index.
         index: usize,
         /// An array of the column's type.
-        keys: Expr,
+        keys: Box<Expr>,
+        /// Lower bound of the second column, and whether it is included.
+        lower: Option<(Expr, bool)>,
+        /// Upper bound of the second column, and whether it is included.
+        upper: Option<(Expr, bool)>,
+        /// See [`ScanAccess::Index`].
+        broad: bool,
     },
     /// Only the number of rows, which the relation maintains: one row of one `int8`.
     Count,
+}
+
+impl ScanAccess {
+    /// Whether the whole relation may be read.
+    pub(crate) fn may_be_whole(&self) -> bool {
+        match self {
+            Self::Full => true,
+            Self::Index { broad, .. } | Self::IndexAny { broad, .. } => *broad,
+            Self::Count => false,
+        }
+    }
 }
 
 /// An item of a [`PlanNode::ProjectSet`].

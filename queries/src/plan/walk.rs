@@ -156,7 +156,10 @@ fn access_expressions<'a>(access: &'a ScanAccess, f: &mut dyn FnMut(&'a Expr)) {
         ScanAccess::Index { prefix, lower, upper, .. } => {
             prefix.iter().chain(lower.iter().chain(upper).map(|(bound, _)| bound)).for_each(f);
         }
-        ScanAccess::IndexAny { keys, .. } => f(keys),
+        ScanAccess::IndexAny { keys, lower, upper, .. } => {
+            f(keys);
+            lower.iter().chain(upper).for_each(|(bound, _)| f(bound));
+        }
     }
 }
 
@@ -243,7 +246,10 @@ fn access_expressions_mut(access: &mut ScanAccess, f: &mut dyn FnMut(&mut Expr))
                 .chain(lower.iter_mut().chain(upper).map(|(bound, _)| bound))
                 .for_each(f);
         }
-        ScanAccess::IndexAny { keys, .. } => f(keys),
+        ScanAccess::IndexAny { keys, lower, upper, .. } => {
+            f(keys);
+            lower.iter_mut().chain(upper).for_each(|(bound, _)| f(bound));
+        }
     }
 }
 

@@ -202,12 +202,14 @@ impl Table for Legs {
                     16413,
                     "legs_carrier_flight_number_suffix_departure_airport_day_of__idx",
                     &FLIGHT_DESIGNATOR,
-                ),
+                )
+                .sharing_first(),
                 Index::plain(
                     16414,
                     "legs_departure_airport_departure_time_idx",
                     &[DEPARTURE_AIRPORT, DEPARTURE_TIME],
-                ),
+                )
+                .sharing_first(),
             ],
             foreign_keys: vec![ForeignKey::to_rotation(
                 16415,

@@ -158,6 +158,12 @@ proptest! {
                     let access = Access::Index { index: at, prefix, lower, upper, backward: *backward };
                     let mut found = rows(relation.as_ref(), &snapshot, &access, &columns, at_once);
                     prop_assert_eq!(sorted(&found), sorted(&expected), "{} {:?}", index.name, access);
+                    if index.shared > 0 {
+                        // Legs with one designator share an entry.
+                        let count = u64::try_from(found.len()).unwrap();
+                        prop_assert_eq!(relation.finds_more(&snapshot, &access, 0).unwrap(), count > 0);
+                        prop_assert!(!relation.finds_more(&snapshot, &access, count).unwrap());
+                    }
                     if *backward {
                         found.reverse();
                     }

@@ -81,6 +81,7 @@ impl MemoryRelation {
             unique: place == 0,
             primary: place == 0,
             ordered: true,
+            shared: 0,
         });
         let schema = RelationSchema {
             oid: 16384 + u32::try_from(name.len()).unwrap(),

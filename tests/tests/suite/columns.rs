@@ -54,8 +54,12 @@ const SELECTIONS: [(&str, &str); 18] = [
 ];
 
 /// Conditions on the legs.
-const CONDITIONS: [&str; 14] = [
+const CONDITIONS: [&str; 18] = [
     "true",
+    "carrier = 'LH'",
+    "carrier IN ('BA', 'XY', 'LH') AND flight_number > 30",
+    "departure_airport = 'FRA' AND departure_time >= '2026-01-02' AND departure_time < '2026-01-09 07:00Z'",
+    "departure_airport = 'ZZZ' AND departure_time > '2026-01-02'",
     "departure_airport < arrival_airport",
     "departure_airport = 'FRA' AND arrival_airport <> 'MUC'",
     "carrier >= 'B' AND carrier < 'LHX'",
@@ -172,6 +176,24 @@ fn columns_and_rows_give_the_same_answers_while_legs_change() {
     for change in changes {
         server.psql(change).expect_success();
         compare(&server, 1);
+    }
+}
+
+#[test]
+fn only_aggregates_may_leave_an_index_for_columns() {
+    let server = load(3_000);
+    server.psql("SELECT count(*) FROM legs").expect_success();
+    for (question, may) in [
+        ("SELECT arrival_airport, count(*) FROM legs WHERE carrier = 'LH' GROUP BY 1", true),
+        ("SELECT count(*) FROM legs WHERE departure_airport IN ('FRA', 'HAM')", true),
+        ("SELECT count(*) FROM legs WHERE carrier = 'LH' AND flight_number = 7", false),
+        ("SELECT max(departure_time) FROM legs WHERE departure_airport = 'FRA'", false),
+        ("SELECT id FROM legs WHERE departure_airport = 'FRA' ORDER BY departure_time", false),
+        ("SELECT count(*) FROM (SELECT id FROM legs WHERE carrier = 'LH' LIMIT 1) one", false),
+    ] {
+        let plan = server.psql(&format!("EXPLAIN {question}")).expect_success();
+        assert!(plan.contains("Index Cond") && !plan.contains("Filter"), "{plan}");
+        assert_eq!(plan.contains("Or Seq Scan"), may, "{plan}");
     }
 }
 

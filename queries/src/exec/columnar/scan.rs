@@ -7,6 +7,7 @@ use crate::column::{ColumnKind, ColumnSource, Piece};
 use crate::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
+use crate::exec::operators::scan;
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess};
 use crate::relation::Relation;
 use crate::types::PgType;
@@ -14,11 +15,17 @@ use crate::types::PgType;
 use super::filter::Filter;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage};
 
+/// An index is left for columns if it finds more than one row of so many. Columns would be faster with fewer, too, but may
+/// have to be made first.
+const ROWS_PER_FOUND: u64 = 100;
+
 /// All of a relation.
 #[derive(Debug)]
 pub(super) struct Whole {
     relation: Arc<dyn Relation>,
     columns: Vec<usize>,
+    /// The index by which the rows are found, unless they are many.
+    index: Option<scan::Source>,
 }
 
 /// A scan of a whole relation that keeps its columns.
@@ -26,6 +33,7 @@ pub(super) struct Scanned<'p> {
     pub(super) relation: &'p Arc<dyn Relation>,
     /// The columns that are read.
     pub(super) of: &'p [usize],
+    access: &'p ScanAccess,
     pub(super) filter: Option<&'p Expr>,
     pub(super) columns: Vec<FlowColumn>,
 }
@@ -33,10 +41,12 @@ pub(super) struct Scanned<'p> {
 impl<'p> Scanned<'p> {
     /// The scan that a plan is, if it is one.
     pub(super) fn of(plan: &'p Plan) -> Option<Self> {
-        let PlanNode::Scan { relation, columns, access: ScanAccess::Full, filter, .. } = &plan.node
-        else {
+        let PlanNode::Scan { relation, columns, access, filter, .. } = &plan.node else {
             return None;
         };
+        if !access.may_be_whole() {
+            return None;
+        }
         Whole::of(relation, columns)?;
         let schema = relation.schema();
         let column = |column: &usize| {
@@ -44,12 +54,17 @@ impl<'p> Scanned<'p> {
             Some(FlowColumn { kind: kind(column.ty)?, nullable: !column.not_null })
         };
         let kept = columns.iter().map(column).collect::<Option<Vec<_>>>()?;
-        Some(Self { relation, of: columns, filter: filter.as_ref(), columns: kept })
+        Some(Self { relation, of: columns, access, filter: filter.as_ref(), columns: kept })
     }
 
     /// That as a flow; none if the filter needs more than the row.
     pub(super) fn flow(self, builder: &mut Builder<'_>) -> Result<Option<Flow>> {
-        let Some(whole) = Whole::of(self.relation, self.of) else { return Ok(None) };
+        let Some(mut whole) = Whole::of(self.relation, self.of) else { return Ok(None) };
+        if !matches!(self.access, ScanAccess::Full) {
+            let compile = &mut |expr: &Expr| builder.expression(expr);
+            whole.index =
+                Some(scan::Source::compile(self.relation, self.of, self.access, compile)?);
+        }
         let Some(filter) = Filter::compile(builder, self.filter, self.columns.len())? else {
             return Ok(None);
         };
@@ -80,13 +95,18 @@ impl Whole {
     pub(super) fn of(relation: &Arc<dyn Relation>, columns: &[usize]) -> Option<Self> {
         let columns = if columns.is_empty() { vec![0] } else { columns.to_vec() };
         let kept = relation.keeps_columns(&columns);
-        kept.then(|| Self { relation: Arc::clone(relation), columns })
+        kept.then(|| Self { relation: Arc::clone(relation), columns, index: None })
     }
 
     /// Its columns; none if they are not kept, or if the transaction notes which rows it reads.
     pub(super) fn open(&self, env: &Env<'_>) -> Result<Option<Arc<dyn ColumnSource>>> {
         let context = &env.statement.context;
         if context.reads.is_some() {
+            return Ok(None);
+        }
+        if let Some(index) = &self.index
+            && !index.finds_more(self.relation.estimate() / ROWS_PER_FOUND, env)?
+        {
             return Ok(None);
         }
         self.relation.columns(context, &self.columns)

@@ -81,7 +81,7 @@ pub(super) fn expression(expr: &Expr, names: &Names<'_>) -> String {
         }
         Expr::InList { input, items, negated } => {
             let (operator, quantifier) = if *negated { ("<>", "ALL") } else { ("=", "ANY") };
-            format!("({} {operator} {quantifier} ({}))", show(input), list(items))
+            format!("({} {operator} {quantifier} (ARRAY[{}]))", show(input), list(items))
         }
         Expr::Subquery(subquery) => subquery_kind(&subquery.kind, names),
         Expr::Grouping(places) => format!("GROUPING({})", places.len()),

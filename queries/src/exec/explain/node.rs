@@ -86,9 +86,9 @@ pub(super) fn node(plan: &Plan, around: Around<'_>) -> Shape {
                 shape.title = format!("{} {}", shape.title, quote(alias));
             }
             shape = shape.with("Alias", alias);
-            if let Some(filter) = filter {
-                let names = Names::read(plan, around);
-                shape = shape.saying("Filter", expression(filter, &names));
+            let names = Names::read(plan, around);
+            if let Some(filter) = filter.as_ref().and_then(|it| unsaid(it, &shape, &names)) {
+                shape = shape.saying("Filter", expression(&filter, &names));
             }
             shape
         }
@@ -168,25 +168,40 @@ fn scan(
         ScanAccess::Full => Shape::titled(format!("Seq Scan on {table}"), "Seq Scan"),
         // PostgreSQL has no such node: the number of rows is kept, and no row is read.
         ScanAccess::Count => Shape::titled(format!("Row Count of {table}"), "Row Count"),
-        ScanAccess::Index { index, prefix, lower, upper, backward } => {
+        ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
             let names = |place: usize| column(index_column(schema, *index, place));
             let bounds = [lower.as_ref(), upper.as_ref()];
-            let conditions = index_conditions(&names, prefix, bounds, no_row);
-            let shape = index_scan(schema, *index, *backward, &table);
-            match &*conditions {
-                [] => shape,
-                [condition] => shape.saying("Index Cond", condition.clone()),
-                several => shape.saying("Index Cond", format!("({})", several.join(" AND "))),
-            }
+            let mut conditions = equalities(&names, prefix, no_row);
+            conditions.extend(comparisons(&names(prefix.len()), bounds, no_row));
+            with_conditions(index_scan(schema, *index, *backward, &table), &conditions)
         }
-        ScanAccess::IndexAny { index, keys } => {
-            let first = column(index_column(schema, *index, 0));
-            let condition = format!("({first} = ANY ({}))", expression(keys, no_row));
-            index_scan(schema, *index, false, &table).saying("Index Cond", condition)
+        ScanAccess::IndexAny { index, keys, lower, upper, .. } => {
+            let name = |place: usize| column(index_column(schema, *index, place));
+            let mut conditions =
+                vec![format!("({} = ANY ({}))", name(0), expression(keys, no_row))];
+            conditions.extend(comparisons(&name(1), [lower.as_ref(), upper.as_ref()], no_row));
+            with_conditions(index_scan(schema, *index, false, &table), &conditions)
         }
+    };
+    let may_be_whole = !matches!(access, ScanAccess::Full) && access.may_be_whole();
+    let shape = if may_be_whole {
+        shape.saying("Or Seq Scan", "if the index finds many rows".to_owned())
+    } else {
+        shape
     };
     let shape = shape.with("Relation Name", schema.name);
     if around.aliases.verbose { shape.with("Schema", schema.schema) } else { shape }
+}
+
+/// What a filter says beside the condition of an index, since it may have both.
+fn unsaid(filter: &Expr, shape: &Shape, names: &Names<'_>) -> Option<Expr> {
+    let condition = shape.properties.iter().find_map(|(name, said)| match said {
+        Said::Text(said) if *name == INDEX_CONDITION => Some(said),
+        _ => None,
+    });
+    let mut conjuncts = walk::conjuncts(filter.clone());
+    conjuncts.retain(|it| condition.is_none_or(|said| !said.contains(&expression(it, names))));
+    walk::conjunction(conjuncts)
 }
 
 /// A table as it is named after `on`: with `VERBOSE` with its schema.
@@ -207,22 +222,27 @@ fn index_column(schema: &RelationSchema, index: usize, place: usize) -> &'static
     column.and_then(|column| schema.columns.get(*column)).map_or("?", |column| column.name)
 }
 
-fn index_conditions(
-    column: &dyn Fn(usize) -> String,
-    prefix: &[Expr],
-    bounds: [Option<&(Expr, bool)>; 2],
-    names: &Names<'_>,
-) -> Vec<String> {
-    let mut conditions = Vec::new();
-    for (place, value) in prefix.iter().enumerate() {
-        let name = column(place);
-        conditions.push(format!("({name} = {})", expression(value, names)));
+const INDEX_CONDITION: &str = "Index Cond";
+
+fn with_conditions(shape: Shape, conditions: &[String]) -> Shape {
+    match conditions {
+        [] => shape,
+        [condition] => shape.saying(INDEX_CONDITION, condition.clone()),
+        several => shape.saying(INDEX_CONDITION, format!("({})", several.join(" AND "))),
     }
-    let next = column(prefix.len());
+}
+
+fn equalities(column: &dyn Fn(usize) -> String, prefix: &[Expr], names: &Names<'_>) -> Vec<String> {
+    let equality = |(place, value)| format!("({} = {})", column(place), expression(value, names));
+    prefix.iter().enumerate().map(equality).collect()
+}
+
+fn comparisons(column: &str, bounds: [Option<&(Expr, bool)>; 2], names: &Names<'_>) -> Vec<String> {
+    let mut conditions = Vec::new();
     for (bound, word) in bounds.into_iter().zip([">", "<"]) {
         if let Some((bound, included)) = bound {
             let equal = if *included { "=" } else { "" };
-            conditions.push(format!("({next} {word}{equal} {})", expression(bound, names)));
+            conditions.push(format!("({column} {word}{equal} {})", expression(bound, names)));
         }
     }
     conditions

@@ -58,6 +58,8 @@ pub(crate) enum CompiledAccess {
     IndexAny {
         index: usize,
         keys: Compiled,
+        lower: Option<(Compiled, bool)>,
+        upper: Option<(Compiled, bool)>,
     },
     Count,
 }
@@ -108,16 +110,21 @@ impl Source {
         let access = match access {
             ScanAccess::Full => CompiledAccess::Full,
             ScanAccess::Count => CompiledAccess::Count,
-            ScanAccess::Index { index, prefix, lower, upper, backward } => CompiledAccess::Index {
+            ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
+                CompiledAccess::Index {
+                    index: *index,
+                    prefix: prefix.iter().map(&mut *compile).collect::<Result<_>>()?,
+                    lower: compile_bound(lower.as_ref(), compile)?,
+                    upper: compile_bound(upper.as_ref(), compile)?,
+                    backward: *backward,
+                }
+            }
+            ScanAccess::IndexAny { index, keys, lower, upper, .. } => CompiledAccess::IndexAny {
                 index: *index,
-                prefix: prefix.iter().map(&mut *compile).collect::<Result<_>>()?,
+                keys: compile(keys)?,
                 lower: compile_bound(lower.as_ref(), compile)?,
                 upper: compile_bound(upper.as_ref(), compile)?,
-                backward: *backward,
             },
-            ScanAccess::IndexAny { index, keys } => {
-                CompiledAccess::IndexAny { index: *index, keys: compile(keys)? }
-            }
         };
         let rows_only = columns.is_empty();
         let columns = if rows_only { vec![0] } else { columns.to_vec() };
@@ -209,9 +216,14 @@ impl Source {
                     env,
                 )?);
             }
-            CompiledAccess::IndexAny { index, keys } => {
+            CompiledAccess::IndexAny { index, keys, lower, upper } => {
                 let keys = keys.eval(&[], env)?;
                 let Datum::Array(array) = &*keys else { return Ok(accesses) };
+                let (Some(lower), Some(upper)) =
+                    (bound(lower.as_ref(), env)?, bound(upper.as_ref(), env)?)
+                else {
+                    return Ok(accesses);
+                };
                 let mut keys: Vec<Datum> =
                     array.elements.iter().filter(|key| !key.is_null()).cloned().collect();
                 keys.sort_by(compare);
@@ -219,13 +231,23 @@ impl Source {
                 accesses.extend(keys.into_iter().map(|key| Access::Index {
                     index: *index,
                     prefix: vec![key],
-                    lower: Bound::Open,
-                    upper: Bound::Open,
+                    lower: lower.clone(),
+                    upper: upper.clone(),
                     backward: false,
                 }));
             }
         }
         Ok(accesses)
+    }
+
+    /// Whether one of its parts has more entries of an index than so many.
+    pub(crate) fn finds_more(&self, entries: u64, env: &Env<'_>) -> Result<bool> {
+        for access in self.accesses(env)? {
+            if self.relation.finds_more(&env.statement.context, &access, entries)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The number of rows of the relation.
@@ -274,19 +296,23 @@ fn index_access(
         }
         values.push(value);
     }
-    let bound = |bound: Option<&(Compiled, bool)>| -> Result<Option<Bound>> {
-        let Some((expression, included)) = bound else { return Ok(Some(Bound::Open)) };
-        let value = expression.eval(&[], env)?.into_owned();
-        Ok(if value.is_null() {
-            None
-        } else if *included {
-            Some(Bound::Included(value))
-        } else {
-            Some(Bound::Excluded(value))
-        })
+    let (Some(lower), Some(upper)) = (bound(lower, env)?, bound(upper, env)?) else {
+        return Ok(None);
     };
-    let (Some(lower), Some(upper)) = (bound(lower)?, bound(upper)?) else { return Ok(None) };
     Ok(Some(Access::Index { index, prefix: values, lower, upper, backward }))
+}
+
+/// A bound as it is now; none if it is null.
+fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound>> {
+    let Some((expression, included)) = bound else { return Ok(Some(Bound::Open)) };
+    let value = expression.eval(&[], env)?.into_owned();
+    Ok(if value.is_null() {
+        None
+    } else if *included {
+        Some(Bound::Included(value))
+    } else {
+        Some(Bound::Excluded(value))
+    })
 }
 
 impl Scan {

@@ -162,6 +162,11 @@ pub(crate) trait Projected: Debug + Send + Sync {
         None
     }
 
+    /// See [`Relation::finds_more`].
+    fn finds_more(&self, _: &Snapshot, _access: &Access, _entries: u64) -> Result<bool> {
+        Ok(false)
+    }
+
     /// See [`Relation::keeps_columns`].
     fn keeps_columns(&self, _columns: &[usize]) -> bool {
         false
@@ -209,6 +214,10 @@ impl<P: Projected> Relation for P {
         columns: &[usize],
     ) -> Result<Option<Arc<dyn ColumnSource>>> {
         Ok(Projected::columns(self, &context.snapshot, columns))
+    }
+
+    fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
+        Projected::finds_more(self, &context.snapshot, access, entries)
     }
 
     fn keeps_columns(&self, columns: &[usize]) -> bool {
@@ -319,6 +328,23 @@ impl<T: Table> Projected for TableRelation<T> {
         }
         let source = TableColumns::<T>::of(snapshot, columns, self.estimates.get(T::COUNT))?;
         Some(Arc::new(source))
+    }
+
+    fn finds_more(&self, snapshot: &Snapshot, access: &Access, entries: u64) -> Result<bool> {
+        let Access::Index { index, prefix, lower, upper, .. } = access else {
+            return Ok(snapshot.count(T::COUNT)? > entries);
+        };
+        let layout = &T::indexes()[*index];
+        let range = range(Key::table(layout.table), layout.parts, prefix, lower, upper)?;
+        let Some(range) = range else { return Ok(false) };
+        let mut left = entries;
+        let mut more = false;
+        snapshot.visit(&range, Direction::Forward, &mut |_, _| {
+            more = left == 0;
+            left = left.saturating_sub(1);
+            Ok(if more { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
+        Ok(more)
     }
 
     fn keeps_columns(&self, columns: &[usize]) -> bool {

@@ -217,7 +217,14 @@ impl Binder<'_> {
             columns.remove(0);
             if !arguments.is_empty() {
                 let (prefix, lower, upper) = (arguments.to_vec(), None, None);
-                *access = ScanAccess::Index { index: 0, prefix, lower, upper, backward: false };
+                *access = ScanAccess::Index {
+                    index: 0,
+                    prefix,
+                    lower,
+                    upper,
+                    backward: false,
+                    broad: false,
+                };
             }
         }
         plan.columns = plan.columns[1..].into();
