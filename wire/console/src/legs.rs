@@ -12,6 +12,7 @@
 //! [`DAY_COLUMNS`] say what there is.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use axum::Json;
 use axum::response::Response;
@@ -19,6 +20,7 @@ use futures::future::BoxFuture;
 use rotabase_database::session::Session;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::Datum;
+use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -38,9 +40,10 @@ const OPEN: u16 = u16::MAX;
 /// The columns of legs in their order, with the bytes of a value.
 pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
     ("id", 16),
-    // Microseconds since 1970 as floating-point numbers, which are exact: commands name a leg as it was seen.
-    ("departure", 8),
-    ("arrival", 8),
+    // Minutes since 1970, if the head says that they are whole. If not, microseconds as floating-point numbers, which have
+    // 8 bytes and are exact: commands name a leg as it was seen.
+    ("departure", 4),
+    ("arrival", 4),
     // Since 1970.
     ("day", 4),
     ("rotation", 2),
@@ -56,6 +59,9 @@ pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
     ("suffix", 1),
     ("service", 1),
 ];
+
+/// The places of both times among them.
+const TIMES: RangeInclusive<usize> = 1..=2;
 
 /// The columns of days: for each rotation of the head, a value for each day.
 pub(crate) const DAY_COLUMNS: [(&str, usize); 2] = [("minutes", 2), ("legs", 1)];
@@ -82,21 +88,19 @@ impl Question {
 
 macro_rules! leg_columns {
     () => {
-        "id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, flight_number, departure_airport,
-         arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, service_type"
+        "SELECT id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, flight_number, departure_airport,
+         arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, service_type FROM legs "
     };
 }
 
 const LEGS: &str = concat!(
-    "SELECT l.* FROM unnest($1::uuid[]) wanted(rotation) CROSS JOIN LATERAL (SELECT ",
     leg_columns!(),
-    " FROM legs WHERE rotation_id = wanted.rotation AND departure_time >= $2 AND departure_time < $3) l"
+    "WHERE rotation_id = ANY ($1::uuid[]) AND departure_time >= $2 AND departure_time < $3"
 );
 // Whole rows are read of those that are found by columns alone.
 const OPEN_LEGS: &str = concat!(
-    "SELECT ",
     leg_columns!(),
-    " FROM legs WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
+    "WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
         AND departure_time >= $1 AND departure_time < $2))"
 );
 /// A season of some lines is so many legs that going over the columns of all is faster than finding each by an index,
@@ -134,26 +138,27 @@ type Outcome<T> = std::result::Result<T, SqlError>;
 fn legs(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
         let parameters = question.parameters();
-        let mut rows = Vec::new();
+        let (mut rows, mut violations) = (Vec::new(), Vec::new());
         if !question.rotations.is_empty() {
             rows = read(session, LEGS, &parameters).await?;
+            for sql in VIOLATIONS {
+                violations.extend(texts(session, sql, &parameters[..1]).await?);
+            }
         }
         if question.open {
             rows.extend(read(session, OPEN_LEGS, &parameters[1..]).await?);
-        }
-        let mut violations = Vec::new();
-        for sql in VIOLATIONS {
-            violations.extend(texts(session, sql, &parameters[..1]).await?);
         }
         violations.extend(texts(session, DESIGNATORS, &parameters[1..]).await?);
         let places = places(&question.rotations);
         let mut codes = Codes::default();
         let mut columns = Columns::new(&LEG_COLUMNS);
+        let in_minutes = rows.iter().all(|row| row[TIMES].iter().all(|at| minutes(at).is_some()));
         for row in &rows {
-            put_leg(&mut columns, row, &places, &mut codes);
+            put_leg(&mut columns, row, &places, &mut codes, in_minutes);
         }
         let head = json!({
             "legs": rows.len(),
+            "in_minutes": in_minutes,
             "codes": codes.names,
             "rotations": question.rotations,
             "violations": violations,
@@ -184,7 +189,7 @@ fn days(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<
     Box::pin(async move {
         let rows = ask(session, DAYS, &question.parameters()).await?.rows;
         let day = |row: &Vec<Datum>| match row.get(1) {
-            Some(Datum::Date(day)) => *day + DAYS_TO_2000,
+            Some(Datum::Date(day)) => since_1970(*day),
             _ => 0,
         };
         let (first, last) = (rows.iter().map(day).min(), rows.iter().map(day).max());
@@ -225,7 +230,10 @@ fn whole(value: f64) -> u16 {
     value.round() as u16
 }
 
-const DAYS_TO_2000: i32 = 10_957;
+/// A day of the database as one since 1970.
+fn since_1970(day: i32) -> i32 {
+    i32::try_from(i64::from(day) + UNIX_DAYS).unwrap_or(i32::MAX)
+}
 
 fn places(rotations: &[String]) -> BTreeMap<String, u16> {
     let place = |(place, id): (usize, &String)| (id.clone(), u16::try_from(place).unwrap_or(OPEN));
@@ -283,13 +291,17 @@ fn put_leg(
     row: &[Datum],
     places: &BTreeMap<String, u16>,
     codes: &mut Codes,
+    in_minutes: bool,
 ) {
     for (column, datum) in row.iter().enumerate() {
         let (name, _) = LEG_COLUMNS[column];
         match (name, datum) {
             ("id", Datum::Uuid(id)) => columns.put(column, id.as_bytes()),
+            (_, Datum::TimestampTz(_)) if in_minutes => {
+                columns.put(column, &minutes(datum).unwrap_or_default().to_le_bytes());
+            }
             (_, Datum::TimestampTz(at)) => columns.put(column, &exact(at + TO_2000).to_le_bytes()),
-            (_, Datum::Date(day)) => columns.put(column, &(day + DAYS_TO_2000).to_le_bytes()),
+            (_, Datum::Date(day)) => columns.put(column, &since_1970(*day).to_le_bytes()),
             ("rotation", Datum::Uuid(id)) => {
                 let place = places.get(&id.to_string()).copied().unwrap_or(OPEN);
                 columns.put(column, &place.to_le_bytes());
@@ -305,6 +317,14 @@ fn put_leg(
             (_, code) => columns.put(column, &codes.place(code).to_le_bytes()),
         }
     }
+}
+
+/// An instant in minutes since 1970, if it is a whole one.
+fn minutes(at: &Datum) -> Option<i32> {
+    const MINUTE: i64 = 60_000_000;
+    let Datum::TimestampTz(at) = at else { return None };
+    let at = at.checked_add(TO_2000).filter(|at| at % MINUTE == 0)?;
+    i32::try_from(at / MINUTE).ok()
 }
 
 #[expect(
@@ -334,7 +354,16 @@ mod tests {
     }
 
     #[test]
-    fn a_leg_takes_54_bytes() {
-        assert_eq!(LEG_COLUMNS.iter().map(|(_, bytes)| bytes).sum::<usize>(), 54);
+    fn a_leg_takes_46_bytes() {
+        assert_eq!(LEG_COLUMNS.iter().map(|(_, bytes)| bytes).sum::<usize>(), 46);
+    }
+
+    #[test]
+    fn only_whole_minutes_are_sent_as_minutes() {
+        let at = |microseconds| minutes(&Datum::TimestampTz(microseconds));
+        assert_eq!(at(0), Some(15_778_080));
+        assert_eq!(at(-TO_2000 - 60_000_000), Some(-1));
+        assert_eq!(at(1_000_000), None);
+        assert_eq!(at(i64::MAX), None);
     }
 }

@@ -6,7 +6,7 @@ import { worst } from './marks.js';
 import { lanesOf } from './pool.js';
 import { OPEN } from './store.js';
 import { look } from './theme.js';
-import { DAY, MINUTE } from './time.js';
+import { DAY } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./lines.js').Line} Line */
@@ -171,9 +171,7 @@ export class Scene {
             }
             return minutes;
         }
-        for (const leg of board.legsOf(line, from, to)) {
-            minutes += Math.max(0, Math.min(leg.arrival, to) - Math.max(leg.departure, from)) / MINUTE;
-        }
+        for (const { id } of line.rotations) minutes += board.store.minutes(id, from, to);
         return minutes;
     }
 

@@ -1,7 +1,7 @@
 // Legs in memory, as the server sends them: column after column, read in place. They are kept by rotation and week, so
 // that what is missing can be asked for, and what has not been seen for long can go.
 
-import { DAY } from './time.js';
+import { DAY, MINUTE } from './time.js';
 
 /**
  * @typedef {{ id: string, rotation: string|null, carrier: string, number: number, suffix: string, service: string,
@@ -42,7 +42,7 @@ class Block {
     constructor(buffer) {
         const length = new DataView(buffer).getUint32(4, true);
         const text = new TextDecoder().decode(new Uint8Array(buffer, 8, length));
-        /** @type {{ legs: number, codes: string[], rotations: string[], violations: (string|null)[][] }} */
+        /** @type {{ legs: number, in_minutes: boolean, codes: string[], rotations: string[], violations: (string|null)[][] }} */
         this.head = JSON.parse(text);
         this.count = this.head.legs;
         let at = 8 + length;
@@ -54,8 +54,11 @@ class Block {
             return here;
         };
         this.ids = new Uint8Array(buffer, next(16), this.count * 16);
-        this.departure = new Float64Array(buffer, next(8), this.count);
-        this.arrival = new Float64Array(buffer, next(8), this.count);
+        const times = () => (this.head.in_minutes
+            ? Float64Array.from(new Int32Array(buffer, next(4), this.count), it => it * MINUTE)
+            : new Float64Array(buffer, next(8), this.count));
+        this.departure = times();
+        this.arrival = times();
         this.day = new Int32Array(buffer, next(4), this.count);
         this.rotation = new Uint16Array(buffer, next(2), this.count);
         this.carrier = new Uint16Array(buffer, next(2), this.count);
@@ -257,13 +260,11 @@ export class Store {
         this.#overlaps.clear();
     }
 
-    /** Legs that overlap a span of time, by departure.
-     * @param {string} key @param {number} from @param {number} to */
-    legs(key, from, to) {
-        /** @type {Leg[]} */
-        const found = [];
+    /** Visits the legs that overlap a span of time, by departure.
+     * @param {string} key @param {number} from @param {number} to @param {(block: Block, row: number) => void} visit */
+    #visit(key, from, to, visit) {
         const weeks = this.#pieces.get(key);
-        if (!weeks) return found;
+        if (!weeks) return;
         for (let week = weekOf(from - LEG_LONGEST); week <= weekOf(to); week++) {
             const piece = weeks.get(week);
             if (!piece) continue;
@@ -272,10 +273,28 @@ export class Store {
             for (let at = piece.start; at < piece.end; at++) {
                 const row = block.order[at] ?? 0;
                 if ((block.departure[row] ?? 0) >= to) break;
-                if ((block.arrival[row] ?? 0) > from) found.push(block.leg(row));
+                if ((block.arrival[row] ?? 0) > from) visit(block, row);
             }
         }
+    }
+
+    /** Legs that overlap a span of time, by departure.
+     * @param {string} key @param {number} from @param {number} to */
+    legs(key, from, to) {
+        /** @type {Leg[]} */
+        const found = [];
+        this.#visit(key, from, to, (block, row) => found.push(block.leg(row)));
         return found;
+    }
+
+    /** Block minutes within a span of time.
+     * @param {string} key @param {number} from @param {number} to */
+    minutes(key, from, to) {
+        let sum = 0;
+        this.#visit(key, from, to, ({ departure, arrival }, row) => {
+            sum += Math.min(arrival[row] ?? 0, to) - Math.max(departure[row] ?? 0, from);
+        });
+        return sum / MINUTE;
     }
 
     /** @param {string} id @returns {Leg|undefined} */
