@@ -139,7 +139,7 @@ fn attempt_at<'s>(
         }
         session.run_text("COMMIT", &[], 0).await?;
         made.after = violations_of(session, change).await?;
-        made.change = change_of(session, correlation).await?;
+        made.change = change_of(session, correlation, "1 minute").await?;
         Ok(made)
     })
 }
@@ -161,10 +161,15 @@ async fn violations_of(session: &mut Session, change: &Change) -> Outcome<Vec<Te
     Ok(found)
 }
 
-/// The id of what was just stored.
-async fn change_of(session: &mut Session, correlation: &str) -> Outcome<Option<String>> {
-    const SQL: &str = "SELECT id FROM changes
-        WHERE changed_at > now() - interval '1 minute' AND correlation_id = $1";
-    let rows = texts(session, SQL, &[Some(correlation.to_owned())]).await?;
+/// The id of what was stored within a while, as `1 minute`.
+pub(crate) async fn change_of(
+    session: &mut Session,
+    correlation: &str,
+    within: &str,
+) -> Outcome<Option<String>> {
+    const SQL: &str =
+        "SELECT id FROM changes WHERE changed_at > now() - $1::interval AND correlation_id = $2";
+    let values = [within, correlation].map(|it| Some(it.to_owned()));
+    let rows = texts(session, SQL, &values).await?;
     Ok(rows.into_iter().flatten().flatten().next())
 }

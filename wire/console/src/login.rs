@@ -39,10 +39,7 @@ pub(crate) async fn log_in(
     headers: HeaderMap,
     Form(claim): Form<Claim>,
 ) -> Response {
-    let is_page = headers
-        .get(header::ACCEPT)
-        .and_then(|it| it.to_str().ok())
-        .is_some_and(|it| it.contains("text/html"));
+    let is_page = pages::are_accepted(&headers);
     if let Err(refusal) = check(&console, &peer, &claim).await {
         return if is_page {
             pages::login_again(&refusal, &claim.user, &claim.key, &claim.next)
@@ -62,11 +59,16 @@ pub(crate) async fn log_in(
     with_cookie(answer, &cookie)
 }
 
-/// Ends the login and its sessions.
+/// Logs a script out.
 pub(crate) async fn log_out(visit: Visit) -> Response {
+    end(&visit, StatusCode::NO_CONTENT)
+}
+
+/// Ends the login and its sessions.
+pub(crate) fn end(visit: &Visit, answer: impl IntoResponse) -> Response {
     visit.console.shared.logins.remove(&visit.token);
     let cookie = cookie(&visit.console, &visit.peer, "", 0);
-    with_cookie(StatusCode::NO_CONTENT.into_response(), &cookie)
+    with_cookie(answer.into_response(), &cookie)
 }
 
 /// Who asks, and what may be done.

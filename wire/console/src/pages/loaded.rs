@@ -12,6 +12,7 @@ use super::effects::{self, Effects};
 use super::flights::{self, Flights};
 use super::sql::notice;
 use super::{Reader, counted, frame, grouped, settings, values};
+use crate::change::change_of;
 use crate::error::Result;
 use crate::load::{File, copy};
 use crate::logins::Visit;
@@ -81,7 +82,8 @@ async fn load(visit: &Visit, file: File, seen: Seen, body: Body) -> Result<Marku
                     try_out(session, &sql, table, &seen.carriers, body).await
                 } else {
                     let rows = count_of(&copy(session, &sql, body).await?);
-                    let change = change_of(session, correlation).await?;
+                    let change =
+                        change_of(session, &correlation, "1 hour").await?.unwrap_or_default();
                     Ok(Loaded { rows, new: None, change, trial: None })
                 }
             })
@@ -126,16 +128,6 @@ async fn count(
     let rows = texts(session, &format!("SELECT count(*) FROM {table}"), &[]).await?;
     let [count] = values(rows.into_iter().next().unwrap_or_default());
     Ok(count.parse().ok())
-}
-
-async fn change_of(
-    session: &mut Session,
-    correlation: String,
-) -> std::result::Result<String, SqlError> {
-    const CHANGE: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 hour' AND correlation_id = $1";
-    let rows = texts(session, CHANGE, &[Some(correlation)]).await?;
-    let [id] = values(rows.into_iter().next().unwrap_or_default());
-    Ok(id)
 }
 
 fn shown(loaded: &Loaded, table: Option<&str>, notices: &[Notice]) -> Markup {

@@ -1,7 +1,6 @@
 //! Where a role logs in, and out.
 
 use axum::extract::{Query, State};
-use axum::http::header;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -9,7 +8,7 @@ use serde::Deserialize;
 use super::address::Address;
 use super::{Reader, frame};
 use crate::error::Refusal;
-use crate::{Console, Proof};
+use crate::{Console, Proof, login};
 
 /// The role that every database has.
 const OWNER: &str = "rotabase";
@@ -86,8 +85,5 @@ pub(crate) fn login_again(refusal: &Refusal, user: &str, key: &str, next: &str) 
 
 /// Ends a login, and leads to where the next one begins.
 pub(super) async fn leave(Reader(visit): Reader) -> Response {
-    visit.console.shared.logins.remove(&visit.token);
-    let cookie =
-        format!("{}=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax", visit.console.shared.cookie);
-    ([(header::SET_COOKIE, cookie)], Redirect::to("/login")).into_response()
+    login::end(&visit, Redirect::to("/login"))
 }

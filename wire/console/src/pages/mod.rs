@@ -94,8 +94,13 @@ impl FromRequestParts<Console> for Reader {
 
 /// Whether a browser asks for a page, and no program for an answer.
 pub(crate) fn is_wanted(method: &Method, headers: &HeaderMap) -> bool {
+    method == Method::GET && are_accepted(headers)
+}
+
+/// Whether pages are what the reader understands.
+pub(crate) fn are_accepted(headers: &HeaderMap) -> bool {
     let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
-    method == Method::GET && accepted.is_some_and(|it| it.contains("text/html"))
+    accepted.is_some_and(|it| it.contains("text/html"))
 }
 
 /// Whether a script asks for a part of a page, and nobody for a page.

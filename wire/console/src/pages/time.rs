@@ -1,6 +1,7 @@
 //! Times on pages. Those of the schedule are in UTC; a script shows when something was changed by the reader's own clock.
 
 use maud::{Markup, html};
+use rotabase_queries::types::datetime::calendar;
 
 const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
@@ -28,17 +29,14 @@ pub(super) fn day(at: &str) -> String {
 /// A day of the schedule as `Tue 22 Dec`: within a season the weekday says more than the year.
 pub(super) fn weekday(at: &str) -> String {
     const DAYS: [&str; 7] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
-    // Sakamoto's way: the year begins in March.
-    const OFFSETS: [usize; 12] = [0, 3, 2, 5, 0, 3, 5, 1, 4, 6, 2, 4];
-    let part =
-        |from: usize, to: usize| at.get(from..to).and_then(|text| text.parse::<usize>().ok());
+    let part = |from: usize, to: usize| at.get(from..to).and_then(|text| text.parse::<i64>().ok());
     let (Some(year), Some(month @ 1..=12), Some(day)) = (part(0, 4), part(5, 7), part(8, 10))
     else {
         return at.to_owned();
     };
-    let year = if month < 3 { year.saturating_sub(1) } else { year };
-    let weekday = (year + year / 4 - year / 100 + year / 400 + OFFSETS[month - 1] + day) % 7;
-    format!("{} {day} {}", DAYS[weekday], MONTHS[month - 1])
+    let place = |number: i64| usize::try_from(number).unwrap_or_default();
+    let weekday = calendar::weekday(calendar::days(year, month, day));
+    format!("{} {day} {}", DAYS[place(weekday)], MONTHS[place(month - 1)])
 }
 
 /// A time of a day as `06:05`.

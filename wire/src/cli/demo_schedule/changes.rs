@@ -1,6 +1,7 @@
 //! What two planners have done to the schedule, each for a reason. Some of it went wrong.
 
-use super::plan::{Schedule, airport_ground};
+use super::network::airport_ground;
+use super::plan::Schedule;
 use super::{CARRIER, Step, date, leg_id, rotation_id, run};
 
 /// The roles of the demo: two planners, and a guest who only looks.

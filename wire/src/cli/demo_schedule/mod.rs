@@ -122,7 +122,7 @@ fn instant(day: i64, minutes: i64) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::plan::airport_ground;
+    use super::network::airport_ground;
     use super::*;
 
     /// Days around which clocks are put forward, put back, and left alone, and one at the end of a year.

@@ -274,8 +274,12 @@ fn short_trips(count: usize, ground: i64, spokes: &[Spoke]) -> Vec<Duty> {
 
 /// What an airplane stands somewhere at least, and five minutes more.
 fn turn(airport: &str, ground: i64) -> i64 {
-    let minimum = AIRPORTS.iter().find(|(code, ..)| *code == airport).map_or(0, |it| it.2);
-    minimum.max(ground) + 5
+    airport_ground(airport).max(ground) + 5
+}
+
+/// The minimum of an airport.
+pub(super) fn airport_ground(code: &str) -> i64 {
+    AIRPORTS.iter().find(|(other, ..)| *other == code).map_or(0, |it| it.2)
 }
 
 /// Gives spokes in turn, and each flight to them its number.

@@ -2,7 +2,7 @@
 
 use rotabase_queries::types::datetime::calendar;
 
-use super::network::{AIRPORTS, DutyLeg, Fleet, HUB, fleets};
+use super::network::{DutyLeg, Fleet, HUB, fleets};
 
 /// The days that are planned, from the day that is asked for.
 pub(super) const DAYS: std::ops::Range<i64> = -14..14;
@@ -209,9 +209,4 @@ fn hub_offset(day: i64) -> i64 {
 fn registration(fleet: &Fleet, place: usize) -> String {
     let letter = u8::try_from(fleet.before + place).map_or('Z', |place| char::from(b'A' + place));
     format!("{}{letter}", fleet.registrations)
-}
-
-/// The minimum of an airport.
-pub(super) fn airport_ground(code: &str) -> i64 {
-    AIRPORTS.iter().find(|(other, ..)| *other == code).map_or(0, |it| it.2)
 }
