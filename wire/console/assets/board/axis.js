@@ -6,17 +6,34 @@ import { DAY, HOUR, clock, dateOf, dayName, dayOf, monthName, weekday, weekdayNa
 
 /** @typedef {import('./theme.js').Look} Look */
 /** @typedef {import('./draw.js').Part} Part */
-/** @typedef {{ start: number, end: number, texts: string[], isMarked?: boolean }} Span */
+/** @typedef {{ start: number, end: number, texts: string[], isMarked?: boolean, widths?: number[], font?: string }} Span
+ *    widths: of the texts in that font, once they were measured */
 
-/** @param {Part} part @param {Look} look */
-const daysOf = ({ left, width, perPixel }, look) => {
+/** @typedef {(first: number, last: number, look: Look) => Span[]} Maker Makes the spans of some days. */
+
+/** What was made last by each.
+ * @type {Map<Maker, { name: string, first: number, last: number, spans: Span[] }>} */
+const made = new Map();
+
+/**
+ * The spans of a part. Those at both sides are made with them, so that few frames have to make any while the board moves.
+ * @param {Maker} make @param {Part} part @param {Look} look
+ */
+function spansOf(make, { left, width, perPixel }, look) {
     const [from, to] = [left * perPixel, (left + width) * perPixel];
-    return { first: dayOf(from, look.zone.offset(from)), last: dayOf(to, look.zone.offset(to)) };
-};
+    const [first, last] = [dayOf(from, look.zone.offset(from)), dayOf(to, look.zone.offset(to))];
+    const name = `${look.zone.name} ${make === hours ? hoursStep(look.hour) : ''}`;
+    let known = made.get(make);
+    if (known?.name !== name || first < known.first || last > known.last) {
+        const more = last - first + 1;
+        known = { name, first: first - more, last: last + more, spans: make(first - more, last + more, look) };
+        made.set(make, known);
+    }
+    return known.spans.filter(({ start, end }) => end > from && start < to);
+}
 
-/** @param {Part} part @param {Look} look */
-function days(part, look) {
-    const { first, last } = daysOf(part, look);
+/** @param {number} first @param {number} last @param {Look} look */
+function days(first, last, look) {
     /** @type {Span[]} */
     const spans = [];
     for (let day = first; day <= last; day++) {
@@ -33,9 +50,8 @@ function days(part, look) {
     return spans;
 }
 
-/** @param {Part} part @param {Look} look */
-function months(part, look) {
-    const { first, last } = daysOf(part, look);
+/** @param {number} first @param {number} last @param {Look} look */
+function months(first, last, look) {
     /** @type {Span[]} */
     const spans = [];
     for (let day = first; day <= last;) {
@@ -49,9 +65,8 @@ function months(part, look) {
     return spans;
 }
 
-/** @param {Part} part @param {Look} look */
-function weeks(part, look) {
-    const { first, last } = daysOf(part, look);
+/** @param {number} first @param {number} last @param {Look} look */
+function weeks(first, last, look) {
     /** @type {Span[]} */
     const spans = [];
     for (let day = first - weekday(first); day <= last; day += 7) {
@@ -61,9 +76,8 @@ function weeks(part, look) {
     return spans;
 }
 
-/** @param {Part} part @param {Look} look */
-function hours(part, look) {
-    const { first, last } = daysOf(part, look);
+/** @param {number} first @param {number} last @param {Look} look */
+function hours(first, last, look) {
     const step = hoursStep(look.hour);
     /** @type {Span[]} */
     const spans = [];
@@ -86,11 +100,20 @@ export function drawAxis(context, part, x, y, height, look) {
     context.fillRect(x, y, part.width, height);
     const half = Math.round(height / 2);
     const hasHours = hour * 24 >= 90;
-    drawSpans(context, part, hasHours ? days(part, look) : months(part, look), x, y, half, look, true);
-    const below = hasHours ? hours(part, look) : hour * 24 >= 17 ? days(part, look) : weeks(part, look);
-    drawSpans(context, part, below, x, y + half, height - half, look, false);
+    drawSpans(context, part, spansOf(hasHours ? days : months, part, look), x, y, half, look, true);
+    const below = hasHours ? hours : hour * 24 >= 17 ? days : weeks;
+    drawSpans(context, part, spansOf(below, part, look), x, y + half, height - half, look, false);
     context.fillStyle = theme.day;
     context.fillRect(x, y + height - 1, part.width, 1);
+}
+
+/** @param {Span} span @param {string} ofFont */
+function widthsOf(span, ofFont) {
+    if (!span.widths || span.font !== ofFont) {
+        span.font = ofFont;
+        span.widths = span.texts.map(it => widthOf(it, ofFont));
+    }
+    return span.widths;
 }
 
 /** @param {CanvasRenderingContext2D} context @param {Part} part @param {Span[]} spans @param {number} x
@@ -98,27 +121,26 @@ export function drawAxis(context, part, x, y, height, look) {
 function drawSpans(context, { left, width, perPixel }, spans, x, y, height, look, isStrong) {
     const ofFont = font(look, isStrong, isStrong ? 12 : 10.5);
     const space = 4 * look.em;
+    /** @param {number} time */
+    const at = time => Math.round(time / perPixel) - left;
+    context.fillStyle = look.theme.day;
+    for (const { start } of spans) if (at(start) >= 0 && at(start) < width) context.fillRect(x + at(start), y, 1, height);
     context.font = ofFont;
     context.textAlign = 'left';
     context.textBaseline = 'middle';
     // Names of one row have one form.
-    const form = spans.reduce((most, { start, end, texts, isMarked }) => {
-        const room = (end - start) / perPixel - space - 2;
-        return isMarked ? most : Math.max(most, texts.findIndex(it => widthOf(it, ofFont) <= room));
+    const form = spans.reduce((most, span) => {
+        const room = (span.end - span.start) / perPixel - space - 2;
+        return span.isMarked ? most : Math.max(most, widthsOf(span, ofFont).findIndex(it => it <= room));
     }, 0);
-    for (const { start, end, texts, isMarked } of spans) {
-        const begin = Math.round(start / perPixel) - left;
-        const until = Math.round(end / perPixel) - left;
-        if (until <= 0 || begin >= width) continue;
-        context.fillStyle = look.theme.day;
-        if (begin >= 0) context.fillRect(x + begin, y, 1, height);
+    for (const span of spans) {
         // The name of a day that has begun before stays at the edge.
-        const from = Math.max(begin, 0) + space;
-        /** @param {string} it */
-        const fits = it => widthOf(it, ofFont) <= until - from - 2;
-        const text = isStrong || isMarked ? texts.find(fits) : texts.slice(form).find(fits);
+        const from = Math.max(at(span.start), 0) + space;
+        const room = at(span.end) - from - 2;
+        const first = isStrong || span.isMarked ? 0 : form;
+        const text = span.texts.find((_, place) => place >= first && (widthsOf(span, ofFont)[place] ?? 0) <= room);
         if (!text) continue;
-        context.fillStyle = isMarked ? look.theme.now : isStrong ? look.theme.text : look.theme.quiet;
+        context.fillStyle = span.isMarked ? look.theme.now : isStrong ? look.theme.text : look.theme.quiet;
         context.fillText(text, x + from, y + height / 2 + 0.5);
     }
 }

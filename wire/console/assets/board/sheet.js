@@ -14,7 +14,7 @@ import { look } from './theme.js';
 /** @typedef {import('./board.js').Board} Board */
 
 /** What drawing pictures may take of a frame while the board moves, and while it rests, in milliseconds. */
-const WORK_MAX = 4;
+const WORK_MAX = 3;
 const REST_WORK_MAX = 11;
 
 /** What it may take where frames are slow anyway. */
@@ -278,5 +278,7 @@ export class Sheet {
             paint(over);
             over.restore();
         }
+        // Where the processor puts canvases together, one as large as the board takes its time even if it is empty.
+        over.canvas.style.visibility = this.#hasDrawnOver ? 'visible' : 'hidden';
     }
 }

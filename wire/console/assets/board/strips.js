@@ -17,8 +17,13 @@ import { make } from './page.js';
 /** What all pictures of one kind may take. */
 const BYTES_MAX = 96 << 20;
 
-/** The canvases that wait to be used again. */
+/** The canvases that wait to be used again, and how many are made for when they are needed. */
 const SPARE_MAX = 24;
+const READY = 8;
+
+/** Runs something between frames; not every browser says when it has time.
+ * @type {(run: () => void) => void} */
+const betweenFrames = globalThis.requestIdleCallback ?? (run => setTimeout(run, 50));
 
 /** How much pictures are stretched before others are drawn while the planner still zooms. */
 const STRETCH_MAX = 1.9;
@@ -37,6 +42,7 @@ export class Strips {
     /** Canvases to be used again: to make one takes longer than to draw on it.
      * @type {CanvasRenderingContext2D[]} */
     #spare = [];
+    #isPreparing = false;
     lineHeight = 32;
     ratio = 1;
 
@@ -219,9 +225,19 @@ export class Strips {
         }
     }
 
+    /** Makes canvases while there is time: it takes longer than drawing on them. */
+    #prepare() {
+        if (this.#isPreparing || this.#spare.length >= READY) return;
+        this.#isPreparing = true;
+        betweenFrames(() => {
+            this.#isPreparing = false;
+            if (this.#spare.length >= READY) return;
+            this.#spare.push(this.#canvas());
+            this.#prepare();
+        });
+    }
+
     #canvas() {
-        const spare = this.#spare.pop();
-        if (spare) return spare;
         const canvas = make('canvas');
         canvas.width = Math.round(this.width * this.ratio);
         canvas.height = Math.round(this.lines * this.lineHeight * this.ratio);
@@ -238,14 +254,20 @@ export class Strips {
      * @param {number} until @param {boolean} isSeen whether only what is seen counts */
     work(until, isSeen) {
         let hasDrawn = false;
+        let [now, took] = [performance.now(), 0];
         for (const strip of isSeen ? this.#wanted.slice(0, this.#seen) : this.#wanted) {
             for (const line of strip.todo) {
-                if (hasDrawn && performance.now() >= until) return true;
+                // The next line will take about as long as the last one.
+                if (hasDrawn && now + took > until) return true;
                 this.#draw(strip, line);
                 hasDrawn = true;
+                const before = now;
+                now = performance.now();
+                took = now - before;
             }
             if (strip.isWhole || !strip.context) continue;
             strip.isWhole = true;
+            this.#prepare();
             this.#put(strip, strip.context.canvas);
         }
         return hasDrawn;
@@ -253,7 +275,7 @@ export class Strips {
 
     /** @param {Strip} strip @param {number} line */
     #draw(strip, line) {
-        const context = (strip.context ??= this.#canvas());
+        const context = (strip.context ??= this.#spare.pop() ?? this.#canvas());
         const y = line * this.lineHeight;
         context.save();
         context.beginPath();
