@@ -3,6 +3,7 @@
 
 use std::path::{Component, Path as FilePath, PathBuf};
 
+use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -25,6 +26,7 @@ const FILES: &[(&str, &[u8])] = files! {
     "board/card.js"
     "board/days.js"
     "board/draw.js"
+    "board/early.js"
     "board/empty.js"
     "board/fetch.js"
     "board/filters.js"
@@ -128,13 +130,14 @@ impl Files {
         modules.map(|(path, _)| self.address(path))
     }
 
-    fn read(&self, path: &str) -> Option<Vec<u8>> {
+    fn read(&self, path: &str) -> Option<Bytes> {
         let Some(directory) = &self.directory else {
-            return FILES.iter().find(|(other, _)| *other == path).map(|(_, bytes)| bytes.to_vec());
+            let file = FILES.iter().find(|(other, _)| *other == path);
+            return file.map(|(_, bytes)| Bytes::from_static(bytes));
         };
         let is_within =
             FilePath::new(path).components().all(|it| matches!(it, Component::Normal(_)));
-        is_within.then(|| std::fs::read(directory.join(path)).ok()).flatten()
+        is_within.then(|| std::fs::read(directory.join(path)).ok().map(Bytes::from)).flatten()
     }
 }
 

@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use rotabase_database::session::{Reply, Session};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::Datum;
+use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -18,13 +19,13 @@ use crate::sessions::{Plan, Told, ask};
 const ROTATIONS_MAX: usize = 20_000;
 
 /// Microseconds from 1970 to 2000.
-pub(crate) const TO_2000: i64 = 946_684_800_000_000;
+pub(crate) const TO_2000: i64 = UNIX_DAYS * 86_400_000_000;
 
-/// The days in view, and what is looked for.
+/// What is looked for, and the days whose legs are summed up, if any are.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Question {
-    from: String,
-    to: String,
+    from: Option<String>,
+    to: Option<String>,
     #[serde(default)]
     filter: Vec<Word>,
     #[serde(flatten)]
@@ -60,7 +61,10 @@ fn read(
             "SELECT rotation_id, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60
              FROM legs WHERE departure_time >= $1 AND departure_time < $2{filter} GROUP BY 1"
         );
-        let days = [Some(question.from), Some(question.to)];
+        let sums = match [question.from, question.to] {
+            days @ [Some(_), Some(_)] => rows(&ask(session, &in_view, &days).await?),
+            _ => Vec::new(),
+        };
         let rotations = session.run_text(ROTATIONS, &[], ROTATIONS_MAX).await?.pop();
         let rotations = rotations.ok_or_else(|| SqlError::internal("no rows of rotations"))?;
         Ok(json!({
@@ -69,7 +73,7 @@ fn read(
             "flown": rows(&ask(session, FLOWN, &[]).await?),
             "rotations": rows(&rotations),
             "has_more": rotations.has_more,
-            "in_view": rows(&ask(session, &in_view, &days).await?),
+            "in_view": sums,
             "violations": rows(&ask(session, VIOLATIONS, &[]).await?),
             "condition": condition,
         }))

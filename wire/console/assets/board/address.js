@@ -1,13 +1,11 @@
 // The address holds the view, so copying it is sharing it. Without one, the board opens as it was left.
 
+import { LAST } from './early.js';
 import { setZone } from './tools.js';
 import { look } from './theme.js';
 import { HOUR, isoTime } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
-
-/** Where the last view is kept in this browser. */
-const LAST = 'rotabase.board';
 
 /** How long nothing moves before the address follows. */
 const RESTS_FOR = 300;
@@ -86,18 +84,6 @@ export async function takePlace(board, query) {
     if (!first) return;
     await board.show({ leg: first });
     if (legs.length > 1) board.pick(legs);
-}
-
-/**
- * What the address asks for or, if it asks for nothing, the last view.
- * @returns {URLSearchParams}
- */
-export function asked() {
-    const query = new URLSearchParams(location.search);
-    // The key that logs in is nobody else's business.
-    query.delete('key');
-    if ([...query].length) return query;
-    return new URLSearchParams(localStorage.getItem(LAST) ?? '');
 }
 
 /**

@@ -16,7 +16,7 @@ import { Scene } from './scene.js';
 import { Sheet } from './sheet.js';
 import { OPEN, Store } from './store.js';
 import { colourBy, look, onThemeChange, systemTheme } from './theme.js';
-import { DAY, HOUR, dayOf } from './time.js';
+import { DAY, HOUR } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./lines.js').Line} Line */
@@ -27,9 +27,6 @@ import { DAY, HOUR, dayOf } from './time.js';
 
 /** The width of an hour at first. */
 const HOUR_WIDTH = 26;
-
-/** How long the schedule may take before the board says that it is being read, in milliseconds. */
-const SAYS_AFTER = 400;
 
 export class Board extends EventTarget {
     scale = new Scale(Math.floor(Date.now() / 86400e3) * DAY, HOUR / HOUR_WIDTH);
@@ -365,33 +362,5 @@ export class Board extends EventTarget {
     drew(milliseconds) {
         this.lastFrame = milliseconds;
         if (!this.sheet.isBusy) for (const done of this.#waiting.splice(0)) done();
-    }
-
-    /**
-     * Reads everything. Where nothing else is asked for, today is shown or, if nothing flies today, the first day.
-     * @param {boolean} isPlaced
-     */
-    async start(isPlaced) {
-        const me = this.api('me');
-        const waiting = setTimeout(() => this.say('Reading the schedule …'), SAYS_AFTER);
-        let refusal = '';
-        await this.readLines().catch(error => {
-            // An address may hold a filter that means nothing.
-            if (!this.filter.length || error.status !== 400) throw error;
-            refusal = `All lines are shown: ${error.message}`;
-            this.filter = [];
-            return this.readLines();
-        }).finally(() => clearTimeout(waiting));
-        this.say(refusal);
-        this.me = await me;
-        // Without rotations, open legs alone say when there is something to see.
-        const findings = this.reading.findings();
-        if (!this.schedule.season) await findings;
-        const [first, last] = this.season;
-        const now = Date.now() * 1000;
-        if (!isPlaced && (now < first || now > last)) {
-            this.scale.from = look.zone.start(dayOf(first, look.zone.offset(first)));
-            this.arrange();
-        }
     }
 }

@@ -31,7 +31,7 @@ export function attachEmpty(board) {
  */
 function whatIsMissing(board) {
     const { rows, schedule, sheet } = board;
-    if (!board.isRead || board.me === null || rows.lines.length) return '';
+    if (!board.isRead || !board.findings.isRead || rows.lines.length) return '';
     if (board.filter.length) return 'filtered';
     if (!board.hasLegs) return board.remote.asOf ? 'past' : 'legs';
     const [from, to] = board.span;

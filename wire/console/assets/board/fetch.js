@@ -1,5 +1,6 @@
 // What is asked of the server. Nothing else of the board knows HTTP.
 
+import { takeEarly } from './early.js';
 import { dayName, isoTime } from './time.js';
 import { OPEN, weekOf, weekStart, LEG_LONGEST } from './store.js';
 
@@ -65,7 +66,8 @@ export class Remote {
         const request = { method: body ? 'POST' : 'GET', headers };
         if (body) request.body = JSON.stringify(this.asOf ? { as_of: this.asOf, ...body } : body);
         if (signal) request.signal = signal;
-        const answer = await fetch(`/api/${path}`, request).catch(error => {
+        const early = takeEarly(path, body ? String(request.body) : undefined);
+        const answer = await (early ?? fetch(`/api/${path}`, request)).catch(error => {
             if (error.name === 'AbortError') throw error;
             throw new ApiError(0, { message: 'The server cannot be reached.' });
         });

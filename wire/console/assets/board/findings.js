@@ -22,6 +22,7 @@ export class Findings {
     #byRotation = new Map();
     /** Whether there are more than one answer holds. */
     hasMore = false;
+    isRead = false;
 
     /** @param {import('./fetch.js').Remote} remote */
     async read(remote) {

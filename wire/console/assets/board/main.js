@@ -1,8 +1,9 @@
 // Begins the board, and planning on it.
 
-import { asked, attachAddress, takePlace, takeSettings } from './address.js';
+import { attachAddress, takePlace, takeSettings } from './address.js';
 import { Board } from './board.js';
 import { Card } from './card.js';
+import { asked } from './early.js';
 import { attachEmpty } from './empty.js';
 import { attachGrid } from './grid.js';
 import { attachHover } from './hover.js';
@@ -12,9 +13,14 @@ import { Overlay } from './overlay.js';
 import { askToPrint, savePicture } from './paper.js';
 import { Season } from './season.js';
 import { Table } from './table.js';
+import { look } from './theme.js';
+import { dayOf } from './time.js';
 import { attachTools } from './tools.js';
 import { attachScrollbar, attachWheel } from './wheel.js';
 import { attach } from '../plan/main.js';
+
+/** How long the schedule may take before the board says that it is being read, in milliseconds. */
+const SAYS_AFTER = 400;
 
 const element = document.getElementById('board');
 if (element) {
@@ -49,7 +55,38 @@ if (element) {
 async function begin(board) {
     const query = asked();
     takeSettings(board, query);
-    await board.start(query.has('from'));
+    await start(board, query.has('from'));
     await takePlace(board, query);
     attachAddress(board);
+}
+
+/**
+ * Reads everything. Where nothing else is asked for, today is shown or, if nothing flies today, the first day.
+ * @param {Board} board @param {boolean} isPlaced
+ */
+async function start(board, isPlaced) {
+    const { reading } = board;
+    board.me = await board.api('me');
+    const waiting = setTimeout(() => board.say('Reading the schedule …'), SAYS_AFTER);
+    let refusal = '';
+    await board.readLines().catch(error => {
+        // An address may hold a filter that means nothing.
+        if (!board.filter.length || error.status !== 400) throw error;
+        refusal = `All lines are shown: ${error.message}`;
+        board.filter = [];
+        return board.readLines();
+    }).finally(() => clearTimeout(waiting));
+    board.say(refusal);
+    // Without rotations, open legs alone say when there is something to see.
+    const hasSeason = board.schedule.season !== null;
+    if (!hasSeason) await reading.findings();
+    const [first, last] = board.season;
+    const now = Date.now() * 1000;
+    if (!isPlaced && (now < first || now > last)) {
+        board.scale.from = look.zone.start(dayOf(first, look.zone.offset(first)));
+        board.arrange();
+    }
+    // The first bars come before what is said of the whole season.
+    reading.look();
+    if (hasSeason) void reading.reader.settled().then(() => reading.findings());
 }

@@ -112,7 +112,10 @@ export class Reading {
         const half = board.filter.length ? (to - from) / 2 : 0;
         this.#filtered = [from - half, to + half];
         const [start, end] = this.#filtered.map(isoTime);
-        board.schedule = readSchedule(await board.api('lines', { from: start, to: end, filter: board.filter }));
+        // Legs are summed up only where lines go by the sums.
+        const isSummed = board.filter.length > 0 || board.sorting === 'hours';
+        const question = isSummed ? { from: start, to: end, filter: board.filter } : {};
+        board.schedule = readSchedule(await board.api('lines', question));
         board.isRead = true;
         board.arrange(isSorted);
     }
@@ -126,6 +129,7 @@ export class Reading {
         } catch (error) {
             return board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
         }
+        board.findings.isRead = true;
         board.scene.entitle();
         board.sheet.heads.renew(null);
         if (board.isFar) board.sheet.plan.renew(null);

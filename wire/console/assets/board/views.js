@@ -13,7 +13,7 @@ import { colourBy, look } from './theme.js';
 const KEPT = 'rotabase.views';
 
 /** @type {[Sorting, string][]} */
-const SORTINGS = [['name', 'name'], ['type', 'type'], ['departure', 'first departure in view'], ['violations', 'violations'], ['hours', 'block hours in view']];
+const SORTINGS = [['name', 'name'], ['type', 'type'], ['departure', 'first departure in view'], ['violations', 'violations of the season'], ['hours', 'block hours in view']];
 
 /** @returns {Record<string, string>} */
 function kept() {
