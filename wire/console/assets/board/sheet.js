@@ -53,7 +53,7 @@ export class Sheet {
     constructor(element, board) {
         this.element = element;
         this.board = board;
-        this.plan = new Strips(element, 1024, 16, (context, index, left, width, y, perPixel) => {
+        this.plan = new Strips(element, 1024, 8, (context, index, left, width, y, perPixel) => {
             this.#paint(context, index, { left, width, perPixel }, y, this.lineHeight, false);
         });
         this.pool = new Strips(element, 1024, LANES_MAX, (context, index, left, width, y, perPixel) => {

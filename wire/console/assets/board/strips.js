@@ -151,8 +151,8 @@ export class Strips {
                 this.#old = null;
             }
         }
-        this.#move(this.#layer, view);
-        if (this.#old) this.#move(this.#old, view);
+        this.#move(this.#layer, area, view);
+        if (this.#old) this.#move(this.#old, area, view);
     }
 
     /** Whether pictures are so much stretched that others should be drawn already.
@@ -162,8 +162,8 @@ export class Strips {
         return stretch > STRETCH_MAX || stretch < 1 / STRETCH_MAX;
     }
 
-    /** @param {Layer} layer @param {View} view */
-    #move({ element, perPixel, anchor }, { left, top, perPixel: wanted }) {
+    /** @param {Layer} layer @param {Area} area @param {View} view */
+    #move({ element, strips, perPixel, anchor }, area, { left, top, perPixel: wanted }) {
         if (Number.isNaN(anchor)) return;
         const stretch = perPixel / wanted;
         // Pictures are sharp where their pixels are those of the screen.
@@ -171,6 +171,13 @@ export class Strips {
         const y = Math.round(-top * this.ratio) / this.ratio;
         const scale = Math.abs(stretch - 1) < 1e-9 ? '' : ` scaleX(${stretch})`;
         element.style.transform = `translate(${x}px, ${y}px)${scale}`;
+        // Without a graphics card, the browser copies each canvas of the page in each frame, in sight or not.
+        const [width, height] = [this.width * stretch, this.lines * this.lineHeight];
+        for (const { context, column, row } of strips.values()) {
+            const isHidden = (column + 1) * width <= left || column * width >= left + area.width
+                || (row + 1) * height <= top || row * height >= top + area.height;
+            if (context && context.canvas.hidden !== isHidden) context.canvas.hidden = isHidden;
+        }
     }
 
     /** Notes which pictures are needed: what is seen, then what is next to it.
