@@ -167,7 +167,7 @@ async fn tell(visit: Visit, mut socket: WebSocket) {
                 _ => return,
             },
             _ = checks.tick() => {
-                if !visit.console.shared.logins.has(&visit.token) {
+                if !visit.console.shared.logins.has(&visit.token, visit.console.database()) {
                     return;
                 }
                 continue;

@@ -40,15 +40,15 @@ pub(crate) async fn log_in(
     Form(claim): Form<Claim>,
 ) -> Response {
     let is_page = pages::are_accepted(&headers);
-    if let Err(refusal) = check(&console, &peer, &claim).await {
-        return if is_page {
-            pages::login_again(&refusal, &claim.user, &claim.key, &claim.next)
-        } else {
-            refusal.into_response()
-        };
-    }
+    let proved = match check(&console, &peer, &claim).await {
+        Ok(proved) => proved,
+        Err(refusal) if is_page => {
+            return pages::login_again(&refusal, &claim.user, &claim.key, &claim.next);
+        }
+        Err(refusal) => return refusal.into_response(),
+    };
     let token = token(console.shared.random.as_ref());
-    let login = Login::new(claim.user.clone(), &peer);
+    let login = Login::new(claim.user.clone(), proved, &peer);
     console.shared.logins.add(token.clone(), login);
     let cookie = cookie(&console, &peer, &token, LOGIN_LASTS.as_secs());
     let answer = if is_page {
@@ -98,11 +98,20 @@ pub(crate) async fn me(visit: Visit) -> Result<Told<Value>> {
     }))
 }
 
-async fn check(console: &Console, peer: &Peer, claim: &Claim) -> Result<()> {
+/// What whoever has the key has to prove. Others can read a key that crosses a network in plain text.
+fn proof_with_key([local, remote]: [Proof; 2], peer: &Peer) -> Proof {
+    match (peer.is_local(), peer.is_encrypted) {
+        (true, _) => local,
+        (false, true) => remote,
+        (false, false) => Proof::Password,
+    }
+}
+
+/// Lets a role in; gives the verifier of the password that it has proved, if it had to.
+async fn check(console: &Console, peer: &Peer, claim: &Claim) -> Result<Option<ScramVerifier>> {
     let login = console.database().login(&claim.user);
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
-    let [local, remote] = console.options().proofs;
-    let proof = match if peer.is_local() { local } else { remote } {
+    let proof = match proof_with_key(console.options().proofs, peer) {
         _ if claim.key != console.key() => Proof::Password,
         Proof::PasswordIfSet if verifier.is_none() => Proof::Nothing,
         proof => proof,
@@ -119,7 +128,7 @@ async fn check(console: &Console, peer: &Peer, claim: &Claim) -> Result<()> {
     match login {
         None => Err(refused("does not exist")),
         Some(login) if !login.can_login => Err(refused("is not permitted to log in")),
-        Some(_) => Ok(()),
+        Some(login) => Ok(login.verifier.filter(|_| proof != Proof::Nothing)),
     }
 }
 
@@ -131,6 +140,7 @@ async fn proves(
     verifier: Option<ScramVerifier>,
 ) -> Result<bool> {
     let (throttle, address) = (&console.shared.throttle, peer.address.ip());
+    let _turn = throttle.turn().await;
     if let Some(wait) = throttle.wait(address, Instant::now()) {
         let message = format!("too many wrong passwords: try again in {} s", wait.as_secs() + 1);
         let state = SqlState::INVALID_PASSWORD;
@@ -168,6 +178,22 @@ fn with_cookie(mut answer: Response, cookie: &str) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn other_machines_without_tls_always_prove_a_password() {
+        for (address, is_encrypted, proof) in [
+            ("127.0.0.1:1", false, Proof::PasswordIfSet),
+            ("10.0.0.9:1", true, Proof::Nothing),
+            ("10.0.0.9:1", false, Proof::Password),
+        ] {
+            let peer = Peer {
+                address: address.parse().unwrap(),
+                is_encrypted,
+                stays: std::sync::Arc::default(),
+            };
+            assert_eq!(proof_with_key([Proof::PasswordIfSet, Proof::Nothing], &peer), proof);
+        }
+    }
 
     #[test]
     fn a_login_leads_to_own_pages_alone() {

@@ -9,7 +9,9 @@ use axum::extract::FromRequestParts;
 use axum::http::header;
 use axum::http::request::Parts;
 use parking_lot::Mutex;
-use rotabase_database::session::{Session, Visitor};
+use rotabase_database::Database;
+use rotabase_database::scram::ScramVerifier;
+use rotabase_database::session::{Backend as _, Session, Visitor};
 use tokio::sync::Semaphore;
 
 use crate::error::Refusal;
@@ -40,6 +42,8 @@ pub(crate) struct Logins {
 /// A browser that is logged in.
 pub(crate) struct Login {
     pub(crate) role: String,
+    /// Of the password that it has proved, if it had to.
+    proved: Option<ScramVerifier>,
     visitor: Visitor,
     begun: Instant,
     used: Mutex<Instant>,
@@ -51,7 +55,7 @@ pub(crate) struct Login {
 
 impl Login {
     /// A role that has proved who it is.
-    pub(crate) fn new(role: String, peer: &Peer) -> Self {
+    pub(crate) fn new(role: String, proved: Option<ScramVerifier>, peer: &Peer) -> Self {
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
         let visitor = Visitor {
             peer: Some(peer.address),
@@ -62,6 +66,7 @@ impl Login {
         let now = Instant::now();
         Self {
             role,
+            proved,
             visitor,
             begun: now,
             used: Mutex::new(now),
@@ -73,6 +78,14 @@ impl Login {
     fn has_ended(&self, now: Instant) -> bool {
         now.duration_since(self.begun) >= LOGIN_LASTS
             || now.duration_since(*self.used.lock()) >= LOGIN_RESTS_MAX
+    }
+
+    /// Whether its role would still be let in: a login opens sessions without proving anything again.
+    fn is_admitted(&self, database: &Database) -> bool {
+        database.login(&self.role).is_some_and(|role| {
+            role.can_login
+                && (self.proved.is_none() || self.proved == role.verifier && !role.is_expired)
+        })
     }
 
     /// A session that is kept, or a new one.
@@ -116,11 +129,11 @@ impl Logins {
     }
 
     /// Whose cookie this is.
-    fn find(&self, token: &str) -> Option<Arc<Login>> {
+    fn find(&self, token: &str, database: &Database) -> Option<Arc<Login>> {
         let now = Instant::now();
         let mut by_token = self.by_token.lock();
         let login = by_token.get(token)?;
-        if login.has_ended(now) {
+        if login.has_ended(now) || !login.is_admitted(database) {
             by_token.remove(token);
             return None;
         }
@@ -129,9 +142,11 @@ impl Logins {
     }
 
     /// Whether a login still holds. Unlike a request, this question does not prolong it.
-    pub(crate) fn has(&self, token: &str) -> bool {
+    pub(crate) fn has(&self, token: &str, database: &Database) -> bool {
         let by_token = self.by_token.lock();
-        by_token.get(token).is_some_and(|login| !login.has_ended(Instant::now()))
+        by_token
+            .get(token)
+            .is_some_and(|login| !login.has_ended(Instant::now()) && login.is_admitted(database))
     }
 
     /// Ends a login with its sessions.
@@ -170,7 +185,11 @@ impl FromRequestParts<Console> for Visit {
     async fn from_request_parts(parts: &mut Parts, console: &Console) -> Result<Self, Refusal> {
         let peer = parts.extensions.get::<Peer>().cloned().ok_or_else(Refusal::logged_out)?;
         let token = cookie(parts, &console.shared.cookie).ok_or_else(Refusal::logged_out)?;
-        let login = console.shared.logins.find(token).ok_or_else(Refusal::logged_out)?;
+        let login = console
+            .shared
+            .logins
+            .find(token, console.database())
+            .ok_or_else(Refusal::logged_out)?;
         peer.stay();
         let position = parts.headers.get(crate::sessions::POSITION);
         let position = position.and_then(|value| value.to_str().ok()).map(str::to_owned);

@@ -18,9 +18,15 @@ const ADDRESSES_MAX: usize = 4096;
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
     failures: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
+    turns: tokio::sync::Mutex<()>,
 }
 
 impl Throttle {
+    /// Passwords are tried one at a time: many that come at once would all be tried before the first one is counted.
+    pub(crate) async fn turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.turns.lock().await
+    }
+
     /// How long an address has to wait until it may try again, if it has to.
     pub(crate) fn wait(&self, address: IpAddr, now: Instant) -> Option<Duration> {
         let failures = self.failures.lock();

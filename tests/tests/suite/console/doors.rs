@@ -65,6 +65,46 @@ fn the_sixth_wrong_password_in_a_minute_has_to_wait() {
 }
 
 #[test]
+fn wrong_passwords_that_come_at_once_are_counted() {
+    let server = Server::start();
+    server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret'").expect_success();
+    let logins = |password: &str| -> Vec<u16> {
+        let status = || Client::log_in(&server, "anna", password).err().map_or(200, |it| it.status);
+        std::thread::scope(|scope| {
+            let attempts = [(); 16].map(|()| scope.spawn(status));
+            attempts.map(|it| it.join().unwrap()).to_vec()
+        })
+    };
+    // Colleagues behind one proxy have one address.
+    assert_eq!(logins("secret"), [200; 16]);
+    let statuses = logins("wrong");
+    let count = |status| statuses.iter().filter(|it| **it == status).count();
+    assert_eq!((count(401), count(429)), (5, 11), "{statuses:?}");
+}
+
+#[test]
+fn a_login_ends_with_what_it_has_proved() {
+    let server = Server::start();
+    for change in [
+        "ALTER ROLE anna NOLOGIN",
+        "ALTER ROLE anna PASSWORD 'other'",
+        "ALTER ROLE anna VALID UNTIL '2001-01-01'",
+        "DROP ROLE anna; CREATE ROLE anna LOGIN SUPERUSER PASSWORD 'other'",
+    ] {
+        server
+            .psql("DROP ROLE IF EXISTS anna; CREATE ROLE anna LOGIN PASSWORD 'secret'")
+            .expect_success();
+        let anna = Client::log_in(&server, "anna", "secret").expect("a login");
+        server
+            .psql("GRANT SELECT ON legs TO anna; REVOKE SELECT ON legs FROM anna")
+            .expect_success();
+        assert_eq!(anna.value("SELECT current_user"), "anna");
+        server.psql(change).expect_success();
+        assert_eq!(anna.sql("SELECT 1").status, 401, "{change}");
+    }
+}
+
+#[test]
 fn only_pages_of_the_console_are_answered() {
     let server = Server::start();
     let port = server.http;
