@@ -1,5 +1,7 @@
 //! `/api/change`: a change of the plan, tried or made. It is all of its statements, or nothing.
 
+use std::time::Instant;
+
 use axum::Json;
 use futures::future::BoxFuture;
 use rotabase_database::session::Session;
@@ -7,8 +9,9 @@ use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::Result;
+use crate::error::{Refusal, Result};
 use crate::logins::Visit;
+use crate::receipts::{KEY_BYTES_MAX, Receipt};
 use crate::sessions::{Texts, Told, texts};
 use crate::sql::{notice, result, text_of};
 
@@ -30,6 +33,8 @@ pub(crate) struct Change {
     legs: Vec<String>,
     /// Why it is made.
     note: Option<String>,
+    /// What it is known by if it is sent again.
+    key: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -55,12 +60,32 @@ struct Made {
 
 /// Tries or makes a change.
 pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<Told<Value>> {
-    let correlation = crate::token(visit.console.shared.random.as_ref());
+    let receipt = match &change.key {
+        Some(key) if key.len() > KEY_BYTES_MAX => {
+            return Err(Refusal::malformed(format!(
+                "the key of a change has at most {KEY_BYTES_MAX} bytes"
+            )));
+        }
+        Some(key) => visit.login.receipts.of(key),
+        None => Receipt::default(),
+    };
+    let mut receipt = receipt.lock_owned().await;
+    let was_begun = receipt.is_some();
+    let random = visit.console.shared.random.as_ref();
+    let (correlation, begun) =
+        receipt.get_or_insert_with(|| (crate::token(random), Instant::now())).clone();
     let mut settings = vec![("rotabase.correlation_id".to_owned(), correlation.clone())];
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let told = visit
         .work(settings.into_iter().collect(), move |session| {
-            Box::pin(make(session, change, correlation))
+            Box::pin(async move {
+                // Statements outlive a request that is given up, and so does the lock.
+                let _receipt = receipt;
+                if was_begun && let Some(made) = made_before(session, &correlation, begun).await? {
+                    return Ok(made);
+                }
+                make(session, change, correlation).await
+            })
         })
         .await?;
     let notices: Vec<Value> = told.notices.iter().map(notice).collect();
@@ -93,6 +118,18 @@ fn violations(rows: Vec<Texts>) -> Vec<Value> {
 }
 
 type Outcome<T> = std::result::Result<T, SqlError>;
+
+/// What an earlier request has stored of the same change, through whichever leader.
+async fn made_before(
+    session: &mut Session,
+    correlation: &str,
+    begun: Instant,
+) -> Outcome<Option<Made>> {
+    session.run_text("SET rotabase.consistency = 'strong'", &[], 0).await?;
+    let within = format!("1 minute {} seconds", begun.elapsed().as_secs());
+    let change = change_of(session, correlation, &within).await?;
+    Ok(change.is_some().then(|| Made { change, ..Made::default() }))
+}
 
 async fn make(session: &mut Session, change: Change, correlation: String) -> Outcome<Made> {
     let mut attempt = 1;
@@ -168,7 +205,8 @@ pub(crate) async fn change_of(
     within: &str,
 ) -> Outcome<Option<String>> {
     const SQL: &str =
-        "SELECT id FROM changes WHERE changed_at > now() - $1::interval AND correlation_id = $2";
+        "SELECT id FROM changes WHERE changed_at > now() - $1::interval AND correlation_id = $2
+        ORDER BY changed_at DESC LIMIT 1";
     let values = [within, correlation].map(|it| Some(it.to_owned()));
     let rows = texts(session, SQL, &values).await?;
     Ok(rows.into_iter().flatten().flatten().next())

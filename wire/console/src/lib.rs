@@ -27,6 +27,7 @@ mod login;
 mod logins;
 mod network;
 mod pages;
+mod receipts;
 mod sessions;
 mod sql;
 mod throttle;

@@ -15,6 +15,7 @@ use rotabase_database::session::{Backend as _, Session, Visitor};
 use tokio::sync::Semaphore;
 
 use crate::error::Refusal;
+use crate::receipts::Receipts;
 use crate::{Console, Peer};
 
 /// The browsers that may be logged in; the one that was not used for longest makes room for the next.
@@ -51,6 +52,7 @@ pub(crate) struct Login {
     pub(crate) places: Arc<Semaphore>,
     /// Sessions that nobody uses now, and since when.
     idle: Mutex<Vec<(Instant, Session)>>,
+    pub(crate) receipts: Receipts,
 }
 
 impl Login {
@@ -72,6 +74,7 @@ impl Login {
             used: Mutex::new(now),
             places: Arc::new(Semaphore::new(SESSIONS_MAX)),
             idle: Mutex::default(),
+            receipts: Receipts::default(),
         }
     }
 

@@ -7,6 +7,7 @@ mod modules;
 mod others;
 mod pages;
 mod picture;
+mod resending;
 
 use rotabase_tests::browser::{Browser, Place};
 use rotabase_tests::http::{self, Answer};

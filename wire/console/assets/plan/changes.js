@@ -6,7 +6,7 @@ import { MINUTE } from '../board/time.js';
 import { showStatements } from './form.js';
 import { effectsOf } from './effects.js';
 import { subject } from './rules.js';
-import { place, push } from './statements.js';
+import { newId, place, push } from './statements.js';
 import { effectOf, now } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -69,17 +69,18 @@ export class Changes {
     /**
      * Makes a change. True once it is stored.
      * @param {Change} change
+     * @param {string} [key] by which the server knows a change that is sent again
      */
-    async make(change) {
+    async make(change, key = newId()) {
         if (!change.statements.length) return false;
         this.draft.put(change.moves, 'pending');
         try {
-            const answer = await this.#send(change);
+            const answer = await this.#send(change, key);
             if (answer) await this.#stored(change, answer);
             return answer !== null;
         } catch (error) {
             if (!isRefusal(error)) throw error;
-            this.#refused(change, error);
+            this.#refused(change, key, error);
             return false;
         } finally {
             this.draft.drop(change.moves);
@@ -89,16 +90,18 @@ export class Changes {
     /**
      * Says why a change was not stored, and what would help.
      * @param {Change} change
+     * @param {string} key
      * @param {ApiError} error
      */
-    #refused(change, error) {
+    #refused(change, key, error) {
         const isOverlap = error.sqlstate === SQLSTATE.overlap;
+        const isOpen = isLost(error) || error.sqlstate === SQLSTATE.unknown;
         const actions = error.status === 401 ? [{ name: 'Log in', run: () => location.reload() }] : isOverlap ? this.#pushing(change)
-            : isLost(error) ? [{ name: 'Send it again', run: () => void this.make(change) }] : [];
+            : isOpen ? [{ name: 'Send it again', run: () => void this.make(change, key) }] : [];
         // The detail says which legs overlap, and when.
         const said = isOverlap ? [error.detail ?? error.message, actions.length ? null : error.hint] : [error.message, error.detail, error.hint];
         const why = said.filter(Boolean).join(' · ');
-        this.board.say(`${change.title} · not stored: ${why}`, actions);
+        this.board.say(`${change.title} · ${isOpen ? 'perhaps ' : ''}not stored: ${why}`, actions);
     }
 
     /**
@@ -116,12 +119,13 @@ export class Changes {
     /**
      * Null if it was given up, and the planner was told.
      * @param {Change} change
+     * @param {string} key
      * @returns {Promise<Answer|null>}
      */
-    async #send(change) {
+    async #send(change, key) {
         const { statements, rotations, legs = [] } = change;
         const note = change.note ?? this.reason;
-        const body = { statements, rotations, legs, ...(note ? { note } : {}) };
+        const body = { key, statements, rotations, legs, ...(note ? { note } : {}) };
         const until = Date.now() + SENT_FOR;
         let [isLostOnce, hasClashed] = [false, false];
         for (;;) {
@@ -129,7 +133,7 @@ export class Changes {
             try {
                 const said = await this.board.remote.ask('change', body).finally(() => clearTimeout(waiting));
                 /** @type {Answer} */
-                const answer = await said.json();
+                const answer = await said.json().catch(() => Promise.reject(new ApiError(0, {})));
                 if (answer.outdated === null) return { ...answer, position: said.headers.get('Rotabase-Position') };
             } catch (error) {
                 if (!isRefusal(error)) throw error;
@@ -140,6 +144,8 @@ export class Changes {
                     continue;
                 }
                 if (error.sqlstate !== SQLSTATE.unknown && error.sqlstate !== SQLSTATE.clash) throw error;
+                // Only legs that are named can tell what came of it.
+                if (error.sqlstate === SQLSTATE.unknown && !change.moves.length) throw error;
                 isLostOnce ||= error.sqlstate === SQLSTATE.unknown;
             }
             const states = await this.#states(change.moves);
