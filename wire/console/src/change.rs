@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 use crate::receipts::{KEY_BYTES_MAX, Receipt};
-use crate::sessions::{Texts, Told, texts};
+use crate::sessions::{Texts, Told, settings, texts};
 use crate::sql::{notice, result, text_of};
 
 /// How often a change is made again that others were in the way of.
@@ -74,10 +74,11 @@ pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<T
     let random = visit.console.shared.random.as_ref();
     let (correlation, begun) =
         receipt.get_or_insert_with(|| (crate::token(random), Instant::now())).clone();
-    let mut settings = vec![("rotabase.correlation_id".to_owned(), correlation.clone())];
+    let mut settings = settings();
+    settings.insert("rotabase.correlation_id".to_owned(), correlation.clone());
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let told = visit
-        .work(settings.into_iter().collect(), move |session| {
+        .work(settings, move |session| {
             Box::pin(async move {
                 // Statements outlive a request that is given up, and so does the lock.
                 let _receipt = receipt;

@@ -58,7 +58,8 @@ fn read(
     Box::pin(async move {
         let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));
         let in_view = format!(
-            "SELECT rotation_id, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60
+            "SELECT rotation_id, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60,
+                min(departure_time)
              FROM legs WHERE departure_time >= $1 AND departure_time < $2{filter} GROUP BY 1"
         );
         let sums = match [question.from, question.to] {

@@ -40,8 +40,16 @@ impl Plan {
         if self.scenario.is_some() {
             return Err(SqlError::unsupported("there are no scenarios yet").into());
         }
-        Ok(self.as_of.map(|at| ("rotabase.as_of".to_owned(), at)).into_iter().collect())
+        let mut settings = settings();
+        settings.extend(self.as_of.map(|at| ("rotabase.as_of".to_owned(), at)));
+        Ok(settings)
     }
+}
+
+/// Times as pages and the board read them, whatever a role is used to.
+pub(crate) fn settings() -> BTreeMap<String, String> {
+    let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
+    [("timezone", "UTC"), ("datestyle", "ISO"), ("intervalstyle", "postgres")].map(owned).into()
 }
 
 /// What statements gave, and what the browser is told beside it.

@@ -29,8 +29,9 @@ pub(crate) struct Question {
 
 /// Answers with what the last statement gave, and `before` it the others did.
 pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Told<Value>> {
-    let Question { sql, parameters, mut settings, plan } = question;
-    settings.extend(plan.settings()?);
+    let Question { sql, parameters, settings: wanted, plan } = question;
+    let mut settings = plan.settings()?;
+    settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.iter().map(text_of).collect();
     let told = visit
         .work(settings, move |session| {

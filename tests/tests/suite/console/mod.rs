@@ -8,6 +8,7 @@ mod others;
 mod pages;
 mod picture;
 mod resending;
+mod views;
 
 use rotabase_tests::browser::{Browser, Place};
 use rotabase_tests::http::{self, Answer};

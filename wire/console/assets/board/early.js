@@ -15,6 +15,12 @@ export function asked() {
     return new URLSearchParams(localStorage.getItem(LAST) ?? '');
 }
 
+/**
+ * Whether lines go by their legs in view, which the server then has to sum up.
+ * @param {unknown[]} filter @param {string|null} sorting
+ */
+export const needsSums = (filter, sorting) => filter.length > 0 || sorting === 'hours' || sorting === 'departure';
+
 /** By path and body.
  * @type {Map<string, Promise<Response>>} */
 const answers = new Map();
@@ -40,4 +46,4 @@ export function takeEarly(path, body) {
 
 ask('me');
 const query = asked();
-if (!query.has('as_of') && !query.has('filter') && query.get('sort') !== 'hours') ask('lines', '{}');
+if (!query.has('as_of') && !needsSums(query.getAll('filter'), query.get('sort'))) ask('lines', '{}');

@@ -1,13 +1,13 @@
 // The lines of the board: airplanes with their rotations, and rotations without an airplane, packed.
 
-import { DAY, MINUTE } from './time.js';
+import { DAY } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 /**
  * @typedef {{ id: string, name: string|null, first: number|null, last: number|null }} Rotation
  * @typedef {{ id: string, registration: string|null, type: string|null, rotations: Rotation[] }} Line
- * @typedef {{ legs: number, minutes: number, kinds: Map<string, number> }} Sum
- *    Of a rotation: legs and block minutes in view, and violations by kind.
+ * @typedef {{ legs: number, minutes: number, first: number, kinds: Map<string, number> }} Sum
+ *    Of a rotation: legs, block minutes and the first departure in view, and violations by kind.
  * @typedef {{ airports: Map<string, { minutes: number, zone: string|null }>,
  *    airplanes: Map<string, { type: string|null, minutes: number }>, rotations: Map<string, Rotation>,
  *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, hasMore: boolean,
@@ -42,11 +42,11 @@ export function readSchedule(answer) {
     /** @param {string} rotation */
     const sum = rotation => {
         let there = schedule.sums.get(rotation);
-        if (!there) schedule.sums.set(rotation, (there = { legs: 0, minutes: 0, kinds: new Map() }));
+        if (!there) schedule.sums.set(rotation, (there = { legs: 0, minutes: 0, first: Infinity, kinds: new Map() }));
         return there;
     };
-    for (const [rotation, legs, minutes] of answer.in_view) {
-        if (rotation) Object.assign(sum(rotation), { legs, minutes });
+    for (const [rotation, legs, minutes, first] of answer.in_view) {
+        if (rotation) Object.assign(sum(rotation), { legs, minutes, first: first * 1000 });
     }
     for (const [rotation, kind, count] of answer.violations) sum(rotation).kinds.set(kind, count);
     return schedule;
@@ -101,10 +101,11 @@ function packed(rotations) {
 /** The sums of a line's rotations.
  * @param {Line} line @param {Schedule} schedule */
 function sumOf(line, schedule) {
-    const total = { legs: 0, minutes: 0, violations: 0 };
+    const total = { legs: 0, minutes: 0, first: Infinity, violations: 0 };
     for (const { id } of line.rotations) {
         const sum = schedule.sums.get(id);
         if (!sum) continue;
+        total.first = Math.min(total.first, sum.first);
         total.legs += sum.legs;
         total.minutes += sum.minutes;
         for (const count of sum.kinds.values()) total.violations += count;
@@ -135,15 +136,13 @@ export const fliesIn = (line, from, to) => line.rotations.some(it =>
     it.first !== null && it.last !== null && it.first < to && it.last > from);
 
 /** Puts lines in order; airplanes stay before rotations without one.
- * @param {Line[]} lines @param {Schedule} schedule @param {Sorting} sorting @param {boolean} isGrouped by type
- * @param {number} from the beginning of what is in view */
-export function sortLines(lines, schedule, sorting, isGrouped, from) {
+ * @param {Line[]} lines @param {Schedule} schedule @param {Sorting} sorting @param {boolean} isGrouped by type */
+export function sortLines(lines, schedule, sorting, isGrouped) {
     /** @type {Map<Line, number>} */
     const values = new Map();
     for (const line of lines) {
         const sum = sumOf(line, schedule);
-        const first = line.rotations.find(it => it.last !== null && it.last > from)?.first ?? Infinity;
-        const value = { name: 0, type: 0, departure: Math.max(first, from - MINUTE), violations: -sum.violations, hours: -sum.minutes };
+        const value = { name: 0, type: 0, departure: sum.first, violations: -sum.violations, hours: -sum.minutes };
         values.set(line, value[sorting]);
     }
     const isByType = isGrouped || sorting === 'type';

@@ -1,6 +1,7 @@
 // Keeps what the board shows as the database has it: reads what comes into view, and what has changed.
 
 import { Days } from './days.js';
+import { needsSums } from './early.js';
 import { Reader } from './fetch.js';
 import { readSchedule } from './lines.js';
 import { OPEN } from './store.js';
@@ -112,9 +113,7 @@ export class Reading {
         const half = board.filter.length ? (to - from) / 2 : 0;
         this.#filtered = [from - half, to + half];
         const [start, end] = this.#filtered.map(isoTime);
-        // Legs are summed up only where lines go by the sums.
-        const isSummed = board.filter.length > 0 || board.sorting === 'hours';
-        const question = isSummed ? { from: start, to: end, filter: board.filter } : {};
+        const question = needsSums(board.filter, board.sorting) ? { from: start, to: end, filter: board.filter } : {};
         board.schedule = readSchedule(await board.api('lines', question));
         board.isRead = true;
         board.arrange(isSorted);

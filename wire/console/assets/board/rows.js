@@ -43,7 +43,7 @@ export class Rows {
         }
         const { only } = this;
         if (only) lines = lines.filter(line => line.rotations.some(it => only.has(it.id)));
-        lines = sortLines(lines, schedule, order.sorting, order.isGrouped, span[0]);
+        lines = sortLines(lines, schedule, order.sorting, order.isGrouped);
         if (!isSorted && places.size) {
             // What is new comes behind what was there before it.
             let place = -1;

@@ -38,7 +38,7 @@ use crate::Console;
 use crate::error::{Refusal, Result};
 use crate::login::log_in;
 use crate::logins::Visit;
-use crate::sessions::{Texts, texts};
+use crate::sessions::{Texts, settings, texts};
 
 pub(crate) use login::login_again;
 pub(crate) use samples::{Samples, sample};
@@ -180,12 +180,6 @@ async fn is_empty(visit: &Visit) -> Result<bool> {
 /// What a page says that would show something of legs.
 fn no_legs() -> Markup {
     html! { "There are no legs yet. " a href="/data" { "Load a schedule" } ", as an SSIM file or from a table." }
-}
-
-/// What the sessions of pages have set: times as `time` reads them, whatever a role is used to.
-fn settings() -> BTreeMap<String, String> {
-    let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-    [("TimeZone", "UTC"), ("DateStyle", "ISO"), ("IntervalStyle", "postgres")].map(owned).into()
 }
 
 /// The values of a row, null as nothing; those that it lacks are empty.

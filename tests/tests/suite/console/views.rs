@@ -1,0 +1,44 @@
+//! What the board shows is held against psql.
+
+use rotabase_tests::server::Server;
+
+use super::{BOARD, DAY, asked, demo_as, enter_as, look};
+
+#[test]
+fn days_are_those_of_utc_whatever_a_role_is_used_to() {
+    let server = Server::demo(DAY, &[]);
+    asked(
+        &server,
+        "ALTER ROLE anna SET DateStyle = 'German'; ALTER ROLE anna SET TimeZone = 'Pacific/Auckland'",
+    );
+    let browser = enter_as(&server, "anna", "");
+    look(&server, &browser, "from=2026-11-03T00:00");
+    let days =
+        "SELECT departure_time::date - '1970-01-01', count(*) FROM open_legs GROUP BY 1 ORDER BY 1";
+    let shown = format!("[...{BOARD}.reading.openDays].map(it => it.join('|')).sort().join('\\n')");
+    assert_eq!(browser.wait(&shown), asked(&server, days));
+}
+
+#[test]
+fn lines_are_sorted_by_their_first_departure_in_view() {
+    let (server, browser) = demo_as("anna");
+    look(&server, &browser, "from=2026-11-04T00:00&sort=departure");
+    let first = "SELECT registration FROM airplane_legs WHERE departure_time >= '2026-11-04'
+        GROUP BY 1 ORDER BY min(departure_time), 1 LIMIT 20";
+    let shown = format!("{BOARD}.lines.slice(0, 20).map(it => it.registration).join('\\n')");
+    assert_eq!(browser.wait(&shown), asked(&server, first));
+}
+
+#[test]
+fn times_with_seconds_are_kept() {
+    let (server, browser) = demo_as("anna");
+    let flight = "flight_number = 870 AND day_of_origin = '2026-11-03'";
+    asked(
+        &server,
+        &format!("UPDATE legs SET departure_time = '2026-11-03 10:00:01.5Z' WHERE {flight}"),
+    );
+    let leg = asked(&server, &format!("SELECT id FROM legs WHERE {flight}"));
+    look(&server, &browser, "from=2026-11-03T00:00");
+    let shown = format!("new Date({BOARD}.leg('{leg}').departure / 1000).toISOString()");
+    assert_eq!(browser.wait(&shown), "2026-11-03T10:00:01.500Z");
+}
