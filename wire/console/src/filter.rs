@@ -11,7 +11,8 @@ pub(crate) struct Word {
     value: String,
 }
 
-/// What legs are looked for by: the kind of a word, and the condition for a value.
+/// What legs are looked for by: the kind of a word, and its condition. `(*)` stands for the list of all values; a condition
+/// with `?` is repeated for each, which has a subquery asked row by row.
 const CONDITIONS: [(&str, &str); 8] = [
     ("carrier", "carrier = ?"),
     ("service", "service_type = ?"),
@@ -19,13 +20,18 @@ const CONDITIONS: [(&str, &str); 8] = [
     ("airport", "? IN (departure_airport, arrival_airport)"),
     (
         "registration",
-        "rotation_id IN (SELECT rotation_id FROM airplane_rotations WHERE registration = ?)",
+        "rotation_id IN (SELECT rotation_id FROM airplane_rotations WHERE registration IN (*))",
     ),
-    ("violations", "rotation_id IN (SELECT rotation_id FROM schedule_violations WHERE kind = ?)"),
+    (
+        "violations",
+        "rotation_id IN (SELECT rotation_id FROM schedule_violations WHERE kind IN (*))",
+    ),
     ("changed since", "id IN (SELECT leg_id FROM changes_since(?))"),
+    // What others have loaded before a planner's first change of the week need not be gone through.
     (
         "changed by",
-        "id IN (SELECT leg_id FROM changes_since(now() - interval '7 days') WHERE changed_by = ?)",
+        "id IN (SELECT leg_id FROM changes_since((SELECT coalesce(min(changed_at), now()) - interval '1 microsecond' \
+         FROM changes WHERE changed_at > now() - interval '7 days' AND changed_by IN (*))) WHERE changed_by IN (*))",
     ),
 ];
 
@@ -37,11 +43,9 @@ pub(crate) fn condition(words: &[Word]) -> Result<Option<String>> {
     let mut kinds = Vec::new();
     for (kind, condition) in CONDITIONS {
         let of_kind = words.iter().filter(|word| word.kind == kind);
-        let any: Vec<String> = of_kind.map(|word| one(condition, word)).collect();
-        match any.as_slice() {
-            [] => {}
-            [one] => kinds.push(one.clone()),
-            _ => kinds.push(format!("({})", any.join(" OR "))),
+        let values: Vec<&str> = of_kind.map(|word| word.value.as_str()).collect();
+        if !values.is_empty() {
+            kinds.push(any_of(kind, condition, &values));
         }
     }
     if let Some(word) = words.iter().find(|word| !CONDITIONS.iter().any(|(it, _)| *it == word.kind))
@@ -51,12 +55,17 @@ pub(crate) fn condition(words: &[Word]) -> Result<Option<String>> {
     Ok(Some(kinds.join(" AND ")).filter(|condition| !condition.is_empty()))
 }
 
-fn one(condition: &str, word: &Word) -> String {
-    if word.kind == "violations" && word.value == ANY {
+fn any_of(kind: &str, condition: &str, values: &[&str]) -> String {
+    if kind == "violations" && values.contains(&ANY) {
         return "rotation_id IN (SELECT rotation_id FROM schedule_violations)".to_owned();
     }
-    let quoted = format!("'{}'", word.value.replace('\'', "''"));
-    condition.replace('?', &quoted)
+    let quoted: Vec<String> =
+        values.iter().map(|it| format!("'{}'", it.replace('\'', "''"))).collect();
+    if condition.contains('*') {
+        return condition.replace('*', &quoted.join(", "));
+    }
+    let each: Vec<String> = quoted.iter().map(|it| condition.replace('?', it)).collect();
+    if each.len() == 1 { each.concat() } else { format!("({})", each.join(" OR ")) }
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use uuid::Uuid;
 
 use crate::error::Result;
 use crate::lines::TO_2000;
@@ -204,7 +205,7 @@ fn days(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<
             else {
                 continue;
             };
-            let Some(place) = places.get(&rotation.to_string()) else { continue };
+            let Some(place) = places.get(rotation) else { continue };
             let at = usize::from(*place) * width + usize::try_from(day(row) - first).unwrap_or(0);
             minutes[at] = whole(*block);
             legs[at] = u8::try_from(*count).unwrap_or(u8::MAX);
@@ -235,9 +236,8 @@ fn since_1970(day: i32) -> i32 {
     i32::try_from(i64::from(day) + UNIX_DAYS).unwrap_or(i32::MAX)
 }
 
-fn places(rotations: &[String]) -> BTreeMap<String, u16> {
-    let place = |(place, id): (usize, &String)| (id.clone(), u16::try_from(place).unwrap_or(OPEN));
-    rotations.iter().enumerate().map(place).collect()
+fn places(rotations: &[String]) -> BTreeMap<Uuid, u16> {
+    (0..OPEN).zip(rotations).filter_map(|(place, id)| Some((id.parse().ok()?, place))).collect()
 }
 
 /// Codes that occur, each once.
@@ -289,7 +289,7 @@ impl Columns {
 fn put_leg(
     columns: &mut Columns,
     row: &[Datum],
-    places: &BTreeMap<String, u16>,
+    places: &BTreeMap<Uuid, u16>,
     codes: &mut Codes,
     in_minutes: bool,
 ) {
@@ -303,7 +303,7 @@ fn put_leg(
             (_, Datum::TimestampTz(at)) => columns.put(column, &exact(at + TO_2000).to_le_bytes()),
             (_, Datum::Date(day)) => columns.put(column, &since_1970(*day).to_le_bytes()),
             ("rotation", Datum::Uuid(id)) => {
-                let place = places.get(&id.to_string()).copied().unwrap_or(OPEN);
+                let place = places.get(id).copied().unwrap_or(OPEN);
                 columns.put(column, &place.to_le_bytes());
             }
             ("rotation", _) => columns.put(column, &OPEN.to_le_bytes()),

@@ -2,7 +2,7 @@
 
 use rotabase_tests::server::Server;
 
-use super::{BOARD, DAY, asked, demo_as, enter_as, look};
+use super::{BOARD, Client, DAY, asked, demo_as, enter_as, look};
 
 #[test]
 fn days_are_those_of_utc_whatever_a_role_is_used_to() {
@@ -41,4 +41,23 @@ fn times_with_seconds_are_kept() {
     look(&server, &browser, "from=2026-11-03T00:00");
     let shown = format!("new Date({BOARD}.leg('{leg}').departure / 1000).toISOString()");
     assert_eq!(browser.wait(&shown), "2026-11-03T10:00:01.500Z");
+}
+
+#[test]
+fn words_of_one_kind_find_the_lines_of_any() {
+    let (server, browser) = demo_as("anna");
+    let shown = |filter: &str| {
+        look(&server, &browser, &format!("from=2026-11-03T00:00&{filter}"));
+        browser.wait(&format!("{BOARD}.lines.map(it => it.registration).join(' ')"))
+    };
+    assert_eq!(shown("filter=registration:D-RBAB&filter=registration:D-RBCA"), "D-RBAB D-RBCA");
+    for (role, airplane) in [("carl", "D-RBAC"), ("dora", "D-RBAD")] {
+        asked(&server, &format!("CREATE ROLE {role} LOGIN SUPERUSER"));
+        let change = format!(
+            "UPDATE legs SET service_type = 'C' WHERE id IN (SELECT id FROM airplane_legs WHERE registration = '{airplane}')"
+        );
+        assert_eq!(Client::with_key(&server, role).sql(&change).status, 200);
+    }
+    assert_eq!(shown("filter=changed by:carl"), "D-RBAC");
+    assert_eq!(shown("filter=changed by:carl&filter=changed by:dora"), "D-RBAC D-RBAD");
 }
