@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use axum::extract::WebSocketUpgrade;
 use axum::extract::ws::{Message, WebSocket};
+use axum::extract::{Query, WebSocketUpgrade};
 use axum::response::Response;
 use parking_lot::Mutex;
 use rotabase_database::Database;
@@ -14,6 +14,7 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AggregateId, Schedule};
+use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::broadcast::{self, error::RecvError};
 
@@ -32,70 +33,83 @@ const GATHERED_FOR: Duration = Duration::from_millis(100);
 /// How often it is looked whether the login still holds.
 const CHECKED_EVERY: Duration = Duration::from_secs(30);
 
-/// Tells a board to read everything again.
-const RELOAD: &str = r#"{"reload":true}"#;
-
 type Notes = broadcast::Sender<Arc<str>>;
 
 /// Follows the events of a database for all boards.
 pub(crate) struct Live {
     database: Database,
-    notes: Arc<Mutex<Option<Notes>>>,
+    followed: Arc<Mutex<Option<Followed>>>,
+}
+
+struct Followed {
+    notes: Notes,
+    /// Where the next note begins.
+    told: Positions,
 }
 
 impl Live {
     pub(crate) fn new(database: Database) -> Self {
-        Self { database, notes: Arc::default() }
+        Self { database, followed: Arc::default() }
     }
 
-    /// The notes from now on.
-    fn listen(&self) -> broadcast::Receiver<Arc<str>> {
-        let mut notes = self.notes.lock();
-        if let Some(notes) = &*notes {
-            return notes.subscribe();
-        }
-        let (sender, receiver) = broadcast::channel(WAITING_MAX);
-        *notes = Some(sender.clone());
-        let (database, shared) = (self.database.clone(), Arc::clone(&self.notes));
-        tokio::spawn(async move {
-            if let Err(error) = follow(&database, &sender, &shared).await {
-                tracing::warn!(%error, "could not follow the events for the console");
-                *shared.lock() = None;
-            }
+    /// What every statement sees from now on.
+    pub(crate) fn positions(&self) -> Positions {
+        self.database.projections().positions()
+    }
+
+    /// The notes from now on, and where they begin.
+    fn listen(&self) -> (broadcast::Receiver<Arc<str>>, Positions) {
+        let mut followed = self.followed.lock();
+        let followed = followed.get_or_insert_with(|| {
+            let told = self.positions();
+            let (database, shared) = (self.database.clone(), Arc::clone(&self.followed));
+            let positions = told.clone();
+            tokio::spawn(async move {
+                if let Err(error) = follow(&database, positions, &shared).await {
+                    tracing::warn!(%error, "could not follow the events for the console");
+                    *shared.lock() = None;
+                }
+            });
+            Followed { notes: Notes::new(WAITING_MAX), told }
         });
-        receiver
+        (followed.notes.subscribe(), followed.told.clone())
     }
 }
 
 async fn follow(
     database: &Database,
-    notes: &Notes,
-    shared: &Mutex<Option<Notes>>,
+    mut positions: Positions,
+    shared: &Mutex<Option<Followed>>,
 ) -> std::result::Result<(), rotabase_engine::db::StoreError> {
-    let mut positions = database.projections().positions();
     let mut events = database.subscribe(&positions);
-    loop {
+    while shared.lock().take_if(|it| it.notes.receiver_count() == 0).is_none() {
         let Ok(entries) = tokio::time::timeout(CHECKED_EVERY, events.next()).await else {
-            let mut shared = shared.lock();
-            if notes.receiver_count() == 0 {
-                *shared = None;
-                return Ok(());
-            }
             continue;
         };
         let mut note = Note::default();
         note.add(&entries?, &mut positions);
         tokio::time::sleep(GATHERED_FOR).await;
-        loop {
+        // Writers that never pause must not hold a note back.
+        let until = Instant::now() + GATHERED_FOR;
+        while Instant::now() < until {
             let more = events.read().await?;
             if more.is_empty() {
                 break;
             }
             note.add(&more, &mut positions);
         }
-        // Nobody may listen any more, which the next pause shows.
-        let _ = notes.send(note.text(&positions).into());
+        if let Some(followed) = &mut *shared.lock() {
+            followed.told.clone_from(&positions);
+            // Nobody may listen any more, which the next round shows.
+            let _ = followed.notes.send(note.text(&positions).into());
+        }
     }
+    Ok(())
+}
+
+/// Tells a board to read everything again.
+fn reload(positions: &Positions) -> String {
+    json!({ "reload": true, "position": positions.to_string() }).to_string()
 }
 
 /// What has changed.
@@ -116,6 +130,7 @@ impl Note {
                 let user = committed.entry.metadata.get(usize::from(first.metadata));
                 let user = user.map(|it| it.user.clone()).unwrap_or_default();
                 match Schedule::decode_id(first.aggregate) {
+                    Ok(AggregateId::Rotation(_)) if self.rotations.len() > ROTATIONS_MAX => {}
                     Ok(AggregateId::Rotation(id)) => {
                         self.rotations.insert(id.0.to_string(), user);
                     }
@@ -134,7 +149,7 @@ impl Note {
 
     fn text(&self, positions: &Positions) -> String {
         if self.rotations.len() > ROTATIONS_MAX {
-            return RELOAD.to_owned();
+            return reload(positions);
         }
         let Self { rotations, kinds } = self;
         json!({ "rotations": rotations, "kinds": kinds, "position": positions.to_string() })
@@ -142,24 +157,42 @@ impl Note {
     }
 }
 
+/// What a board knows when it begins to listen.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Known {
+    /// A position that all it has read covers.
+    after: Option<String>,
+}
+
 /// Tells a board until it goes away, or its login ends.
-pub(crate) async fn answer(visit: Visit, upgrade: WebSocketUpgrade) -> Result<Response> {
+pub(crate) async fn answer(
+    visit: Visit,
+    Query(known): Query<Known>,
+    upgrade: WebSocketUpgrade,
+) -> Result<Response> {
     const SQL: &str = "SELECT has_table_privilege('legs', 'SELECT')";
     let may_read = visit.rows(SQL, Vec::new()).await?;
     if may_read.first().and_then(|row| row.first()) != Some(&Some("t".to_owned())) {
         return Err(Refusal::forbidden("permission denied for table legs"));
     }
-    Ok(upgrade.on_upgrade(move |socket| tell(visit, socket)))
+    let after = known.after.map(|text| text.parse::<Positions>()).transpose();
+    let after = after.map_err(|error| Refusal::malformed(error.to_string()))?;
+    Ok(upgrade.on_upgrade(move |socket| tell(visit, after, socket)))
 }
 
-async fn tell(visit: Visit, mut socket: WebSocket) {
-    let mut notes = visit.console.shared.live.listen();
+async fn tell(visit: Visit, after: Option<Positions>, mut socket: WebSocket) {
+    let live = &visit.console.shared.live;
+    let (mut notes, told) = live.listen();
+    let has_missed = after.is_some_and(|after| !after.covers(&told));
+    if has_missed && socket.send(Message::text(reload(&told))).await.is_err() {
+        return;
+    }
     let mut checks = tokio::time::interval(CHECKED_EVERY);
     loop {
         let text = tokio::select! {
             note = notes.recv() => match note {
                 Ok(text) => text.to_string(),
-                Err(RecvError::Lagged(_)) => RELOAD.to_owned(),
+                Err(RecvError::Lagged(_)) => reload(&live.positions()),
                 Err(RecvError::Closed) => return,
             },
             said = socket.recv() => match said {

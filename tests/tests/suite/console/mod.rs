@@ -3,6 +3,7 @@
 mod cluster;
 mod doors;
 mod jobs;
+mod live;
 mod modules;
 mod others;
 mod pages;

@@ -318,8 +318,12 @@ export class Board extends EventTarget {
     arrange(isSorted = true) {
         colourBy(this.colours, this);
         const order = { sorting: this.sorting, isGrouped: this.isGrouped, isFiltered: this.filter.length > 0 };
+        const places = () => this.rows.rows.map(it => it.line?.id).join(' ');
+        const before = places();
         this.rows.take(this.schedule, order, this.span, isSorted);
-        this.sheet.clear();
+        // Lines that stay where they are do not blink.
+        if (isSorted || places() !== before) this.sheet.clear();
+        else this.sheet.renew();
         this.dispatchEvent(new Event('lines'));
         this.moved();
     }

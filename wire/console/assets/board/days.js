@@ -13,6 +13,9 @@ export class Days {
     /** @type {Set<string>} */
     #asked = new Set();
     #isRunning = false;
+    /** What was wanted last, which is read behind what is on its way.
+     * @type {[string[], number, number]} */
+    #wanted = [[], 0, 0];
 
     /**
      * @param {import('./fetch.js').Remote} remote @param {(rotations: string[]) => void} arrived
@@ -29,6 +32,7 @@ export class Days {
      * @param {string[]} rotations most important first @param {number} from @param {number} to of the season
      */
     async want(rotations, from, to) {
+        this.#wanted = [rotations, from, to];
         const missing = rotations.filter(it => !this.#asked.has(it)).slice(0, ROTATIONS_MAX);
         if (!missing.length || this.#isRunning) return;
         this.#isRunning = true;
@@ -44,7 +48,7 @@ export class Days {
         } finally {
             this.#isRunning = false;
         }
-        await this.want(rotations, from, to);
+        await this.want(...this.#wanted);
     }
 
     /** @param {ArrayBuffer} buffer */

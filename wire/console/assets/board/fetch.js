@@ -209,8 +209,9 @@ export class Reader {
         running.controller.abort();
     }
 
-    /** Gives up everything, for another plan. */
-    stop() {
-        for (const running of [...this.#running]) this.#end(running);
+    /** Gives up questions whose answers would be out of date.
+     * @param {ReadonlySet<string>} [keys] all if not given */
+    stop(keys) {
+        for (const running of this.#running.filter(it => !keys || it.keys.some(key => keys.has(key)))) this.#end(running);
     }
 }

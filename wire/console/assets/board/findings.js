@@ -13,6 +13,7 @@ const SQL = `SELECT v.kind, v.rotation_id, v.leg_id, v.other_leg_id, extract(epo
     FROM schedule_violations v JOIN legs l
         ON l.id = CASE WHEN v.kind = 'airplane' THEN coalesce(v.other_leg_id, v.leg_id) ELSE v.leg_id END
     ORDER BY l.departure_time, v.leg_id`;
+const COUNT = 'SELECT count(*) FROM schedule_violations';
 
 export class Findings {
     /** By time.
@@ -20,14 +21,14 @@ export class Findings {
     all = [];
     /** @type {Map<string, Finding[]>} */
     #byRotation = new Map();
-    /** Whether there are more than one answer holds. */
-    hasMore = false;
+    /** How many there are, which may be more than one answer holds. */
+    count = 0;
     isRead = false;
 
     /** @param {import('./fetch.js').Remote} remote */
     async read(remote) {
         const answer = await remote.json('sql', { sql: SQL });
-        this.hasMore = answer.has_more;
+        this.count = answer.has_more ? Number((await remote.rows(COUNT))[0]?.[0]) : answer.rows.length;
         this.all = answer.rows.map((/** @type {string[]} */ [kind, rotation, leg, other, seconds, own]) => ({
             kind, rotation: rotation ?? own ?? null, leg, other: other ?? null, time: Number(seconds) * 1e6,
         }));

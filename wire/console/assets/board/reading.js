@@ -1,5 +1,6 @@
 // Keeps what the board shows as the database has it: reads what comes into view, and what has changed.
 
+import { showViolations } from '../pages/parts.js';
 import { Days } from './days.js';
 import { needsSums } from './early.js';
 import { Reader } from './fetch.js';
@@ -15,10 +16,16 @@ const ASKS_AFTER = 60;
 const RESTS_AFTER = 160;
 
 const OPEN_DAYS = 'SELECT departure_time::date, count(*) FROM open_legs GROUP BY 1';
+const ROTATIONS = `SELECT id, name, floor(extract(epoch FROM first_departure) * 1000), floor(extract(epoch FROM last_arrival) * 1000)
+    FROM rotations WHERE id = ANY ($1::uuid[])`;
 
 export class Reading {
     #asking = 0;
     #resting = 0;
+    /** The number of the last question for lines, and of the one whose answer is shown. */
+    #lines = { asked: 0, shown: 0 };
+    /** The newest reading of the season's findings, and whether it still waits for the one before it. */
+    #findings = { read: Promise.resolve(), isWaiting: false };
     /** What lines were filtered by legs of.
      * @type {[number, number]} */
     #filtered = [0, 0];
@@ -114,13 +121,27 @@ export class Reading {
         this.#filtered = [from - half, to + half];
         const [start, end] = this.#filtered.map(isoTime);
         const question = needsSums(board.filter, board.sorting) ? { from: start, to: end, filter: board.filter } : {};
-        board.schedule = readSchedule(await board.api('lines', question));
+        const number = ++this.#lines.asked;
+        const answer = await board.api('lines', question);
+        if (number > this.#lines.shown) [board.schedule, this.#lines.shown] = [readSchedule(answer), number];
         board.isRead = true;
         board.arrange(isSorted);
     }
 
-    /** Reads what is said of the whole season. */
-    async findings() {
+    /** Reads what is said of the whole season, one reading at a time however many changes come. */
+    findings() {
+        const state = this.#findings;
+        if (!state.isWaiting) {
+            state.isWaiting = true;
+            state.read = state.read.then(() => {
+                state.isWaiting = false;
+                return this.#readFindings();
+            });
+        }
+        return state.read;
+    }
+
+    async #readFindings() {
         const { board } = this;
         try {
             const [rows] = await Promise.all([board.remote.rows(OPEN_DAYS), board.findings.read(board.remote)]);
@@ -129,6 +150,7 @@ export class Reading {
             return board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
         }
         board.findings.isRead = true;
+        if (!board.remote.asOf) showViolations(board.findings.count);
         board.scene.entitle();
         board.sheet.heads.renew(null);
         if (board.isFar) board.sheet.plan.renew(null);
@@ -144,14 +166,51 @@ export class Reading {
         const { board } = this;
         board.remote.follow(note?.position);
         const rotations = note && (Array.isArray(note.rotations) ? note.rotations : Object.keys(note.rotations ?? {}));
-        const isKnown = rotations?.every(id => board.schedule.rotations.has(id));
-        board.store.outdate(rotations && [...rotations, OPEN]);
-        this.days.outdate(rotations);
-        if (!isKnown || note?.kinds?.some(it => it !== 'open')) await this.lines(false);
-        this.look();
+        // Airports and airplanes have minimums, which any line may go by.
+        const some = note?.kinds?.some(it => it !== 'open') ? undefined : rotations;
+        // What lies between two rotations of an airplane is read with the earlier one.
+        this.#outdate(some && [OPEN, ...some.flatMap(id => board.rows.lineOf(id)?.rotations.map(it => it.id) ?? id)]);
+        if (!some || await this.#areOther(some)) {
+            await this.lines(false);
+            this.look();
+        }
         await this.reader.settled();
-        void this.findings();
+        void this.#followDesignators();
         await board.settled();
+    }
+
+    /**
+     * Has legs read again.
+     * @param {string[]} [keys] rotations or OPEN; all if not given
+     */
+    #outdate(keys) {
+        this.board.store.outdate(keys);
+        this.reader.stop(keys && new Set(keys));
+        this.days.outdate(keys);
+        this.look();
+    }
+
+    /**
+     * Whether rotations are new or gone, or have other names, beginnings or ends than their lines go by.
+     * @param {string[]} ids
+     */
+    async #areOther(ids) {
+        const { remote, schedule: { rotations } } = this.board;
+        const rows = ids.length ? await remote.rows(ROTATIONS, [ids]) : [];
+        return rows.length !== new Set(ids.filter(id => rotations.has(id))).size || rows.some(([id, name, first, last]) => {
+            const known = rotations.get(id ?? '');
+            return !known || known.name !== name || (known.first ?? 0) !== Number(first) * 1000 || (known.last ?? 0) !== Number(last) * 1000;
+        });
+    }
+
+    /** Reads the findings, and legs of any rotation that a change has made share their designator, or no longer. */
+    async #followDesignators() {
+        const shared = () => new Map(this.board.findings.all.filter(it => it.kind === 'designator').map(it => [it.leg, it.rotation]));
+        const before = shared();
+        await this.findings();
+        const after = shared();
+        const changed = [...before, ...after].filter(([leg]) => before.has(leg) !== after.has(leg));
+        if (changed.length) this.#outdate(changed.map(([, rotation]) => rotation ?? OPEN));
     }
 
     /** Forgets everything, for another plan. */

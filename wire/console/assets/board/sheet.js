@@ -172,6 +172,11 @@ export class Sheet {
         this.#sharpen();
     }
 
+    /** Has all pictures drawn again; the old ones stay until then. */
+    renew() {
+        for (const strips of [this.plan, this.pool, this.heads]) strips.renew(null);
+    }
+
     /** Has a frame drawn.
      * @param {boolean} [isTopAlone] */
     request(isTopAlone = false) {

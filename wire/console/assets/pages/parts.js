@@ -65,6 +65,15 @@ export async function part(address, options) {
     return content;
 }
 
+/**
+ * Shows in the head how many violations there are.
+ * @param {number} count
+ */
+export function showViolations(count) {
+    const shown = Object.assign(document.createElement('b'), { className: 'count', textContent: count.toLocaleString('en') });
+    document.querySelector('nav a[href="/violations"]')?.replaceChildren('Violations', ...count ? [' ', shown] : []);
+}
+
 /** Counts the violations in the head anew, after something was changed without leaving the page. */
 export async function countAgain() {
     const link = 'a[href="/violations"]';

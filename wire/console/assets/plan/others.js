@@ -68,7 +68,9 @@ export class Others {
     /** Listens for as long as the page is there. */
     listen() {
         const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
-        const socket = new WebSocket(`${scheme}://${location.host}/api/live`);
+        // The board has begun to read when its page was made; the server says if anything has changed since.
+        const after = this.#hasBeenOn ? '' : `?after=${document.getElementById('board')?.dataset.position ?? ''}`;
+        const socket = new WebSocket(`${scheme}://${location.host}/api/live${after}`);
         const { state } = this.board.parts;
         socket.addEventListener('open', () => {
             this.#pause = PAUSE_MIN;
@@ -133,11 +135,14 @@ export class Others {
             for (let note = this.#waiting; note; note = this.#waiting) {
                 this.#waiting = null;
                 const before = this.#seen(note);
+                this.board.remote.follow(note.position);
                 await this.board.refresh(note.reload ? undefined : note);
                 this.#mark(before, note);
             }
-        } catch {
-            // The board has said what is wrong; the next note reads again.
+        } catch (error) {
+            this.board.fail(/** @type {import('../board/fetch.js').ApiError} */ (error));
+            // The next note has everything read again.
+            this.#waiting = { ...this.#waiting, reload: true };
         } finally {
             this.#isReading = false;
         }
