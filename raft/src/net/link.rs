@@ -66,8 +66,6 @@ pub(super) struct Link {
 /// A connection that works, as far as is known.
 #[derive(Debug)]
 pub(super) struct Live {
-    /// The version of the protocol that is spoken.
-    pub(super) version: u16,
     outbox: Outbox,
     traffic: Arc<Traffic>,
     waiting: Mutex<Waiting>,
@@ -234,8 +232,10 @@ impl Link {
         traffic: Arc<Traffic>,
         shared: &Weak<Shared>,
     ) -> io::Error {
+        if let Some(shared) = shared.upgrade() {
+            shared.spoken.note(self.target, version);
+        }
         let live = Arc::new(Live {
-            version,
             outbox: Outbox::default(),
             traffic,
             waiting: Mutex::default(),

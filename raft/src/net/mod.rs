@@ -26,6 +26,7 @@ pub mod host;
 mod link;
 mod message;
 pub mod outbox;
+mod spoken;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -44,7 +45,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use parking_lot::{Mutex, RwLock};
-use rotabase_engine::db::Reserve;
+use rotabase_engine::db::{Reserve, StoreError};
 use rotabase_engine::position::ShardId;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -57,9 +58,11 @@ use self::frame::kind;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, Live, STREAM_WINDOW, Streaming};
 use self::message::{Address, Streamed, Transferred};
+use self::spoken::Spoken;
 use crate::metrics::add;
 use crate::remote::codec::{Codec, unpack};
 use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
+use crate::storage::shard_log::ShardLog;
 use crate::transport::{AppendAnswers, CallError, Replica, Route, Transport, unreachable};
 use crate::transport::{CallFailure, Service};
 
@@ -149,6 +152,7 @@ struct Shared {
     shards: u16,
     machine: MachineId,
     versions: Versions,
+    spoken: Spoken,
     security: Arc<dyn Security>,
     members: RwLock<Members>,
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
@@ -194,6 +198,7 @@ impl Network {
             shards: identity.shards,
             machine: identity.machine,
             versions,
+            spoken: Spoken::default(),
             security,
             members: RwLock::default(),
             replicas: RwLock::default(),
@@ -279,9 +284,14 @@ impl Network {
     }
 
     /// The version of the protocol that all members speak: what came with a later one is neither sent nor written to a
-    /// log yet. Nobody knows with which program a member comes back that is not connected, so it speaks the oldest.
+    /// log yet. A member that is not connected counts with what it has spoken last, and one that never was with the oldest.
     pub fn level(&self) -> u16 {
         self.shared.level()
+    }
+
+    /// Keeps beside a log what members have spoken, for the next start. It comes before members are set.
+    pub fn keep_versions_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
+        self.shared.spoken.keep_in(log)
     }
 
     /// What was sent so far.
@@ -370,12 +380,11 @@ impl Shared {
         Some(Rejection { removed, reason })
     }
 
-    fn level(self: &Arc<Self>) -> u16 {
+    fn level(&self) -> u16 {
         let members: Vec<MachineId> = self.members.read().keys().copied().collect();
         let Versions { oldest, newest } = self.versions;
         let others = members.into_iter().filter(|machine| *machine != self.machine);
-        let spoken =
-            |machine| self.live(machine, Purpose::Data).map_or(oldest, |live| live.version);
+        let spoken = |machine| self.spoken.by(machine).unwrap_or(oldest).clamp(oldest, newest);
         others.map(spoken).min().unwrap_or(newest)
     }
 

@@ -95,9 +95,17 @@ async fn a_cluster_speaks_a_new_version_once_all_machines_do() {
         machines.meet().await;
         Machines::agree(&machines.networks, if id == 3 { 5 } else { 4 }).await;
     }
-    // With which program it comes back is not known.
-    machines.networks[2].stop().await;
-    Machines::agree(&machines.networks[..2], 4).await;
+    // One that is down counts with what it has spoken last.
+    for (next_program, level) in [(released, 5), (next, 4)] {
+        machines.networks[2].stop().await;
+        eventually("it is missed", || {
+            machines.networks[..2].iter().all(|it| !it.reaches(MachineId(3)))
+        })
+        .await;
+        assert_eq!(machines.networks[0].level(), level);
+        machines.upgrade(3, next_program).await;
+        machines.meet().await;
+    }
     machines.upgrade(3, speaks(5, 6)).await;
     Machines::agree(&machines.networks, 5).await;
     machines.stop().await;

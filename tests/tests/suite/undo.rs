@@ -1,6 +1,6 @@
 //! `CALL undo(..)`: what a change found is put back, whatever others have done beside it.
 
-use rotabase_tests::cluster::Cluster;
+use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
 
@@ -281,4 +281,28 @@ async fn sessions_undo_at_once_through_three_nodes() {
         talks[0].run(&leg(Some(R2), hour + 10, hour, "FRA", "MUC")).await;
     }
     undo_at_once(talks).await;
+}
+
+#[test]
+fn notes_and_undo_need_no_more_than_a_majority() {
+    let mut cluster = Cluster::start(3);
+    cluster.kill(3);
+    for code in ["FRA", "MUC"] {
+        let ask = |sql: &str| cluster.node(1).psql(sql);
+        eventually("two nodes go on", || {
+            let printed =
+                ask("SET rotabase.consistency = 'strong'; SELECT count(*) + 7 FROM airports");
+            if printed.out.contains('7') { Ok(()) } else { Err(printed.out) }
+        });
+        ask(&format!(
+            "SET rotabase.note = '{code}'; INSERT INTO airports (code) VALUES ('{code}')"
+        ))
+        .expect_success();
+        let id = ask(&format!("SELECT id FROM changes WHERE note = '{code}'")).expect_success();
+        ask(&undo(&[id.trim()])).expect_success();
+        assert_eq!(ask("SELECT count(*) FROM airports").expect_success().trim(), "0");
+        // A node that starts anew has not met the third one since.
+        cluster.kill(1);
+        cluster.restart(1);
+    }
 }
