@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 
 use maud::{Markup, html};
 use rotabase_database::session::Session;
+use rotabase_queries::error::SqlError;
 
 use super::{array, counted, time, values};
 use crate::sessions::texts;
 
 /// How long the flights may be looked at. A schedule that takes longer has too many of them to be compared.
 const TIMEOUT: &str = "3s";
+
+/// The legs of carriers beyond which nobody waits to find that out.
+const LEGS_MAX: u64 = 300_000;
 
 /// The flights that are shown.
 const FLIGHTS_MAX: usize = 100;
@@ -30,14 +34,18 @@ pub(super) struct Series {
 /// All flights of some carriers.
 pub(super) type Flights = BTreeMap<Flight, Vec<Series>>;
 
+/// Whether there are carriers, with few enough legs for their flights to be compared.
+pub(super) async fn are_few(session: &mut Session, carriers: &str) -> Result<bool, SqlError> {
+    const LEGS: &str = "SELECT 1 FROM legs WHERE carrier = ANY ($1) HAVING count(*) > $2";
+    let parameters = [array(carriers.split(',')), Some(LEGS_MAX.to_string())];
+    Ok(!carriers.is_empty() && texts(session, LEGS, &parameters).await?.is_empty())
+}
+
 /// Reads the flights of carriers. There are none if that takes too long; a block that the session is in has failed then.
 pub(super) async fn read(session: &mut Session, carriers: &str) -> Option<Flights> {
     const FLIGHTS: &str = "SELECT carrier, flight_number, suffix, departure_airport, arrival_airport, departure_time::time,
             arrival_time::time, aircraft_type, count(*), min(day_of_origin), max(day_of_origin)
         FROM legs WHERE carrier = ANY ($1) GROUP BY 1, 2, 3, 4, 5, 6, 7, 8";
-    if carriers.is_empty() {
-        return None;
-    }
     session.run_text(&format!("SET statement_timeout = '{TIMEOUT}'"), &[], 0).await.ok()?;
     let rows = texts(session, FLIGHTS, &[array(carriers.split(','))]).await;
     let _ = session.run_text("SET statement_timeout = 0", &[], 0).await;

@@ -100,7 +100,8 @@ async fn try_out(
     body: Body,
 ) -> std::result::Result<Loaded, SqlError> {
     let violations = effects::violations(session).await?;
-    let before = flights::read(session, carriers).await;
+    let are_few = flights::are_few(session, carriers).await?;
+    let before = if are_few { flights::read(session, carriers).await } else { None };
     let there = count(session, table).await?;
     session.run_text("BEGIN", &[], 0).await?;
     let rows = count_of(&copy(session, sql, body).await?);
