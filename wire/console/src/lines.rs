@@ -15,8 +15,8 @@ use crate::filter::{Word, condition};
 use crate::logins::Visit;
 use crate::sessions::{Plan, Told, ask};
 
-/// The rotations that a board may have.
-const ROTATIONS_MAX: usize = 20_000;
+/// The rotations that a board may have: weekly ones of 3,000 airplanes for a season.
+const ROTATIONS_MAX: usize = 100_000;
 
 /// Microseconds from 1970 to 2000.
 pub(crate) const TO_2000: i64 = UNIX_DAYS * 86_400_000_000;

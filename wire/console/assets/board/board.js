@@ -31,7 +31,7 @@ const HOUR_WIDTH = 26;
 export class Board extends EventTarget {
     scale = new Scale(Math.floor(Date.now() / 86400e3) * DAY, HOUR / HOUR_WIDTH);
     store = new Store();
-    remote = new Remote();
+    remote = new Remote(isWaiting => void (this.parts.waiting.hidden = !isWaiting));
     findings = new Findings();
     rows = new Rows();
     schedule = readSchedule({ airports: [], airplanes: [], rotations: [], flown: [], in_view: [], violations: [] });

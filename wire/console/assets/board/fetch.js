@@ -36,6 +36,9 @@ export class ApiError extends Error {
     }
 }
 
+/** How long a question may take before the planner is told that the board waits, in milliseconds. */
+const LATE_AFTER = 400;
+
 /** The server, and how much of the log the browser has seen. */
 export class Remote {
     /** @type {Map<string, number>} */
@@ -43,6 +46,25 @@ export class Remote {
     /** An instant of the past that is looked at.
      * @type {string|null} */
     asOf = null;
+    /** @type {Set<Promise<Response>>} */
+    #late = new Set();
+
+    /** @param {(isWaiting: boolean) => void} waits hears whether any answer is late */
+    constructor(waits) {
+        this.waits = waits;
+    }
+
+    /** @param {Promise<Response>} answer */
+    #watch(answer) {
+        const timer = setTimeout(() => {
+            this.#late.add(answer);
+            this.waits(true);
+        }, LATE_AFTER);
+        return answer.finally(() => {
+            clearTimeout(timer);
+            if (this.#late.delete(answer)) this.waits(this.#late.size > 0);
+        });
+    }
 
     /** Has later answers cover this position.
      * @param {string|null|undefined} position */
@@ -67,7 +89,7 @@ export class Remote {
         if (body) request.body = JSON.stringify(this.asOf ? { as_of: this.asOf, ...body } : body);
         if (signal) request.signal = signal;
         const early = takeEarly(path, body ? String(request.body) : undefined);
-        const answer = await (early ?? fetch(`/api/${path}`, request)).catch(error => {
+        const answer = await this.#watch(early ?? fetch(`/api/${path}`, request)).catch(error => {
             if (error.name === 'AbortError') throw error;
             throw new ApiError(0, { message: 'The server cannot be reached.' });
         });

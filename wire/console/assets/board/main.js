@@ -19,9 +19,6 @@ import { attachTools } from './tools.js';
 import { attachScrollbar, attachWheel } from './wheel.js';
 import { attach } from '../plan/main.js';
 
-/** How long the schedule may take before the board says that it is being read, in milliseconds. */
-const SAYS_AFTER = 400;
-
 const element = document.getElementById('board');
 if (element) {
     const board = new Board(element);
@@ -67,16 +64,15 @@ async function begin(board) {
 async function start(board, isPlaced) {
     const { reading } = board;
     board.me = await board.api('me');
-    const waiting = setTimeout(() => board.say('Reading the schedule …'), SAYS_AFTER);
-    let refusal = '';
     await board.readLines().catch(error => {
         // An address may hold a filter that means nothing.
         if (!board.filter.length || error.status !== 400) throw error;
-        refusal = `All lines are shown: ${error.message}`;
+        board.say(`All lines are shown: ${error.message}`);
         board.filter = [];
         return board.readLines();
-    }).finally(() => clearTimeout(waiting));
-    board.say(refusal);
+    });
+    const { hasMore, rotations } = board.schedule;
+    if (hasMore) board.say(`Only the first ${rotations.size.toLocaleString('en')} rotations by name are shown; psql has all.`);
     // Without rotations, open legs alone say when there is something to see.
     const hasSeason = board.schedule.season !== null;
     if (!hasSeason) await reading.findings();

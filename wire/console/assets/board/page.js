@@ -35,10 +35,11 @@ export function makeParts(main) {
         status: make('div', { class: 'status' }),
         said: make('span', { class: 'said', role: 'status', 'aria-live': 'polite' }),
         saidActions: make('span', { class: 'said-actions' }),
+        waiting: make('span', { class: 'quiet', hidden: '' }, 'Waiting for the database …'),
         state: make('span', { class: 'state' }),
     };
     parts.panel.append(parts.card, parts.actions);
-    parts.status.append(parts.said, parts.saidActions, parts.state);
+    parts.status.append(parts.said, parts.saidActions, parts.waiting, parts.state);
     main.replaceChildren(parts.tools, parts.season, parts.sheet, parts.panel, parts.status);
     return parts;
 }

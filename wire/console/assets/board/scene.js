@@ -194,7 +194,7 @@ export class Scene {
         this.titles = !board.isRead ? { lines: '', hours: '', pool: '' } : {
             lines: `${count.toLocaleString('en')} ${count === 1 ? 'line' : 'lines'}`,
             hours: count ? 'h/day' : '',
-            pool: `${open.toLocaleString('en')} open ${open === 1 ? 'leg' : 'legs'}`,
+            pool: !open && !board.findings.isRead ? 'open legs' : `${open.toLocaleString('en')} open ${open === 1 ? 'leg' : 'legs'}`,
         };
     }
 

@@ -175,7 +175,7 @@ fn duration(seconds: &str) -> String {
 fn nodes(nodes: &[Node]) -> Markup {
     html! {
         table.rows {
-            thead { tr { th { "Node" } th { "Address" } th { "State" } th.number { "Leads" } th.number { "Votes in" } th { "Commands" } } }
+            thead { tr { th { "Node" } th { "Address" } th { "State" } th.number { "Leads" } th.number { "Votes in" } th { @if nodes.len() > 1 { "Commands" } } } }
             tbody {
                 @for node in nodes {
                     tr {
