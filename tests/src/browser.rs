@@ -58,6 +58,9 @@ const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 /// How long a pointer takes from one place to the next. People are slower.
 const MOVE: Duration = Duration::from_millis(30);
 
+/// The driver picks a port that is free for IPv6, and ends if another program has it for IPv4.
+const DRIVER_STARTS_MAX: usize = 5;
+
 /// A place in the window, in pixels.
 pub type Place = (f64, f64);
 
@@ -77,7 +80,8 @@ impl Browser {
 
     /// A browser whose window shows so many pixels.
     pub fn start_sized(width: u32, height: u32) -> Self {
-        let (driver, port) = start_driver();
+        let started = (0..DRIVER_STARTS_MAX).find_map(|_| start_driver());
+        let (driver, port) = started.expect("chromedriver says its port");
         let mut arguments: Vec<String> = ARGUMENTS.map(str::to_owned).to_vec();
         arguments.push(format!("--window-size={width},{height}"));
         // Chromium's own wall needs another user than root.
@@ -326,7 +330,7 @@ impl Drop for Browser {
 }
 
 /// Starts the program that leads Chromium, on a port that it picks.
-fn start_driver() -> (Child, u16) {
+fn start_driver() -> Option<(Child, u16)> {
     let mut driver = Command::new("chromedriver")
         .arg("--port=0")
         .stdin(Stdio::null())
@@ -339,7 +343,10 @@ fn start_driver() -> (Child, u16) {
         let (_, port) = line.split_once("successfully on port ")?;
         port.trim_end_matches('.').parse().ok()
     });
-    (driver, port.expect("chromedriver says its port"))
+    if port.is_none() {
+        let _ = driver.wait();
+    }
+    Some((driver, port?))
 }
 
 fn key_action(kind: &str, key: char) -> Value {

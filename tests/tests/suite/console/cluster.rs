@@ -1,8 +1,9 @@
 //! Planners at different nodes, one of which ends while they work.
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::server::Server;
 
-use super::{BOARD, asked, bar, enter, look, minute, said};
+use super::{BOARD, DAY, asked, bar, enter, enter_as, jobs, look, minute, pages, said};
 
 /// An airplane that flies to Munich and back each morning.
 const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '45 minutes'), ('MUC', '45 minutes');
@@ -47,4 +48,46 @@ fn planners_go_on_while_a_node_ends() {
     let place = format!("{BOARD}.drawn().legs.find(it => it.id === '{leg}').x");
     let wanted = before.x + 60.0 * minute(&ben);
     ben.wait(&format!("Math.abs({place} - {wanted}) < 1"));
+}
+
+/// Three nodes with the demo's schedule and its history.
+fn demo_cluster() -> Cluster {
+    // A demo that is killed leaves its directory behind.
+    let mut demo = Server::demo(DAY, &[]);
+    demo.kill();
+    let mut left = std::fs::read_dir(demo.data()).unwrap().map(|it| it.unwrap().path());
+    let data = left.find(|it| it.is_dir()).expect("the demo's directory");
+    let mut cluster = Cluster::start(0);
+    std::fs::rename(data, cluster.data(1)).unwrap();
+    let nodes = [(); 3].map(|()| cluster.add());
+    cluster.wait_for_voters(&nodes);
+    cluster
+}
+
+#[test]
+fn two_planners_do_their_jobs_while_a_leader_is_killed() {
+    let mut cluster = demo_cluster();
+    let leader: usize = cluster.shards(1)[0].0.parse().unwrap();
+    let [hers, his] = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    for node in [hers, his] {
+        asked(cluster.node(node), "SET rotabase.consistency = 'strong'; SELECT count(*) FROM legs");
+    }
+    let anna = enter_as(cluster.node(hers), "anna", "");
+    let ben = enter_as(cluster.node(his), "ben", "");
+    jobs::undo_from_history(cluster.node(hers), &anna);
+    // The next job mends the same violation in another way.
+    let undo = asked(cluster.node(hers), "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1");
+    asked(cluster.node(hers), &format!("CALL undo('{undo}')"));
+    cluster.kill(leader);
+    let (hers, his) = (cluster.node(hers), cluster.node(his));
+    std::thread::scope(|scope| {
+        scope.spawn(|| pages::print_week(his, &ben));
+        jobs::mend_short_turn(hers, &anna);
+    });
+    std::thread::scope(|scope| {
+        scope.spawn(|| pages::load_schedule(his, &ben));
+        jobs::follow_slot(hers, &anna);
+        jobs::swap_airplanes(hers, &anna);
+        jobs::place_open_legs(hers, &anna);
+    });
 }

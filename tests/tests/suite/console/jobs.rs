@@ -1,6 +1,6 @@
 //! The everyday jobs of planners, each done as a planner does it. How much it may take of her is in `docs/console.md`.
 
-use rotabase_tests::browser::key;
+use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;
 
 use super::{BOARD, Bar, asked, bar, demo_as, line, look, minute, said};
@@ -54,59 +54,69 @@ fn what_is_broken_and_what_has_happened_since_last_night() {
 #[test]
 fn an_airplane_stands_too_short() {
     let (server, browser) = demo_as("anna");
-    let next = leg(&server, SHORT);
-    let before = asked(&server, &format!("SELECT departure_time FROM legs WHERE id = '{next}'"));
+    mend_short_turn(&server, &browser);
+}
+
+pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
+    let next = leg(server, SHORT);
+    let before = asked(server, &format!("SELECT departure_time FROM legs WHERE id = '{next}'"));
     browser.press("Violations");
     browser.press("Stands 105 min at DEL");
-    let from = bar(&browser, &next).middle();
+    let from = bar(browser, &next).middle();
     let short = format!("{BOARD}.drawn().marks.some(it => it.kind === 'ground_time')");
     browser.wait(&short);
     let marks = format!("{BOARD}.drawn().marks.filter(it => it.kind === 'ground_time').length");
     let count = browser.run(&format!("return {marks}")).as_u64().unwrap();
-    let minutes = 20.0 * minute(&browser);
+    let minutes = 20.0 * minute(browser);
+    browser.fill("input.reason", "time for the gate");
+    browser.chord(&[], key::ENTER);
     browser.grab(&[from, (from.0 + minutes / 2.0, from.1), (from.0 + minutes, from.1 + 2.0)]);
     browser.drop();
-    said(&browser, "saved");
+    said(browser, "saved");
     browser.wait(&format!("{marks} === {}", count - 1));
     let moved = format!("SELECT departure_time - '{before}' FROM legs WHERE id = '{next}'");
-    assert_eq!(asked(&server, &moved), "00:20:00");
+    assert_eq!(asked(server, &moved), "00:20:00");
     let left = format!("SELECT count(*) FROM ground_time_violations WHERE next_leg_id = '{next}'");
-    assert_eq!(asked(&server, &left), "0");
+    assert_eq!(asked(server, &left), "0");
     // The change is hers, and one of one leg.
-    let change = "SELECT changed_by, legs FROM changes ORDER BY changed_at DESC LIMIT 1";
-    assert_eq!(asked(&server, change), "anna|1");
+    let change = "SELECT changed_by, legs, note FROM changes ORDER BY changed_at DESC LIMIT 1";
+    assert_eq!(asked(server, change), "anna|1|time for the gate");
 
     browser.chord(&[key::CONTROL], 'z');
-    said(&browser, "undone");
-    assert_eq!(asked(&server, &moved), "00:00:00");
+    said(browser, "undone");
+    assert_eq!(asked(server, &moved), "00:00:00");
     browser.chord(&[key::CONTROL, key::SHIFT], 'Z');
-    said(&browser, "made again");
-    assert_eq!(asked(&server, &moved), "00:20:00");
+    said(browser, "made again");
+    assert_eq!(asked(server, &moved), "00:20:00");
     // It is known after a reload, too.
     browser.open(&browser.address());
-    bar(&browser, &next);
+    bar(browser, &next);
     browser.chord(&[key::CONTROL], 'z');
-    said(&browser, "undone");
-    assert_eq!(asked(&server, &moved), "00:00:00");
+    said(browser, "undone");
+    assert_eq!(asked(server, &moved), "00:00:00");
 }
 
 #[test]
 fn a_slot_is_ten_minutes_later_on_weekdays_until_the_season_ends() {
     let (server, browser) = demo_as("anna");
+    follow_slot(&server, &browser);
+}
+
+pub(super) fn follow_slot(server: &Server, browser: &Browser) {
     let flight =
         "flight_number = 230 AND departure_airport = 'FRA' AND day_of_origin >= '2026-11-03'";
-    let leg = leg(&server, flight);
+    let leg = leg(server, flight);
     let times = format!(
         "SELECT day_of_origin, to_char(departure_time, 'HH24:MI'), arrival_time - departure_time
          FROM legs WHERE {flight} ORDER BY 1"
     );
-    let before = asked(&server, &times);
+    let before = asked(server, &times);
     let weekdays = format!(
         "SELECT count(*) FROM legs WHERE {flight} AND extract(isodow FROM day_of_origin) < 6"
     );
-    let count = asked(&server, &weekdays);
-    look(&server, &browser, &format!("from=2026-11-03T00:00&leg={leg}"));
-    browser.click_at(bar(&browser, &leg).middle());
+    let count = asked(server, &weekdays);
+    look(server, browser, &format!("from=2026-11-03T00:00&leg={leg}"));
+    browser.click_at(bar(browser, &leg).middle());
     browser.keys("t");
     browser.wait("document.querySelector('dialog[open]')");
     browser.keys("+10");
@@ -116,39 +126,45 @@ fn a_slot_is_ten_minutes_later_on_weekdays_until_the_season_ends() {
         "document.querySelector('dialog output').innerText.startsWith('{count} legs')"
     ));
     browser.chord(&[], key::ENTER);
-    said(&browser, "saved");
-    let after = asked(&server, &times);
+    said(browser, "saved");
+    let after = asked(server, &times);
     let changed =
         before.lines().zip(after.lines()).filter(|(before, after)| before != after).count();
     assert_eq!(changed.to_string(), count, "{before}\n{after}");
-    assert_eq!(asked(&server, "SELECT legs FROM changes ORDER BY changed_at DESC LIMIT 1"), count);
+    let hers =
+        "SELECT legs FROM changes WHERE changed_by = 'anna' ORDER BY changed_at DESC LIMIT 1";
+    assert_eq!(asked(server, hers), count);
 }
 
 #[test]
 fn two_airplanes_change_places_from_tuesday_noon_on() {
     let (server, browser) = demo_as("anna");
+    swap_airplanes(&server, &browser);
+}
+
+pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
     let first_of = |airplane| {
         let sql = format!(
             "SELECT id FROM airplane_legs WHERE registration = '{airplane}' AND departure_airport = 'FRA'
              AND departure_time >= '2026-11-03 11:00Z' ORDER BY departure_time LIMIT 1"
         );
-        asked(&server, &sql)
+        asked(server, &sql)
     };
     let [one, two] = [first_of("D-RBCA"), first_of("D-RBCC")];
     let flown = "SELECT registration, string_agg(id::text, ' ' ORDER BY departure_time) FROM airplane_legs
         WHERE registration IN ('D-RBCA', 'D-RBCC') AND departure_time >= '2026-11-03 11:00Z' GROUP BY 1 ORDER BY 1";
-    let before = asked(&server, flown);
-    look(&server, &browser, "from=2026-11-03T00:00&filter=type:320");
-    browser.click_at(bar(&browser, &one).middle());
-    let second = bar(&browser, &two).middle();
+    let before = asked(server, flown);
+    look(server, browser, "from=2026-11-03T00:00&filter=type:320");
+    browser.click_at(bar(browser, &one).middle());
+    let second = bar(browser, &two).middle();
     browser.hold(key::CONTROL);
     browser.click_at(second);
     browser.let_go(key::CONTROL);
     browser.keys("x");
     browser.wait("/^\\d+ legs/.test(document.querySelector('dialog output').innerText)");
     browser.chord(&[], key::ENTER);
-    said(&browser, "saved");
-    let after = asked(&server, flown);
+    said(browser, "saved");
+    let after = asked(server, flown);
     // What one airplane flew is now what the other flies. Legs between noon and the first ones of both stay.
     let legs = |text: &str, place: usize, from: &str| {
         let row = text.lines().nth(place).unwrap().split('|').nth(1).unwrap().to_owned();
@@ -161,46 +177,56 @@ fn two_airplanes_change_places_from_tuesday_noon_on() {
 #[test]
 fn open_legs_find_airplanes() {
     let (server, browser) = demo_as("anna");
-    let open =
-        asked(&server, "SELECT id, departure_time::date FROM open_legs ORDER BY departure_time");
+    place_open_legs(&server, &browser);
+}
+
+pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
+    let open = asked(
+        server,
+        "SELECT id, departure_time::date FROM open_legs WHERE carrier = 'RB' ORDER BY departure_time",
+    );
     assert_eq!(open.lines().count(), 14);
     browser.resize(1600, 2000);
     for row in open.lines() {
         let (leg, day) = row.split_once('|').unwrap();
         // One airplane a day stands by.
         let free = asked(
-            &server,
+            server,
             &format!(
                 "SELECT registration FROM airplanes a WHERE aircraft_type = '320' AND registration LIKE 'D-RBC%'
                  AND NOT EXISTS (SELECT FROM airplane_legs l WHERE l.registration = a.registration
                      AND service_type <> 'G' AND departure_time::date = '{day}')"
             ),
         );
-        look(&server, &browser, &format!("from={day}T00:00&hour=20"));
-        let from = bar(&browser, leg).middle();
-        let to = line(&browser, &free);
+        look(server, browser, &format!("from={day}T00:00&hour=20"));
+        let from = bar(browser, leg).middle();
+        let to = line(browser, &free);
         browser.grab(&[from, (from.0, from.1 - 20.0), (from.0 + 5.0, to)]);
         browser.drop();
-        said(&browser, "saved");
+        said(browser, "saved");
         let flown = format!("SELECT registration FROM airplane_legs WHERE id = '{leg}'");
-        assert_eq!(asked(&server, &flown), free);
+        assert_eq!(asked(server, &flown), free);
     }
-    assert_eq!(asked(&server, "SELECT count(*) FROM open_legs"), "0");
+    assert_eq!(asked(server, "SELECT count(*) FROM open_legs WHERE carrier = 'RB'"), "0");
 }
 
 #[test]
 fn who_moved_this_leg_and_why() {
     let (server, browser) = demo_as("anna");
-    let leg = leg(&server, SHORT);
-    look(&server, &browser, &format!("from=2026-11-03T00:00&leg={leg}"));
-    browser.click_at(bar(&browser, &leg).middle());
+    undo_from_history(&server, &browser);
+}
+
+pub(super) fn undo_from_history(server: &Server, browser: &Browser) {
+    let leg = leg(server, SHORT);
+    look(server, browser, &format!("from=2026-11-03T00:00&leg={leg}"));
+    browser.click_at(bar(browser, &leg).middle());
     browser.keys("h");
     browser.wait_for_text("gate at DEL closes earlier");
     browser.wait_for_text("ben");
     browser.press("Undo");
     let left = format!("SELECT count(*) FROM ground_time_violations WHERE next_leg_id = '{leg}'");
     rotabase_tests::cluster::eventually("the change is undone", || {
-        let left = asked(&server, &left);
+        let left = asked(server, &left);
         if left == "0" { Ok(()) } else { Err(left) }
     });
 }

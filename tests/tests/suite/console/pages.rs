@@ -3,16 +3,25 @@
 use std::fs;
 use std::path::Path;
 
-use rotabase_tests::browser::key;
+use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 use serde_json::json;
 
 use super::{BOARD, Client, asked, bar, demo_as, enter, enter_as, look};
 
+/// Who is logged in.
+fn role(browser: &Browser) -> String {
+    browser.wait("document.querySelector('.role').textContent").as_str().unwrap().to_owned()
+}
+
 #[test]
 fn a_partner_sends_a_new_schedule() {
     let (server, browser) = demo_as("anna");
+    load_schedule(&server, &browser);
+}
+
+pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
     let file = Path::new(&tests).join("data/ssim/me_2022_netline.ssim");
     let times = "SELECT count(*), min(departure_time)::time FROM legs WHERE carrier = 'ME' AND flight_number = 501
@@ -20,10 +29,10 @@ fn a_partner_sends_a_new_schedule() {
     browser.press("Data");
     browser.choose("input[type=file]", &file);
     browser.wait_for_text("168 new");
-    assert_eq!(asked(&server, times), "0|");
+    assert_eq!(asked(server, times), "0|");
     browser.press("Load it");
     browser.wait_for_text("The file is loaded");
-    assert_eq!(asked(&server, times), "17|03:00:00");
+    assert_eq!(asked(server, times), "17|03:00:00");
 
     // The next issue has a flight a quarter of an hour later, and lacks one leg.
     let first = fs::read_to_string(&file).unwrap();
@@ -39,22 +48,22 @@ fn a_partner_sends_a_new_schedule() {
     browser.click("input[name=replace]");
     browser.wait_for_text("1 cancelled");
     browser.press("Leave it");
-    assert_eq!(asked(&server, times), "17|03:00:00");
+    assert_eq!(asked(server, times), "17|03:00:00");
     browser.choose("input[type=file]", &file);
     browser.wait_for_text("17 re-timed");
     browser.fill("input[name=note]", "slots at EVN");
     browser.press("Load it");
     browser.wait_for_text("The file is loaded");
-    assert_eq!(asked(&server, times), "17|03:15:00");
-    let change = "SELECT changed_by, note FROM changes ORDER BY changed_at DESC LIMIT 1";
-    assert_eq!(asked(&server, change), "anna|slots at EVN");
+    assert_eq!(asked(server, times), "17|03:15:00");
+    let change = "SELECT changed_by FROM changes WHERE note = 'slots at EVN'";
+    assert_eq!(asked(server, change), role(browser));
 
     browser.press("See the change, or take it back");
     browser.press("Undo this change");
     browser.wait_for_text("Undoing it takes this back: 17 legs");
     browser.press("Undo this change");
     browser.wait_for_text("undoes another");
-    assert_eq!(asked(&server, times), "17|03:00:00");
+    assert_eq!(asked(server, times), "17|03:00:00");
 }
 
 #[test]
@@ -115,7 +124,11 @@ fn what_goes_wrong_is_said_on_pages() {
 #[test]
 fn next_week_of_the_long_haul_fleet_is_on_paper() {
     let (server, browser) = demo_as("anna");
-    look(&server, &browser, "from=2026-11-09T00:00&hour=7&filter=type:359");
+    print_week(&server, &browser);
+}
+
+pub(super) fn print_week(server: &Server, browser: &Browser) {
+    look(server, browser, "from=2026-11-09T00:00&hour=7&filter=type:359");
     // A person would see the browser's own dialog here.
     browser.run("window.print = () => {}");
     browser.press("View");
@@ -126,7 +139,7 @@ fn next_week_of_the_long_haul_fleet_is_on_paper() {
     let pages = browser.wait("document.querySelectorAll('.paper svg').length");
     let paper = browser.run("return document.querySelector('.paper').textContent");
     let paper = paper.as_str().unwrap();
-    for wanted in ["Mon 9", "type 359", "D-RBAA", "D-RBAM", "870", "anna"] {
+    for wanted in ["Mon 9", "type 359", "D-RBAA", "D-RBAM", "870", &role(browser)] {
         assert!(paper.contains(wanted), "{wanted} is not on paper: {paper}");
     }
     assert!(!paper.contains("D-RBCA"), "{paper}");
@@ -202,4 +215,36 @@ fn a_node_is_down_and_a_statement_is_slow() {
         let text = browser.text();
         if text.contains("pg_sleep(29)") && text.contains("Cancel") { Err(text) } else { Ok(()) }
     });
+}
+
+#[test]
+fn lines_are_asked_for_once() {
+    let (server, browser) = demo_as("anna");
+    for view in ["from=2026-11-03T00:00", "from=2026-11-03T00:00&filter=type:359&sort=hours"] {
+        look(&server, &browser, view);
+        let asked = "performance.getEntriesByType('resource').filter(it => /api.(lines|me)$/.test(it.name)).length";
+        assert_eq!(browser.run(&format!("return {asked}")), json!(2), "{view}");
+    }
+}
+
+#[test]
+fn names_are_text_on_every_page() {
+    const NAME: &str = "<img id=markup>";
+    let (server, browser) = demo_as("anna");
+    let leg = asked(
+        &server,
+        "SELECT next_leg_id FROM ground_time_violations WHERE airport = 'DEL' LIMIT 1",
+    );
+    let rename = format!(
+        "SET rotabase.note = '{NAME}';
+         UPDATE rotations SET name = '{NAME}' WHERE id = (SELECT rotation_id FROM legs WHERE id = '{leg}')"
+    );
+    server.psql(&rename).expect_success();
+    for page in ["/violations", "/changes", "/data/rotations", &format!("/?leg={leg}")] {
+        browser.open(&format!("http://127.0.0.1:{}{page}", server.http));
+        browser.wait(&format!(
+            "document.body.innerText.includes('{NAME}') || document.querySelector('input[value=\"{NAME}\"]')"
+        ));
+        assert_eq!(browser.run("return document.querySelector('#markup')"), json!(null), "{page}");
+    }
 }
