@@ -19,9 +19,15 @@ const BOARD: &str = "document.querySelector('#board').board";
 /// A window in which 40 lines have place.
 const WINDOW: (u32, u32) = (1600, 1480);
 
-/// Views by the pixels of an hour: what they show, and what the browser asks for.
-const VIEWS: [(&str, &str, &str); 3] =
-    [("a week", "8.5", "legs"), ("four weeks", "2.1", "legs"), ("a season", "0.3", "days")];
+/// What is asked of 40 lines: its name, its address, and its days.
+const QUESTIONS: [(&str, &str, u32); 3] = [
+    ("legs of a week", "legs", 7),
+    ("legs of five weeks", "legs", 35),
+    ("sums of a season", "days", 210),
+];
+
+/// How long the browser is left to finish one thing before another is timed.
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// The frames that are measured of a movement.
 const FRAMES: u32 = 240;
@@ -40,8 +46,8 @@ pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     );
     let bench = Bench::new(server);
     bench.opening(options, report);
-    for (what, hour, kind) in VIEWS {
-        bench.view(options, report, (what, hour, kind));
+    for question in QUESTIONS {
+        bench.question(options, report, question);
     }
     for movement in ["scrolling", "zooming"] {
         bench.frames(options, report, movement);
@@ -83,6 +89,7 @@ impl<'a> Bench<'a> {
         let mut files = Value::Null;
         for _ in 0..options.rounds {
             self.browser.open("about:blank");
+            std::thread::sleep(PAUSE);
             self.browser.open(&format!("{}/?from={}T00:00&hour=26", self.base, self.day));
             let times = self.browser.run(
                 "const bars = () => document.querySelector('#board')?.board?.drawn().legs.length;
@@ -105,35 +112,50 @@ impl<'a> Bench<'a> {
         report.cost("  the second time", "kB", vec![float(&files[4]) / 1e3], None);
     }
 
-    /// What the browser asks for, and how long the server takes for it.
-    fn view(&self, options: &Options, report: &mut Report, (what, hour, kind): (&str, &str, &str)) {
-        let (mut took, mut bytes, mut count) = (Vec::new(), Vec::new(), 0.0);
-        for _ in 0..options.rounds {
-            self.look(&self.browser, hour);
-            // Sums are asked for once the view rests.
-            let asked = self.browser.wait(&format!(
-                "(() => {{
-                    const first = performance.getEntriesByType('resource').find(it => it.name.endsWith('/api/{kind}'));
-                    return [first.responseEnd - first.requestStart, first.encodedBodySize, {BOARD}.drawn().legs.length];
-                 }})()"
-            ));
-            took.push(float(&asked[0]));
-            bytes.push(float(&asked[1]) / 1e3);
-            count = float(&asked[2]);
+    /// How long the server takes for 40 lines from all over the fleet: others in each round, and the same once more.
+    fn question(
+        &self,
+        options: &Options,
+        report: &mut Report,
+        (what, path, days): (&str, &str, u32),
+    ) {
+        const ASK: &str = "const [path, rotations, from, days] = arguments;
+            const body = JSON.stringify({ rotations, from, to: new Date(Date.parse(from) + days * 864e5) });
+            fetch(`/api/${path}`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body }).then(it => it.blob());
+            return new Promise(done => new PerformanceObserver(list => done(list.getEntries()[0])).observe({ type: 'resource' }))
+                .then(it => [it.responseStatus, it.responseStart - it.requestStart, it.encodedBodySize])";
+        let all = self.server.psql("SELECT id FROM rotations ORDER BY name").expect_success();
+        let step = (all.lines().count() / 40).max(1);
+        self.browser.open(&format!("{}/keys", self.base));
+        std::thread::sleep(PAUSE);
+        let (mut first, mut again, mut bytes) = (Vec::new(), Vec::new(), Vec::new());
+        for round in 0..options.rounds {
+            let skipped = (round * 9 + usize::try_from(days).unwrap_or(0)) % step;
+            let rotations: Vec<&str> = all.lines().skip(skipped).step_by(step).take(40).collect();
+            let arguments = [json!(path), json!(rotations), json!(self.day), json!(days)];
+            for took in [&mut first, &mut again] {
+                let answer = self.browser.run_with(ASK, &arguments);
+                assert_eq!(answer[0], 200);
+                took.push(float(&answer[1]));
+                bytes.push(float(&answer[2]) / 1e3);
+            }
         }
-        report.cost(&format!("{what}: the first question"), "ms", took, None);
-        report.cost("  its answer", "kB", bytes, None);
-        report.cost("  bars in view", "", vec![count], None);
+        report.cost(what, "ms", first, None);
+        report.cost("  the same lines again", "ms", again, None);
+        report.cost("  the answer", "kB", bytes, None);
     }
 
     /// The work of frames while the view moves, and the time from one to the next.
     fn frames(&self, options: &Options, report: &mut Report, movement: &str) {
-        let (mut work, mut gaps) = (Vec::new(), Vec::new());
+        let (mut work, mut gaps, mut means, mut bars) =
+            (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for _ in 0..options.rounds {
             self.look(&self.browser, "2.1");
+            std::thread::sleep(PAUSE);
+            bars.push(float(&self.browser.run(&format!("return {BOARD}.drawn().legs.length"))));
             let script = format!(
                 "const [movement, frames] = arguments, board = {BOARD}, work = [], gaps = [];
-                 const by = movement === 'zooming' ? {{ ctrlKey: true, deltaY: 12 }} : {{ deltaX: 40, deltaY: 24 }};
+                 const by = movement === 'zooming' ? {{ ctrlKey: true, deltaY: -2 }} : {{ deltaX: 40, deltaY: 24 }};
                  return new Promise(done => {{
                     let last = 0, count = 0;
                     const tick = now => {{
@@ -151,9 +173,15 @@ impl<'a> Bench<'a> {
             let frames = self.browser.run_with(&script, &[json!(movement), json!(FRAMES)]);
             work.push(most(&frames[0]));
             gaps.push(most(&frames[1]));
+            means.push(
+                frames[1].as_array().into_iter().flatten().map(float).sum::<f64>()
+                    / f64::from(FRAMES),
+            );
         }
         report.cost(&format!("{movement}: the board's work, 95 % of frames"), "ms", work, None);
         report.cost("  from frame to frame, 95 %", "ms", gaps, None);
+        report.cost("  from frame to frame, mean", "ms", means, None);
+        report.cost("  bars in view at first", "", bars, None);
     }
 
     /// A leg is taken 5 minutes further and dropped, while another planner looks at the same line.
