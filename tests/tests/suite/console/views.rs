@@ -2,7 +2,7 @@
 
 use rotabase_tests::server::Server;
 
-use super::{BOARD, Client, DAY, asked, demo_as, enter_as, look};
+use super::{BOARD, Client, DAY, asked, demo_as, enter, enter_as, look};
 
 #[test]
 fn days_are_those_of_utc_whatever_a_role_is_used_to() {
@@ -60,4 +60,19 @@ fn words_of_one_kind_find_the_lines_of_any() {
     }
     assert_eq!(shown("filter=changed by:carl"), "D-RBAC");
     assert_eq!(shown("filter=changed by:carl&filter=changed by:dora"), "D-RBAC D-RBAD");
+}
+
+#[test]
+fn more_open_legs_than_a_browser_holds_are_counted() {
+    let server = Server::start();
+    let legs = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+        SELECT 'RB', number, day, 'FRA', 'MUC', day + interval '8 hours', day + interval '9 hours'
+        FROM generate_series(1, 9600) number, generate_series(timestamptz '2026-11-02Z', '2026-11-22Z', '1 day') day";
+    asked(&server, legs);
+    let browser = enter(&server);
+    browser.open(&format!("http://127.0.0.1:{}/?from=2026-11-02T00:00&hour=2.1", server.http));
+    browser.wait(&format!("{BOARD}.scene.titles.pool === '201,600 open legs'"));
+    browser.keys("1");
+    browser.wait(&format!("{BOARD}.drawn().legs.length === 10"));
+    assert_eq!(browser.run(&format!("return {BOARD}.parts.said.textContent")), "");
 }

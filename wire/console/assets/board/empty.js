@@ -38,7 +38,7 @@ function whatIsMissing(board) {
     const [first, last] = board.season;
     if (to < first || from > last) return `${first} ${last}`;
     if (!schedule.season) return 'rotations';
-    return sheet.lanes || board.isFar ? '' : `${first} ${last}`;
+    return sheet.lanes || !board.reading.readsOpen(from, to) ? '' : `${first} ${last}`;
 }
 
 /** @param {Board} board */

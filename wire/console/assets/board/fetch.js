@@ -189,10 +189,11 @@ export class Reader {
             /** @param {number} week */
             const lacks = week => !this.store.has(key, week)
                 && !this.#running.some(it => it.first <= week && it.last >= week && it.keys.includes(key));
-            let [start, end] = [first, last];
-            while (start <= end && !lacks(start)) start++;
-            while (end >= start && !lacks(end)) end--;
-            if (start > end) continue;
+            let start = first;
+            while (start <= last && !lacks(start)) start++;
+            if (start > last) continue;
+            let end = start;
+            while (end < last && lacks(end + 1)) end++;
             const name = `${key === OPEN} ${start} ${end}`;
             const group = groups.get(name);
             if (!group) groups.set(name, { keys: [key], first: start, last: end, controller: new AbortController() });

@@ -5,7 +5,7 @@ import { Days } from './days.js';
 import { needsSums } from './early.js';
 import { Reader } from './fetch.js';
 import { readSchedule } from './lines.js';
-import { OPEN } from './store.js';
+import { LEG_LONGEST, OPEN, weekOf, weekStart } from './store.js';
 import { DAY, isoTime } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -14,6 +14,9 @@ import { DAY, isoTime } from './time.js';
 /** How long the view moves before legs are asked for, and how long it rests before sums are made. */
 const ASKS_AFTER = 60;
 const RESTS_AFTER = 160;
+
+/** The open legs that are read at once, which leaves room in memory for those of lines. More are only counted. */
+const OPEN_MAX = 120_000;
 
 const OPEN_DAYS = 'SELECT departure_time::date, count(*) FROM open_legs GROUP BY 1';
 const ROTATIONS = `SELECT id, name, floor(extract(epoch FROM first_departure) * 1000), floor(extract(epoch FROM last_arrival) * 1000)
@@ -72,8 +75,28 @@ export class Reading {
             return;
         }
         const half = (to - from) / 2;
-        this.reader.want([{ keys: seen, from, to }, { keys: [OPEN], from, to }],
-            [{ keys: [...around, OPEN], from: from - half, to: to + half }]);
+        /** @param {number} more time at both sides */
+        const open = more => (this.readsOpen(from - more, to + more) ? [OPEN] : []);
+        this.reader.want([{ keys: seen, from, to }, { keys: open(0), from, to }],
+            [{ keys: [...around, ...open(half)], from: from - half, to: to + half }]);
+    }
+
+    /**
+     * The open legs that depart on the days of a span of time.
+     * @param {number} from @param {number} to
+     */
+    countOpen(from, to) {
+        let count = 0;
+        for (const [day, legs] of this.openDays) if (day * DAY < to && (day + 1) * DAY > from) count += legs;
+        return count;
+    }
+
+    /**
+     * Whether the open legs of a span of time are read one by one.
+     * @param {number} from @param {number} to
+     */
+    readsOpen(from, to) {
+        return !this.board.isFar && this.countOpen(weekStart(weekOf(from - LEG_LONGEST)), weekStart(weekOf(to) + 1)) <= OPEN_MAX;
     }
 
     /** What says something of all that is in view is made anew once the view rests. */
@@ -151,7 +174,8 @@ export class Reading {
         }
         board.findings.isRead = true;
         if (!board.remote.asOf) showViolations(board.findings.count);
-        board.scene.entitle();
+        this.look();
+        board.scene.arrangePool(false);
         board.sheet.heads.renew(null);
         if (board.isFar) board.sheet.plan.renew(null);
         board.sheet.request();

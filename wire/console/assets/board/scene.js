@@ -179,10 +179,7 @@ export class Scene {
     #countOpen() {
         const { board } = this;
         const [from, to] = board.span;
-        if (!board.isFar) return board.store.legs(OPEN, from, to).length;
-        let count = 0;
-        for (const [day, legs] of board.reading.openDays) if (day * DAY < to && (day + 1) * DAY > from) count += legs;
-        return count;
+        return board.reading.readsOpen(from, to) ? board.store.legs(OPEN, from, to).length : board.reading.countOpen(from, to);
     }
 
     /** Makes anew what stands above the heads and lanes. */
@@ -205,7 +202,8 @@ export class Scene {
     arrangePool(hasNew) {
         const { board } = this;
         const [from, to] = board.span;
-        const legs = board.isFar || this.isPoolFolded ? [] : board.store.legs(OPEN, from - (to - from), to + (to - from));
+        const isShown = !this.isPoolFolded && board.reading.readsOpen(from, to);
+        const legs = isShown ? board.store.legs(OPEN, from - (to - from), to + (to - from)) : [];
         const pool = lanesOf(legs, 3 * board.scale.perPixel);
         const lanes = new Map(pool.lanes.flatMap((lane, index) => lane.map(leg => [leg.id, index])));
         const isOther = lanes.size !== this.#laneOf.size
