@@ -305,3 +305,16 @@ fn rotations_at_once_can_be_read() {
         browser.wait(&format!("{BOARD}.picked.size === 1 && {BOARD}.picked.has('{leg}')"));
     }
 }
+
+#[test]
+fn each_line_in_view_says_whether_a_lifted_leg_fits() {
+    let (server, browser) = demo_as("anna");
+    // The neighbours of a Friday's leg reach into a week that is not in view.
+    let leg = leg(&server, "flight_number = 870 AND day_of_origin = '2026-11-06'");
+    look(&server, &browser, "from=2026-11-06T00:00&hour=50");
+    let (x, y) = bar(&browser, &leg).middle();
+    browser.grab(&[(x, y), (x, y + 32.0)]);
+    browser.wait(&format!(
+        "{BOARD}.planning.hold.painter.signs.size === {BOARD}.drawn().lines.length"
+    ));
+}

@@ -20,7 +20,7 @@ export class Overlay {
     constructor(board) {
         this.board = board;
         board.surface.append(this.now);
-        for (const name of ['view', 'rest', 'lines']) board.addEventListener(name, () => this.#placeNow());
+        for (const name of ['view', 'rest', 'lines', 'legs']) board.addEventListener(name, () => this.#placeNow());
         board.layer(context => {
             const { axisHeight, width, height } = board.sheet;
             context.beginPath();

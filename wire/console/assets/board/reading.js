@@ -5,7 +5,7 @@ import { Days } from './days.js';
 import { needsSums } from './early.js';
 import { Reader } from './fetch.js';
 import { readSchedule } from './lines.js';
-import { LEG_LONGEST, OPEN, weekOf, weekStart } from './store.js';
+import { AROUND, LEG_LONGEST, OPEN, weekOf, weekStart } from './store.js';
 import { DAY, isoTime } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -74,7 +74,8 @@ export class Reading {
             void this.days.want([...new Set([...seen, ...around])], ...board.season);
             return;
         }
-        const half = (to - from) / 2;
+        // A line says how a leg in the hand would fit once its neighbours there are known.
+        const half = Math.max((to - from) / 2, AROUND + LEG_LONGEST);
         /** @param {number} more time at both sides */
         const open = more => (this.readsOpen(from - more, to + more) ? [OPEN] : []);
         this.reader.want([{ keys: seen, from, to }, { keys: open(0), from, to }],

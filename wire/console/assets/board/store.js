@@ -20,6 +20,9 @@ const LEGS_MAX = 200_000;
 /** The longest leg that is looked for before the span of time that is asked for. */
 export const LEG_LONGEST = DAY;
 
+/** How far around a leg its neighbours are looked for. */
+export const AROUND = 3 * DAY;
+
 /** What open legs are kept under. */
 export const OPEN = '';
 

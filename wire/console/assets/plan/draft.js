@@ -1,6 +1,6 @@
 // Lines as they would be, with legs that are in the hand or on their way to the database.
 
-import { DAY } from '../board/time.js';
+import { AROUND } from '../board/store.js';
 import { difference, firstOverlap, violationsOf } from './rules.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -14,9 +14,6 @@ import { difference, firstOverlap, violationsOf } from './rules.js';
 
 /** Whether legs are in the hand, on their way to the database, or stored and not read again yet.
  *  @typedef {'held'|'pending'|'stored'} State */
-
-/** How far around a leg its neighbours are looked for. */
-export const AROUND = 3 * DAY;
 
 /**
  * The leg of a move as it would be.

@@ -1,8 +1,7 @@
 // Which airplanes could fly some legs: among all of their type, in view or not.
 
-import { OPEN, weekOf, weekStart } from '../board/store.js';
+import { AROUND, OPEN, weekOf, weekStart } from '../board/store.js';
 import { isoTime } from '../board/time.js';
-import { AROUND } from './draft.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('../board/board.js').Line} Line */
