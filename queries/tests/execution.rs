@@ -180,10 +180,11 @@ fn several_keys_are_found_within_bounds() {
         let shown = explained(&catalog, &query);
         (common::run(&optimised(&catalog, &query), &common::context()).unwrap(), shown)
     };
-    for (bounds, count) in [("k > 993 AND k <= 3997", 7), ("k < 1000", 2), ("k >= NULL::int4", 0)] {
+    for (bounds, count) in [("n > 1003 AND n <= 4007", 7), ("n < 1000", 2), ("n >= NULL::int4", 0)]
+    {
         let (found, shown) = rows("t", bounds);
         assert!(shown.contains("Index Cond: ((t = ANY ("), "{shown}");
-        assert!(shown.contains(") AND (k ") && !shown.contains("Filter"), "{shown}");
+        assert!(shown.contains(") AND (n ") && !shown.contains("Filter"), "{shown}");
         assert_eq!(found, rows("t || ''", bounds).0, "{bounds}");
         assert_eq!(found.len(), count, "{bounds}");
     }
