@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::isolation::{End, Forbids, History, Operation, Transaction, Value};
+use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
-use rotabase_tests::simulation::SeededRandom;
 
 use tokio_postgres::SimpleQueryMessage;
 
@@ -93,7 +93,7 @@ fn end_of(error: &tokio_postgres::Error) -> End {
 }
 
 /// Runs a random transaction; whatever it was told before it failed has happened to it.
-async fn transact(talk: &Talk, begin: &str, dice: &SeededRandom, next: &AtomicU32) -> Transaction {
+async fn transact(talk: &Talk, begin: &str, dice: &SplitMix, next: &AtomicU32) -> Transaction {
     let mut operations = Vec::new();
     let ended = async {
         talk.0.batch_execute(begin).await?;
@@ -146,7 +146,7 @@ async fn history_of(servers: &[&Server], begin: &'static str) -> History {
         talk.run("SET rotabase.consistency = 'strong'").await;
         let next = Arc::clone(&next);
         sessions.push(tokio::spawn(async move {
-            let dice = SeededRandom::new(u64::try_from(session).unwrap());
+            let dice = SplitMix::new(u64::try_from(session).unwrap());
             let mut transactions = Vec::new();
             while Instant::now() < until && transactions.len() < TRANSACTIONS_MAX / SESSIONS {
                 transactions.push(transact(&talk, begin, &dice, &next).await);

@@ -7,9 +7,9 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Computed, Request, Unstored, Write, WriteError};
 use uuid::Uuid;
 
-use super::clients::{DEADLINE, failed, metadata};
-use super::history::Answer;
-use super::machine::{Process, wait_for};
+use crate::clients::{DEADLINE, failed, metadata};
+use crate::history::Answer;
+use crate::machine::{Process, wait_for};
 
 /// Adds one to the ground time of an airport, as `SET minimum_ground_time = minimum_ground_time + ...` does.
 pub(crate) async fn add_one(process: Process, counter: AirportCode, transaction: Uuid) -> Answer {

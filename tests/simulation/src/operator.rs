@@ -11,9 +11,9 @@ use rotabase_raft::cluster::placing::Placement;
 use rotabase_raft::cluster::{Admin, AdminAnswer, Admission, Cluster, ClusterStatus};
 use rotabase_raft::type_config::MachineId;
 
-use super::clients::World;
-use super::machine::{Machine, Process, Role, Site, address};
-use super::random::SeededRandom;
+use crate::clients::World;
+use crate::machine::{Machine, Process, Role, Site, address};
+use crate::random::SeededRandom;
 
 /// The members that a cluster has at most, and below which none is taken away.
 const MEMBERS_MAX: usize = 5;

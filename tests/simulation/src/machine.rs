@@ -26,9 +26,9 @@ use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig};
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use super::network_conditions::Conditions;
-use super::random::SeededRandom;
-use super::tasks::{Life, Tasks};
+use crate::network_conditions::Conditions;
+use crate::random::SeededRandom;
+use crate::tasks::{Life, Tasks};
 
 /// The cluster.
 pub(super) const CLUSTER: Uuid = Uuid::from_u128(1);

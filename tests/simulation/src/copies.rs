@@ -15,13 +15,13 @@ use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::writer::WriteTask;
 use uuid::Uuid;
 
-use super::clients::World;
-use super::following::{Message, follow, next};
-use super::history::{Happened, happened};
-use super::machine::{CLUSTER, Machine, Process, Role, SHARDS, Site};
-use super::network_conditions::Conditions;
-use super::oracles::entries;
-use super::random::SeededRandom;
+use crate::clients::World;
+use crate::following::{Message, follow, next};
+use crate::history::{Happened, happened};
+use crate::machine::{CLUSTER, Machine, Process, Role, SHARDS, Site};
+use crate::network_conditions::Conditions;
+use crate::oracles::entries;
+use crate::random::SeededRandom;
 use rotabase_raft::type_config::MachineId;
 
 /// How long a database that was made may take until it serves.

@@ -1,8 +1,8 @@
-//! The simulation, seed by seed. A failure is replayed by `cargo run -p rotabase-tests --bin simulate -- --seed N`.
+//! The simulation, seed by seed. A failure is replayed by `cargo simulate --seed N`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use rotabase_tests::simulation::{Bug, Fault, Options, Report, run};
+use rotabase_simulation::{Bug, Fault, Options, Report, run};
 
 /// The seeds that are run each time.
 const SEEDS: u64 = 200;

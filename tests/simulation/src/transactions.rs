@@ -12,11 +12,11 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Request, WriteError};
 use uuid::Uuid;
 
-use super::clients::{DEADLINE, failed, metadata};
-use super::history::Answer;
-use super::machine::{Process, wait_for};
-use super::random::SeededRandom;
-use crate::isolation::{End, Forbids, History, Operation, Transaction, Value};
+use crate::clients::{DEADLINE, failed, metadata};
+use crate::history::Answer;
+use crate::machine::{Process, wait_for};
+use crate::random::SeededRandom;
+use rotabase_tests::isolation::{End, Forbids, History, Operation, Transaction, Value};
 
 /// What all transactions did.
 #[derive(Debug, Default)]

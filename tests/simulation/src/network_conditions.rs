@@ -9,8 +9,8 @@ use rotabase_engine::position::ShardId;
 use rotabase_raft::simulated::NetworkConditions;
 use rotabase_raft::type_config::MachineId;
 
-use super::random::SeededRandom;
-use super::tasks::Tasks;
+use crate::random::SeededRandom;
+use crate::tasks::Tasks;
 
 /// What the simulated network does with messages.
 #[derive(Debug)]

@@ -11,8 +11,8 @@ use rotabase_queries::undo::undo;
 use rotabase_raft::Request;
 use uuid::Uuid;
 
-use super::random::SeededRandom;
-use super::workload::Statement;
+use crate::random::SeededRandom;
+use crate::workload::Statement;
 
 /// The last statements that may be taken back.
 const REMEMBERED_MAX: usize = 16;

@@ -14,14 +14,14 @@ use rotabase_raft::{Outcome, Request, WriteError};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::counting::add_one;
-use super::history::{Answer, Asked, History};
-use super::machine::{Machine, MachineClock, Process, Role, wait_for};
-use super::planning::{Undoable, aggregates};
-use super::random::SeededRandom;
-use super::tasks::Tasks;
-use super::transactions::{self, Transactions};
-use super::workload::{self, Statement, Workload};
+use crate::counting::add_one;
+use crate::history::{Answer, Asked, History};
+use crate::machine::{Machine, MachineClock, Process, Role, wait_for};
+use crate::planning::{Undoable, aggregates};
+use crate::random::SeededRandom;
+use crate::tasks::Tasks;
+use crate::transactions::{self, Transactions};
+use crate::workload::{self, Statement, Workload};
 
 /// How long a statement may take.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(3);

@@ -13,9 +13,9 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::placement::shard_of;
 use uuid::Uuid;
 
-use super::machine::SHARDS;
-use super::planning::move_line;
-use super::random::SeededRandom;
+use crate::machine::SHARDS;
+use crate::planning::move_line;
+use crate::random::SeededRandom;
 
 /// The rotations that are renamed together, by the shards that they are in.
 const GROUPS: [&[u16]; 3] = [&[0, 1], &[0, 1, 2], &[2, 1]];

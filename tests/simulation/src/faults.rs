@@ -8,11 +8,11 @@ use rotabase_engine::db::DiskFaults;
 use rotabase_engine::position::ShardId;
 use rotabase_raft::type_config::MachineId;
 
-use super::clients::World;
-use super::machine::{Machine, Role, SHARDS};
-use super::network_conditions::Conditions;
-use super::operator::{Act, Operator};
-use super::random::SeededRandom;
+use crate::clients::World;
+use crate::machine::{Machine, Role, SHARDS};
+use crate::network_conditions::Conditions;
+use crate::operator::{Act, Operator};
+use crate::random::SeededRandom;
 
 /// The kinds of faults that a seed has, so that each gets its chance undisturbed.
 const KINDS: usize = 6;

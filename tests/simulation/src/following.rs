@@ -16,11 +16,11 @@ use rotabase_raft::type_config::MachineId;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::clients::World;
-use super::history::{Happened, happened};
-use super::machine::{Machine, Process, Role};
-use super::network_conditions::Conditions;
-use super::random::SeededRandom;
+use crate::clients::World;
+use crate::history::{Happened, happened};
+use crate::machine::{Machine, Process, Role};
+use crate::network_conditions::Conditions;
+use crate::random::SeededRandom;
 
 /// How often a source says that it is there.
 const HEARTBEAT: Duration = Duration::from_millis(100);

@@ -16,11 +16,11 @@ use rotabase_queries::projection::{
 use rotabase_raft::cluster::control::ClusterState;
 use rotabase_raft::type_config::MachineId;
 
-use super::clients::World;
-use super::counting::lost;
-use super::following::Shown;
-use super::history::happened;
-use super::machine::{Machine, Process, Role, SHARDS};
+use crate::clients::World;
+use crate::counting::lost;
+use crate::following::Shown;
+use crate::history::happened;
+use crate::machine::{Machine, Process, Role, SHARDS};
 
 /// What keeps machines from agreeing, if anything does. A damaged machine need not agree: it may be unable to serve.
 pub(crate) fn apart(world: &World, damaged: Option<MachineId>) -> Option<String> {

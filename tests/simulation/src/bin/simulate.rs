@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use rotabase_tests::simulation::{Bug, Options, Report, STEPS_DEFAULT, run};
+use rotabase_simulation::{Bug, Options, Report, STEPS_DEFAULT, run};
 
 const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes]";
 
