@@ -161,13 +161,19 @@ impl<D: Domain> Commit<D> {
         }
         let mut positions = Positions::default();
         positions.advance(deciding, position);
-        let concluded = self.conclude_in(&others, attempt, &verdict).await;
-        for (shard, part) in others.iter().zip(concluded) {
-            let position = match part {
-                Ok(part) if !part.refused && !part.unknown => part.position,
-                _ => self.wait_until_concluded(*shard, attempt, prepared.get(*shard)).await?,
-            };
-            positions.advance(*shard, position);
+        // The next holder of an aggregate that was only read must find the events of this statement in the logs. A decision
+        // with events leads it to the other parts; after one without, those aggregates are released last.
+        let (writers, readers): (Vec<ShardId>, Vec<ShardId>) =
+            others.iter().partition(|shard| own_part || self.entries[shard] > 0);
+        for shards in [writers, readers] {
+            let concluded = self.conclude_in(&shards, attempt, &verdict).await;
+            for (shard, part) in shards.iter().zip(concluded) {
+                let position = match part {
+                    Ok(part) if !part.refused && !part.unknown => part.position,
+                    _ => self.wait_until_concluded(*shard, attempt, prepared.get(*shard)).await?,
+                };
+                positions.advance(*shard, position);
+            }
         }
         let (timestamp, transaction) = (verdict.timestamp, self.transaction);
         Ok(Outcome { positions, timestamp, transaction, ..Outcome::default() })
