@@ -111,6 +111,8 @@ impl<D: Domain> Node<D> {
         };
         match held {
             Ok(after) => statement.store(write, &after).await,
+            // It was chosen to end a deadlock. It has released its rows, and queues for them again.
+            Err(WriteError::Conflict) => Err(Unstored::Late(Vec::new())),
             Err(error) if error.is_passing(true) => Err(Unstored::Moved(statement.failed(error))),
             Err(error) => Err(Unstored::Failed(statement.failed(error))),
         }

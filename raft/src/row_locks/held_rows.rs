@@ -2,36 +2,68 @@
 //!
 //! Transactions lock rows in any order, so that some may wait for each other. One that has waited for a while asks all
 //! leaders who waits for whom; if it waits for itself, one of those in the circle is told.
+//!
+//! A new leader starts without locks. Each holder therefore locks its rows again when it sees a new leader, and a
+//! transaction whose wait was interrupted lets [`RELOCK_GRACE`] pass before it asks again. A writer can still get in
+//! between; the holder's commit detects that by the versions of the rows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::position::ShardId;
 use uuid::Uuid;
 
 use crate::node::Node;
-use crate::remote::{LEADER_PATIENCE, LeaderHandle, RemoteLeader};
+use crate::remote::{LEADER_PATIENCE, LeaderHandle, Moves, RemoteLeader};
 use crate::replica::type_config::MachineId;
-use crate::row_locks::{LockError, RowLock};
+use crate::row_locks::{LockError, Row, RowLock};
 
 /// How long a transaction waits for rows before it looks whether it waits for itself.
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The interval at which a holder checks whether the shards of its rows have new leaders.
+const RELOCK_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The time that holders get to lock their rows at a new leader before interrupted waiters ask for them.
+const RELOCK_GRACE: Duration = Duration::from_millis(500);
+
 /// The rows that a transaction has locked. Dropping it lets them go.
 #[derive(Debug)]
 pub struct HeldRows<D: Domain> {
+    holder: Arc<LockHolder<D>>,
+    /// Whether the task that follows leader changes is running.
+    follows_leaders: bool,
+}
+
+/// A transaction's locks, shared with the task that follows leader changes.
+#[derive(Debug)]
+struct LockHolder<D: Domain> {
     node: Node<D>,
     transaction: Uuid,
-    /// Where rows were asked for; a shard that has moved meanwhile was asked in several places.
-    at: BTreeMap<(ShardId, Option<MachineId>), LeaderHandle<D>>,
+    /// Every leader that was asked for rows. A shard whose leader has changed has several entries.
+    leaders: Mutex<BTreeMap<LeaderKey, LeaderLocks<D>>>,
+}
+
+/// A shard and the node that leads it; none is this node.
+type LeaderKey = (ShardId, Option<MachineId>);
+
+/// The locks of a transaction at one leader.
+#[derive(Debug)]
+struct LeaderLocks<D: Domain> {
+    leader: LeaderHandle<D>,
+    /// The granted rows, each with whether its lock is shared. Only kept in a cluster, where leaders change.
+    rows: BTreeMap<Row<D>, bool>,
 }
 
 impl<D: Domain> Node<D> {
     /// A transaction that has locked nothing yet. What is executed with its id does not wait for its locks.
     pub fn lock_rows_for(&self, transaction: Uuid) -> HeldRows<D> {
-        HeldRows { node: self.clone(), transaction, at: BTreeMap::new() }
+        let holder = LockHolder { node: self.clone(), transaction, leaders: Mutex::default() };
+        HeldRows { holder: Arc::new(holder), follows_leaders: false }
     }
 
     /// Whether a transaction waits for itself, and is the one to be told.
@@ -78,7 +110,7 @@ fn is_youngest_of_circle(waits: &BTreeMap<Uuid, BTreeSet<Uuid>>, transaction: Uu
 impl<D: Domain> HeldRows<D> {
     /// The transaction.
     pub fn transaction(&self) -> Uuid {
-        self.transaction
+        self.holder.transaction
     }
 
     /// Locks rows, shard after shard; those of one shard all or none. With `waits` it waits for who has locked them:
@@ -86,7 +118,7 @@ impl<D: Domain> HeldRows<D> {
     pub async fn lock(&mut self, rows: Vec<RowLock<D>>, waits: bool) -> Result<(), LockError<D>> {
         let mut by_shard: BTreeMap<ShardId, (Vec<usize>, Vec<RowLock<D>>)> = BTreeMap::new();
         for (number, row) in rows.into_iter().enumerate() {
-            let of_shard = by_shard.entry(self.node.shard_of(&row.row.0)).or_default();
+            let of_shard = by_shard.entry(self.holder.node.shard_of(&row.row.0)).or_default();
             of_shard.0.push(number);
             of_shard.1.push(row);
         }
@@ -102,16 +134,75 @@ impl<D: Domain> HeldRows<D> {
         if busy.is_empty() { Ok(()) } else { Err(LockError::Busy(busy)) }
     }
 
+    /// Locks rows of one shard, and asks the next leader if the leader changes meanwhile.
     async fn lock_in(
         &mut self,
         shard: ShardId,
         rows: Vec<RowLock<D>>,
         waits: bool,
     ) -> Result<(), LockError<D>> {
-        let patience = tokio::time::Instant::now() + LEADER_PATIENCE;
-        let leader =
-            self.node.inner.find_leader(shard, patience).await.map_err(LockError::Unreachable)?;
-        self.at.insert((shard, leader.machine()), leader.clone());
+        let holder = &self.holder;
+        let mut leader = holder.find_leader(shard).await?;
+        if !holder.node.inner.config.networked {
+            return holder.lock_at(shard, &leader, rows, waits).await;
+        }
+        let mut moves = Moves::default();
+        loop {
+            let asked = tokio::time::Instant::now();
+            match holder.lock_at(shard, &leader, rows.clone(), waits).await {
+                Err(LockError::Unreachable(error)) if error.is_passing(false) => {
+                    if asked.elapsed() > RELOCK_GRACE {
+                        // The time spent in a leader's queue does not count as time without a leader.
+                        moves = Moves::default();
+                    }
+                    if !moves.wait(&holder.node).await {
+                        return Err(LockError::Unreachable(error));
+                    }
+                    leader = holder.find_settled_leader(shard).await?;
+                }
+                locked => break locked?,
+            }
+        }
+        holder.record(shard, &leader, rows);
+        if !std::mem::replace(&mut self.follows_leaders, true) {
+            crate::runtime::spawn(follow_leaders(Arc::downgrade(&self.holder)));
+        }
+        Ok(())
+    }
+
+    /// Waits for nothing any more that was asked for and not granted.
+    pub fn stop_waiting(&self) {
+        self.holder.unlock(true);
+    }
+}
+
+impl<D: Domain> LockHolder<D> {
+    async fn find_leader(&self, shard: ShardId) -> Result<LeaderHandle<D>, LockError<D>> {
+        let until = tokio::time::Instant::now() + LEADER_PATIENCE;
+        self.node.inner.find_leader(shard, until).await.map_err(LockError::Unreachable)
+    }
+
+    /// Finds a leader that has been known for [`RELOCK_GRACE`].
+    async fn find_settled_leader(&self, shard: ShardId) -> Result<LeaderHandle<D>, LockError<D>> {
+        let mut leader = self.find_leader(shard).await?;
+        loop {
+            tokio::time::sleep(RELOCK_GRACE).await;
+            let before = std::mem::replace(&mut leader, self.find_leader(shard).await?);
+            if before.machine() == leader.machine() {
+                return Ok(leader);
+            }
+        }
+    }
+
+    /// Asks one leader for rows, and checks for a deadlock while it waits.
+    async fn lock_at(
+        &self,
+        shard: ShardId,
+        leader: &LeaderHandle<D>,
+        rows: Vec<RowLock<D>>,
+        waits: bool,
+    ) -> Result<(), LockError<D>> {
+        self.record(shard, leader, Vec::new());
         let mut locking = std::pin::pin!(leader.lock(self.transaction, rows, waits));
         loop {
             match tokio::time::timeout(DEADLOCK_TIMEOUT, &mut locking).await {
@@ -124,15 +215,85 @@ impl<D: Domain> HeldRows<D> {
         }
     }
 
-    /// Waits for nothing any more that was asked for and not granted.
-    pub fn stop_waiting(&self) {
-        self.at.values().for_each(|leader| leader.unlock(self.transaction, true));
+    /// Records that a leader has to be notified at the end, and rows that it has granted.
+    fn record(&self, shard: ShardId, leader: &LeaderHandle<D>, granted: Vec<RowLock<D>>) {
+        let mut leaders = self.leaders.lock();
+        let new = || LeaderLocks { leader: leader.clone(), rows: BTreeMap::new() };
+        let locks = leaders.entry((shard, leader.machine())).or_insert_with(new);
+        for RowLock { row, shared } in granted {
+            *locks.rows.entry(row).or_insert(shared) &= shared;
+        }
+    }
+
+    /// Takes out the rows that former leaders have granted, each with the current leader of their shard.
+    fn take_displaced(&self) -> Vec<Displaced<D>> {
+        let mut displaced = Vec::new();
+        for ((shard, machine), locks) in self.leaders.lock().iter_mut() {
+            let current = self.node.inner.known_leader(*shard);
+            let moved = current.filter(|it| it.machine() != *machine && !locks.rows.is_empty());
+            let Some(current) = moved else { continue };
+            let rows = std::mem::take(&mut locks.rows).into_iter();
+            let rows = rows.map(|(row, shared)| RowLock { row, shared }).collect();
+            displaced.push(Displaced {
+                shard: *shard,
+                former: locks.leader.clone(),
+                current,
+                rows,
+            });
+        }
+        displaced
+    }
+
+    fn unlock(&self, only_waits: bool) {
+        for locks in self.leaders.lock().values() {
+            locks.leader.unlock(self.transaction, only_waits);
+        }
     }
 }
 
-impl<D: Domain> Drop for HeldRows<D> {
+impl<D: Domain> Drop for LockHolder<D> {
     fn drop(&mut self) {
-        self.at.values().for_each(|leader| leader.unlock(self.transaction, false));
+        self.unlock(false);
+    }
+}
+
+/// Rows whose locks have ended with a leadership.
+struct Displaced<D: Domain> {
+    shard: ShardId,
+    former: LeaderHandle<D>,
+    current: LeaderHandle<D>,
+    rows: Vec<RowLock<D>>,
+}
+
+/// Locks a transaction's rows again at each new leader, until the transaction ends.
+async fn follow_leaders<D: Domain>(holder: Weak<LockHolder<D>>) {
+    loop {
+        tokio::time::sleep(RELOCK_INTERVAL).await;
+        let found = holder.upgrade().map(|it| (it.transaction, it.take_displaced()));
+        let Some((transaction, displaced)) = found else { return };
+        join_all(displaced.into_iter().map(|it| relock(&holder, transaction, it))).await;
+    }
+}
+
+/// Locks rows at the current leader. It keeps no strong reference meanwhile, so the transaction can end at any time.
+async fn relock<D: Domain>(
+    holder: &Weak<LockHolder<D>>,
+    transaction: Uuid,
+    displaced: Displaced<D>,
+) {
+    let Displaced { shard, former, current, rows } = displaced;
+    let locked = current.lock(transaction, rows.clone(), false).await;
+    let Some(holder) = holder.upgrade() else { return current.unlock(transaction, false) };
+    match locked {
+        Ok(()) => holder.record(shard, &current, rows),
+        Err(LockError::Busy(busy)) => {
+            // Other transactions have taken these rows. The next round asks for the remainder.
+            let busy: BTreeSet<usize> = busy.into_iter().collect();
+            let free = rows.into_iter().enumerate().filter(|(number, _)| !busy.contains(number));
+            holder.record(shard, &former, free.map(|(_, row)| row).collect());
+        }
+        Err(LockError::Unreachable(_)) => holder.record(shard, &former, rows),
+        Err(LockError::Full | LockError::Deadlock) => {}
     }
 }
 

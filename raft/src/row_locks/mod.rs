@@ -2,7 +2,7 @@
 //!
 //! A row is an aggregate or, where that holds many, a part of it. Locks have others wait who would otherwise fail: that no
 //! change is lost is up to the versions that statements expect. So they are in the memory of the shard's leader only, and
-//! end with its leadership.
+//! end with its leadership; their holders then ask the next leader for them ([`held_rows`]).
 //!
 //! What a transaction asks for at once it is granted together or not at all, in the order in which it was asked for; but
 //! whoever has locked something here does not stand behind those who may wait for it.
@@ -103,6 +103,8 @@ struct Holder {
 struct Waiter<D: Domain> {
     transaction: Uuid,
     wanted: Vec<RowLock<D>>,
+    /// Whether it holds locks in this shard. Earlier waiters may be waiting for those, so it does not queue behind them.
+    overtakes: bool,
     grant: oneshot::Sender<()>,
 }
 
@@ -135,7 +137,7 @@ impl<D: Domain> RowLocks<D> {
             return Locked::Full;
         }
         let (grant, granted) = oneshot::channel();
-        table.waiting.push_back(Waiter { transaction, wanted, grant });
+        table.waiting.push_back(Waiter { transaction, wanted, overtakes, grant });
         Locked::Waiting(granted)
     }
 
@@ -186,7 +188,7 @@ impl<D: Domain> RowLocks<D> {
             for wanted in &waiter.wanted {
                 let holders = table.blockers(waiter.transaction, wanted);
                 waits.extend(holders.map(|holder| (waiter.transaction, holder)));
-                let earlier = table.waiting.iter().take(place);
+                let earlier = table.waiting.iter().take(if waiter.overtakes { 0 } else { place });
                 let earlier = earlier.filter(|earlier| {
                     earlier.transaction != waiter.transaction && earlier.excludes(wanted)
                 });
@@ -253,10 +255,11 @@ impl<D: Domain> Table<D> {
             if waiter.grant.is_closed() {
                 continue;
             }
-            let behind = waiter
-                .wanted
-                .iter()
-                .any(|wanted| still_waiting.iter().any(|earlier| earlier.excludes(wanted)));
+            let behind = !waiter.overtakes
+                && waiter
+                    .wanted
+                    .iter()
+                    .any(|wanted| still_waiting.iter().any(|earlier| earlier.excludes(wanted)));
             if behind || !self.busy(waiter.transaction, &waiter.wanted, true).is_empty() {
                 still_waiting.push_back(waiter);
                 continue;
@@ -321,5 +324,17 @@ mod tests {
         assert!(!granted(&mut locks.lock(who(3), rows(&["FRA"], true), true)), "nobody overtakes");
         locks.unlock(who(2));
         assert!(granted(&mut wants_it_alone));
+    }
+
+    #[test]
+    fn a_lock_upgrade_does_not_queue_behind_its_own_waiters() {
+        let locks = RowLocks::default();
+        assert!(granted(&mut locks.lock(who(1), rows(&["FRA"], true), true)));
+        assert!(granted(&mut locks.lock(who(2), rows(&["FRA"], true), true)));
+        let mut writer = locks.lock(who(3), rows(&["FRA"], false), true);
+        let mut upgrade = locks.lock(who(1), rows(&["FRA"], false), true);
+        assert_eq!(locks.waits(), [(who(1), who(2)), (who(3), who(1)), (who(3), who(2))]);
+        locks.unlock(who(2));
+        assert!(granted(&mut upgrade) && !granted(&mut writer));
     }
 }

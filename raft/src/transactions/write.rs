@@ -91,6 +91,23 @@ impl<D: Domain> Node<D> {
         let transaction = self.transaction_of(&mut metadata);
         Write::new(self.clone(), self.next_write(), metadata, transaction)
     }
+
+    /// Waits until the statements that hold any of these aggregates now have ended. Their commands may have been decided
+    /// before a row was locked, and would change it afterwards.
+    pub async fn wait_for_writers(&self, ids: Vec<D::Id>) -> Result<(), WriteError<D>> {
+        let mut by_shard: BTreeMap<ShardId, Vec<D::Id>> = BTreeMap::new();
+        for id in ids {
+            by_shard.entry(self.shard_of(&id)).or_default().push(id);
+        }
+        for (shard, ids) in by_shard {
+            for piece in ids.chunks(PIECE_REQUESTS_MAX) {
+                let mut write = self.begin(Metadata::default());
+                write.open()?;
+                write.reserve(shard, piece.to_vec(), true).await?;
+            }
+        }
+        Ok(())
+    }
 }
 
 impl<D: Domain> Write<D> {

@@ -27,6 +27,7 @@ mod leaks;
 mod limits;
 mod listen;
 mod local_time;
+mod lock_conflicts;
 mod logging;
 mod lost_disk;
 mod main_job;

@@ -18,7 +18,7 @@ use rotabase_raft::{Computed, PIECE_REQUESTS_MAX, Request, Subject, Unstored, Wr
 use uuid::Uuid;
 
 use crate::session::access::Access;
-use crate::session::read::{blocking, lock_timed_out, lock_timeout, newest_snapshot};
+use crate::session::read::{blocking, lock_wait_ended, newest_snapshot};
 use crate::session::running;
 use crate::session::transaction::block::Block;
 use crate::session::undecided::Undecided;
@@ -163,13 +163,7 @@ impl<T: Send + 'static> Computed<Schedule> for Procedure<'_, T> {
     }
 
     async fn stopped(&self) -> SqlError {
-        let patience = async {
-            match lock_timeout(self.access) {
-                Some(timeout) => tokio::time::sleep(timeout).await,
-                None => std::future::pending().await,
-            }
-        };
-        self.statement.wait(patience).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
+        lock_wait_ended(self.access, self.statement).await
     }
 
     fn failed(&self, error: WriteError<Schedule>) -> SqlError {

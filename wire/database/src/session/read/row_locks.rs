@@ -1,21 +1,23 @@
 //! Row locks: `SELECT … FOR UPDATE` and its kin.
 //!
-//! Who finds a row locked waits, as in PostgreSQL, and then reads it again. The locks are with the leaders of the rows'
-//! shards ([`rotabase_raft::HeldRows`]) until the transaction ends; that nothing is lost if a leader is, the versions of
-//! the aggregates see to.
+//! A session that finds a row locked waits, as in PostgreSQL, and then reads the row again. The leaders of the rows' shards
+//! keep the locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT
+//! also checks that no other transaction has changed a locked row.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_engine::schedule::Schedule;
+use rotabase_engine::schedule::{LegId, Schedule};
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::Batch;
+use rotabase_queries::exec::{Batch, Part};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{Bound, BoundQuery, LockWait, LockedTable, RowLocking};
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_raft::{LockError, Row, RowLock};
+use uuid::Uuid;
 
 use super::past::look_back;
 use super::query::collect;
@@ -85,12 +87,13 @@ async fn lock_and_read(
         let mut context = exec_context(access, statement, parameters.to_vec())?;
         look_back(access, &planned.instants, &mut context, statement).await?;
         if !access.transaction.block().is_some_and(Block::is_fixed) {
-            // What is locked stays as it is, and the other rows do not matter.
+            // Only the rows that are returned count as read, and only once they are locked.
             context.reads = None;
         }
         let (rows, context) = collect(access, planned, context, statement).await?;
         let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
         if wanted.is_empty() {
+            note_locked(access, &locking.tables, &rows, &context.snapshot)?;
             return Ok(rows);
         }
         let waits = locking.wait == LockWait::Wait;
@@ -105,13 +108,64 @@ async fn lock_and_read(
             others[wanted[*number].table].push(wanted[*number].key.clone());
         }
         if busy.is_empty() {
+            if waits {
+                wait_for_writers(access, &wanted, statement).await?;
+            }
             locked.extend(wanted.into_iter().map(|wanted| wanted.lock.row));
             read_newest(access, statement).await?;
             if !have_changed(access, &locked, &context.snapshot)? {
+                note_locked(access, &locking.tables, &rows, &context.snapshot)?;
                 return Ok(rows);
             }
         }
     }
+}
+
+/// Waits for statements that had changed rows without committing when these rows were locked.
+async fn wait_for_writers(
+    access: &Access,
+    locked: &[Wanted],
+    statement: &running::Statement,
+) -> Result<()> {
+    let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
+    let waiting = access.database.node().wait_for_writers(ids.into_iter().collect());
+    tokio::select! { biased;
+        // After a failure, the check at COMMIT still detects such a change.
+        _ = waiting => Ok(()),
+        error = lock_wait_ended(access, statement) => Err(error),
+    }
+}
+
+/// Returns the error that ends a wait for locks: a cancellation, `statement_timeout` or `lock_timeout`.
+pub(crate) async fn lock_wait_ended(access: &Access, statement: &running::Statement) -> SqlError {
+    let timeout = async {
+        match lock_timeout(access) {
+            Some(timeout) => tokio::time::sleep(timeout).await,
+            None => std::future::pending().await,
+        }
+    };
+    statement.wait(timeout).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
+}
+
+/// Records locked rows with the versions at which they were read, for COMMIT to check.
+fn note_locked(
+    access: &Access,
+    tables: &[LockedTable],
+    rows: &[Vec<Datum>],
+    snapshot: &Snapshot,
+) -> Result<()> {
+    let Some(reads) = access.transaction.block().map(Block::checked_reads) else { return Ok(()) };
+    for values in rows {
+        for table in tables {
+            let Some((id, part)) = table.row(values)? else { continue };
+            let part = match table.target {
+                Target::Legs => Part::Leg(LegId(Uuid::from_u128(part))),
+                _ => Part::Itself,
+            };
+            reads.note([(id, snapshot.version(&id)?, part)]);
+        }
+    }
+    Ok(())
 }
 
 /// Locks rows for the transaction. Gives the numbers of those that others have locked, if it does not wait for them.
@@ -172,7 +226,7 @@ pub(crate) async fn lock_written(
 }
 
 /// `lock_timeout`, none for 0.
-pub(crate) fn lock_timeout(access: &Access) -> Option<Duration> {
+fn lock_timeout(access: &Access) -> Option<Duration> {
     let text = access.settings.get("lock_timeout").ok()?;
     let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
     u64::try_from(read).ok().filter(|it| *it > 0).map(Duration::from_millis)
@@ -217,7 +271,7 @@ fn rows_to_lock(
 }
 
 /// 55P03: others did not let a row go in time.
-pub(crate) fn lock_timed_out() -> SqlError {
+fn lock_timed_out() -> SqlError {
     SqlError::new(SqlState("55P03"), "canceling statement due to lock timeout")
 }
 

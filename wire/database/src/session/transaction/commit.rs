@@ -10,6 +10,9 @@
 //! second says: while its aggregates are held, the projections are brought to where nothing that was decided before is
 //! missing, and [`Conflict`] is what the block cannot be put behind.
 //!
+//! A commit that meets a row lock queues for its rows like `SELECT … FOR UPDATE`, before it holds any aggregate. Deadlock
+//! detection and `lock_timeout` only see waits in that queue.
+//!
 //! Aggregates are held shard after shard, so that of two blocks that want the same one waits and none has to give up.
 //! What no version stands for is held by one aggregate of each shard that never has events: a block that is
 //! checked for such reads holds those of all shards, any other SERIALIZABLE block asks for one.
@@ -25,12 +28,12 @@ use rotabase_engine::schedule::{AggregateId, Command, Refusal, RotationId, Sched
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::Moves;
-use rotabase_raft::{Outcome, Request, Subject, Write, WriteError};
+use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
 use uuid::Uuid;
 
 use super::block::{Block, Conflict, Finished, Pending, command_of};
 use crate::session::access::Access;
-use crate::session::read::blocking;
+use crate::session::read::{blocking, lock_rows};
 use crate::session::running;
 use crate::session::undecided::Undecided;
 use crate::sqlstate;
@@ -116,26 +119,26 @@ async fn see_what_was_faster(access: &mut Access, statement: &running::Statement
 }
 
 async fn store_finished(
-    access: &Access,
+    access: &mut Access,
     finished: &Arc<Finished>,
     statement: &running::Statement,
 ) -> Result<Outcome> {
     let is_short = finished.length() <= CHUNK_REQUESTS;
     let mut checked = usize::from(!is_short || finished.needs_check());
-    let mut locks = false;
+    let mut has_locked = false;
     let mut moves = Moves::default();
     loop {
         let stored = if checked == 0 {
-            store_as_known(access, finished, &mut moves, statement).await
+            store_as_known(access, finished, has_locked, &mut moves, statement).await
         } else {
-            store_checked(access, finished, locks, &mut moves, statement).await
+            store_checked(access, finished, &mut moves, statement).await
         };
         match stored {
             Ok(outcome) => return Ok(outcome),
             Err(Unstored::Changed(_)) if checked < CHECKS_MAX => checked += 1,
             Err(Unstored::Busy(_)) if checked < CHECKS_MAX => {
-                checked += 1;
-                locks = true;
+                checked += usize::from(std::mem::replace(&mut has_locked, true));
+                lock_rows(access, finished.changed_rows(), true, statement).await?;
             }
             Err(Unstored::Refused(_)) if checked == 0 => checked = 1,
             Err(Unstored::Moved(_))
@@ -145,10 +148,12 @@ async fn store_finished(
     }
 }
 
-/// Stores a block if everything that it has read and written has the version that it knew.
+/// Stores a block if everything that it has read and written has the version that it knew. It waits in a shard's queue only
+/// if it `has_locked` its rows, so that it never waits there for a row lock.
 async fn store_as_known(
     access: &Access,
     finished: &Arc<Finished>,
+    has_locked: bool,
     moves: &mut Moves,
     statement: &running::Statement,
 ) -> Result<Outcome, Unstored> {
@@ -159,7 +164,12 @@ async fn store_as_known(
     if alone {
         // One entry of one log: the shard decides and stores it in one step.
         let patience = running::patience(statement.timeout());
-        let stored = node.execute(requests, finished.metadata(access), patience).await;
+        let metadata = finished.metadata(access);
+        let stored = if has_locked {
+            node.execute(requests, metadata, patience).await
+        } else {
+            node.execute_computed(requests, metadata, patience).await
+        };
         return stored.map_err(|error| unstored(error, moves, statement));
     }
     let mut write = node.begin(finished.metadata(access));
@@ -167,24 +177,18 @@ async fn store_as_known(
     store(write, moves, statement).await
 }
 
-/// Stores a block if it does not conflict with what is there, whatever the versions. With `locks` it waits first until
-/// nobody else has locked the rows that it changes.
+/// Stores a block if it does not conflict with what is there, whatever the versions.
 async fn store_checked(
     access: &Access,
     finished: &Arc<Finished>,
-    locks: bool,
     moves: &mut Moves,
     statement: &running::Statement,
 ) -> Result<Outcome, Unstored> {
     let node = access.database.node();
     let mut write = node.begin(finished.metadata(access));
-    let held = finished.held(node.shards(), locks, &|id| node.shard_of(id));
+    let held = finished.held(node.shards(), &|id| node.shard_of(id));
     let after = statement.wait(write.hold(&held)).await?;
-    let after = after.map_err(|error| match error {
-        // Those who have locked its rows wait for it.
-        WriteError::Conflict => Unstored::Failed(conflict()),
-        error => unstored(error, moves, statement),
-    })?;
+    let after = after.map_err(|error| unstored(error, moves, statement))?;
     access.visibility.wait_for(&after, statement).await?;
     let newest = access.database.shared().projections.snapshot();
     let (checked, seen, cancel) = (Arc::clone(finished), newest.clone(), statement.cancel());
@@ -235,7 +239,7 @@ fn unstored(
     moves: &Moves,
     statement: &running::Statement,
 ) -> Unstored {
-    if moves.explain(&error) {
+    if moves.explain(&error) && !matches!(error, WriteError::Conflict) {
         return Unstored::Moved(Undecided::from(error).into_sql_error(statement));
     }
     match error {
@@ -318,11 +322,19 @@ impl Finished {
         indexes.iter().map(request).collect()
     }
 
-    /// What is held while it is checked; with `locks` the rows that it changes as well.
+    /// The existing rows that it changes.
+    fn changed_rows(&self) -> Vec<RowLock<Schedule>> {
+        let row = |(id, _, event): &Pending| {
+            Some((*id, Schedule::changed_part(&command_of(event.clone()))?))
+        };
+        let rows: BTreeSet<_> = self.events.iter().filter_map(row).collect();
+        rows.into_iter().map(|row| RowLock { row, shared: false }).collect()
+    }
+
+    /// The aggregates that are held while it is checked.
     fn held(
         &self,
         shards: u16,
-        locks: bool,
         shard_of: &impl Fn(&AggregateId) -> ShardId,
     ) -> BTreeSet<Subject<Schedule>> {
         let required = self.required.iter().copied().map(AggregateId::Rotation);
@@ -333,13 +345,6 @@ impl Finished {
             held.extend(
                 (0..shards).map(|shard| (serial_aggregate(ShardId(shard), shard_of), None)),
             );
-        }
-        if locks {
-            let events = self.events.iter();
-            let row = |(id, _, event): &Pending| {
-                (*id, Schedule::changed_part(&command_of(event.clone())))
-            };
-            held.extend(events.map(row));
         }
         held
     }

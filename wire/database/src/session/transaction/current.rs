@@ -88,6 +88,10 @@ impl Transaction {
     pub(crate) fn fail(&mut self) {
         if self.status == Status::Open {
             self.status = Status::Failed;
+            // Without a savepoint it cannot recover. The other side of a deadlock must not wait for its ROLLBACK.
+            if self.block.as_ref().is_some_and(|block| !block.has_savepoints()) {
+                self.unlock_rows();
+            }
         }
     }
 
@@ -104,7 +108,8 @@ impl Transaction {
 
     /// The rows that it locks.
     pub(crate) fn row_locks(&mut self, node: &Node<Schedule>) -> &mut HeldRows<Schedule> {
-        self.row_locks.get_or_insert_with(|| node.lock_rows_for(node.new_transaction()))
+        let name = || self.stored_as.unwrap_or_else(|| node.new_transaction());
+        self.row_locks.get_or_insert_with(|| node.lock_rows_for(name()))
     }
 
     /// Lets go the rows that it has locked.

@@ -20,7 +20,7 @@ use crate::database::COMMAND_DEADLINE;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
-use crate::session::read::{lock_timed_out, lock_timeout};
+use crate::session::read::lock_wait_ended;
 use crate::session::running;
 use crate::session::undecided::Undecided;
 use crate::sqlstate;
@@ -132,13 +132,7 @@ impl Computed<Schedule> for Recomputed<'_> {
     }
 
     async fn stopped(&self) -> SqlError {
-        let patience = async {
-            match lock_timeout(self.access) {
-                Some(timeout) => tokio::time::sleep(timeout).await,
-                None => std::future::pending().await,
-            }
-        };
-        self.statement.wait(patience).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
+        lock_wait_ended(self.access, self.statement).await
     }
 
     fn failed(&self, error: WriteError<Schedule>) -> SqlError {

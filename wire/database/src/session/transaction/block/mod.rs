@@ -144,12 +144,23 @@ impl Block {
     /// Where its statements note what they read; none where that is of no consequence: in a block that cannot
     /// write, and among statements that were sent before any of them was answered, unless they are SERIALIZABLE.
     pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
-        let serializable = self.is_serializable();
-        if self.modes.read_only || (self.implicit && !serializable) {
+        let cannot_write = self.modes.read_only && !self.has_written();
+        if cannot_write || (self.implicit && !self.is_serializable()) {
             return None;
         }
+        Some(Arc::clone(self.checked_reads()))
+    }
+
+    /// The reads that COMMIT checks. Locked rows belong here in every kind of transaction, because a lock can be lost.
+    pub(crate) fn checked_reads(&self) -> &Arc<Reads> {
+        let serializable = self.is_serializable();
         let reads = || if serializable { Reads::of_conditions() } else { Reads::default() };
-        Some(Arc::clone(self.reads.get_or_init(|| Arc::new(reads()))))
+        self.reads.get_or_init(|| Arc::new(reads()))
+    }
+
+    /// Whether `ROLLBACK TO` can recover it from an error.
+    pub(crate) fn has_savepoints(&self) -> bool {
+        !self.savepoints.is_empty()
     }
 
     fn is_serializable(&self) -> bool {
