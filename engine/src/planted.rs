@@ -1,6 +1,9 @@
-//! Bugs that are planted on purpose, to prove that the simulation finds them. Nothing but a test plants one, on its own
-//! thread; everywhere else each of these questions is answered "no".
+//! Bugs that are planted on purpose, to prove that the simulation finds them. A test plants one for its own thread.
+//!
+//! Only builds with debug assertions contain the bugs. In all other builds [`has`] is the constant `false`, so the
+//! compiler removes the faulty branches.
 
+#[cfg(debug_assertions)]
 use std::cell::Cell;
 
 /// A bug.
@@ -104,18 +107,38 @@ impl Bug {
     ];
 }
 
+#[cfg(debug_assertions)]
 thread_local! {
     static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
 /// Plants a bug on this thread, or none.
+#[cfg(debug_assertions)]
 #[doc(hidden)]
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
 }
 
-/// Whether this bug is planted.
+/// Panics, because a simulation without assertions and planted bugs would pass without checking them.
+#[cfg(not(debug_assertions))]
+#[doc(hidden)]
+pub fn plant(_: Option<Bug>) {
+    panic!(
+        "the simulation requires a build with debug assertions: run `cargo checked -p rotabase-simulation` or \
+         `cargo simulate`"
+    );
+}
+
+/// Whether this bug is planted on this thread.
+#[cfg(debug_assertions)]
 #[inline]
 pub fn has(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)
+}
+
+/// Always false, because this build contains no planted bugs.
+#[cfg(not(debug_assertions))]
+#[inline]
+pub const fn has(_: Bug) -> bool {
+    false
 }
