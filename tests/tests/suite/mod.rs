@@ -18,6 +18,7 @@ mod dump;
 mod foreign_tables;
 mod getting_in;
 mod helping_hands;
+mod hidden_apis;
 mod histories;
 mod idle;
 mod isolation;

@@ -42,7 +42,9 @@ pub fn object(mut fields: Vec<(String, Jsonb)>) -> Jsonb {
 pub(crate) fn number(value: &Numeric) -> Jsonb {
     match value {
         Numeric::Finite { .. } => {
-            Jsonb::Number(serde_json::Number::from_string_unchecked(value.to_string()))
+            // With the feature `arbitrary_precision`, parsing keeps all digits, trailing zeros included.
+            let number = value.to_string().parse();
+            Jsonb::Number(number.expect("a finite numeric is written as a JSON number"))
         }
         other => Jsonb::String(other.to_string()),
     }
