@@ -210,7 +210,10 @@ pub trait Relation: Debug + Send + Sync {
     /// Its name and shape.
     fn schema(&self) -> &Arc<RelationSchema>;
 
-    /// The relation whose privilege counts for who reads this one: itself, but in views that are built in.
+    /// The same as [`Relation::schema`].
+    #[deprecated(
+        note = "use `sql::bind_with_privileges` to find the privileges that a statement requires"
+    )]
     fn guard(&self) -> &Arc<RelationSchema> {
         self.schema()
     }

@@ -49,5 +49,4 @@ pub use state::{
 pub use system::System;
 
 pub(crate) use objects::is_table;
-pub(crate) use planning_views::ReadByView;
 pub(crate) use system_columns::{CTID, ROW_KEY, ROW_KEYS, SystemColumn, XMIN};

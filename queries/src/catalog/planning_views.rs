@@ -6,12 +6,6 @@
 use std::sync::Arc;
 
 use super::{PUBLIC, View};
-use crate::column::ColumnSource;
-use crate::error::Result;
-use crate::exec::ExecContext;
-use crate::instant::Instant;
-use crate::relation::{Access, Relation, RelationSchema, RowScan};
-use crate::types::Datum;
 
 /// A view that every database has.
 #[derive(Debug, PartialEq, Eq)]
@@ -85,87 +79,4 @@ pub(super) fn planning_views() -> impl Iterator<Item = Arc<View>> {
             built_in: Some(view),
         })
     })
-}
-
-/// A relation as a built-in view reads it: for everybody who may read the view.
-#[derive(Debug)]
-pub(crate) struct ReadByView {
-    relation: Arc<dyn Relation>,
-    view: Arc<RelationSchema>,
-}
-
-impl ReadByView {
-    pub(crate) fn relation(
-        relation: Arc<dyn Relation>,
-        view: &'static PlanningView,
-    ) -> Arc<dyn Relation> {
-        let view = Arc::new(RelationSchema::view(view.oid, view.name, Vec::new()));
-        Arc::new(Self { relation, view })
-    }
-}
-
-impl Relation for ReadByView {
-    fn schema(&self) -> &Arc<RelationSchema> {
-        self.relation.schema()
-    }
-
-    fn guard(&self) -> &Arc<RelationSchema> {
-        &self.view
-    }
-
-    fn scan(
-        &self,
-        context: &ExecContext,
-        access: &Access,
-        columns: &[usize],
-    ) -> Result<Box<dyn RowScan>> {
-        self.relation.scan(context, access, columns)
-    }
-
-    fn is_key(&self, index: usize, columns: usize) -> bool {
-        self.relation.is_key(index, columns)
-    }
-
-    fn find(
-        &self,
-        context: &ExecContext,
-        index: usize,
-        key: &[Datum],
-        columns: &[usize],
-        out: &mut Vec<Datum>,
-    ) -> Result<bool> {
-        self.relation.find(context, index, key, columns, out)
-    }
-
-    fn columns(
-        &self,
-        context: &ExecContext,
-        columns: &[usize],
-    ) -> Result<Option<Arc<dyn ColumnSource>>> {
-        self.relation.columns(context, columns)
-    }
-
-    fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
-        self.relation.finds_more(context, access, entries)
-    }
-
-    fn keeps_columns(&self, columns: &[usize]) -> bool {
-        self.relation.keeps_columns(columns)
-    }
-
-    fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
-        self.relation.count(context)
-    }
-
-    fn estimate(&self) -> u64 {
-        self.relation.estimate()
-    }
-
-    fn has_past(&self) -> bool {
-        self.relation.has_past()
-    }
-
-    fn instant(&self) -> Option<&Arc<Instant>> {
-        self.relation.instant()
-    }
 }

@@ -1,15 +1,15 @@
-//! Which relations a plan reads, and what a session has to be allowed to see for it.
+//! The relations that a plan reads.
 
 use std::sync::Arc;
 
 use crate::plan::{Expr, Plan, PlanNode, walk};
 use crate::relation::{Relation, RelationSchema};
 
-/// The schemas of all relations that have to be readable for a plan, those of subqueries included, each once.
+/// The schemas of all relations that a plan reads, those of subqueries included, each once.
 pub fn relations(plan: &Plan) -> Vec<Arc<RelationSchema>> {
     let mut found: Vec<Arc<RelationSchema>> = Vec::new();
     relations_read(plan, &mut |relation| {
-        let schema = relation.guard();
+        let schema = relation.schema();
         if !found.iter().any(|it| it.oid == schema.oid) {
             found.push(Arc::clone(schema));
         }

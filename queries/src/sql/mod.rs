@@ -22,8 +22,9 @@ mod parse;
 mod statement;
 mod utility;
 
+pub use bind::privileges::{RequiredPrivileges, Requirement};
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
-pub use bind::{bind, bind_arguments};
+pub use bind::{bind, bind_arguments, bind_with_privileges};
 pub use bound::*;
 pub use copy_options::{CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, SsimLoad};
 pub(crate) use named_relations::{named_relations, qualified};

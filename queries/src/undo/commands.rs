@@ -10,6 +10,7 @@ use super::done::check;
 use super::fields::{Airplane, Airport, Placed, Rotation};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
 use super::state::{State, aggregate};
+use super::statements::statement_between;
 use super::{Statement, Stopped, Undoing, Work, Works};
 use crate::error::Result;
 use crate::projection::Snapshot;
@@ -58,26 +59,8 @@ struct Plan {
 
 impl Plan {
     fn take(&mut self, subject: Subject, work: &Work) -> std::result::Result<(), String> {
-        let statement = |was: bool, is: bool| match (was, is) {
-            (false, _) => Statement::Insert,
-            (true, true) => Statement::Update,
-            (true, false) => Statement::Delete,
-        };
-        let (target, was, is) = match (&work.now, &work.back) {
-            (State::Airport(now), State::Airport(back)) => {
-                (Target::Airports, now.is_some(), back.is_some())
-            }
-            (State::Airplane(now), State::Airplane(back)) => {
-                (Target::Airplanes, now.is_some(), back.is_some())
-            }
-            (State::Rotation(now), State::Rotation(back)) => {
-                (Target::Rotations, now.is_some(), back.is_some())
-            }
-            (State::Leg(now), State::Leg(back)) => (Target::Legs, now.is_some(), back.is_some()),
-            // What is filed of legs belongs to them.
-            _ => (Target::Legs, true, true),
-        };
-        self.statements.insert((target, statement(was, is)));
+        let (target, statement) = statement_between(&work.now, &work.back);
+        self.statements.insert((target, statement));
         if target != Target::Legs {
             self.pinned.extend(aggregate(subject));
         }

@@ -18,6 +18,7 @@ mod fields;
 mod filing;
 mod obstacle;
 mod state;
+mod statements;
 #[cfg(test)]
 mod tests;
 
@@ -35,6 +36,7 @@ use fields::{Clash, take_back};
 use obstacle::differs;
 pub use obstacle::{Changed, Culprit, Obstacle};
 use state::State;
+pub use statements::reversing_statements;
 
 /// The events that a change may have to be taken back.
 pub const SUBJECTS_MAX: usize = 4_000_000;

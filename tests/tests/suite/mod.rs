@@ -42,6 +42,7 @@ mod planning_page;
 mod planning_views;
 mod pool_races;
 mod portals;
+mod privileges;
 mod procedures;
 mod psql;
 mod races;

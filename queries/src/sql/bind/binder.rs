@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::parameters::Parameters;
+use super::privileges::PrivilegeRecorder;
 use super::query::cte::WithQueries;
 use super::scope::{Clause, Level, Scopes};
 use super::text::StatementText;
@@ -44,6 +45,8 @@ pub(crate) struct ViewContext {
     pub(crate) instant: Option<Arc<Instant>>,
     /// The view, if every database has it.
     pub(crate) built_in: Option<&'static PlanningView>,
+    /// Records the relations that the view, or the statement outside any view, reads.
+    pub(crate) privileges: PrivilegeRecorder,
 }
 
 /// What a plan does not say of a query's columns.

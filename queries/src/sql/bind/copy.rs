@@ -290,6 +290,7 @@ impl Binder<'_> {
             }
         };
         let schema = Arc::clone(relation.schema());
+        self.view.privileges.read(&relation);
         let (plan, _) = scan(&relation);
         let places: Vec<usize> = if columns.is_empty() {
             (0..schema.columns.len()).collect()

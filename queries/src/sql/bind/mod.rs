@@ -9,6 +9,7 @@ mod fuzzy;
 mod meant;
 mod names;
 mod parameters;
+pub(crate) mod privileges;
 mod procedure;
 pub(crate) mod query;
 mod scope;
@@ -36,6 +37,7 @@ use crate::types::PgType;
 use crate::types::functions::CoercionContext;
 use binder::{Binder, unsupported};
 use parameters::Parameters;
+use privileges::RequiredPrivileges;
 use query::cte::WithPlace;
 use query::row_locking::with_locking;
 use scope::{Clause, Level, NamedRelation, Namespace};
@@ -50,9 +52,22 @@ pub fn bind(
     statement: &Statement,
     declared: &[PgType],
 ) -> Result<Bound> {
+    bind_with_privileges(catalog, settings, statement, declared).map(|(bound, _)| bound)
+}
+
+/// Binds a statement as [`bind`] does, and also returns the privileges that the caller must check before each execution.
+pub fn bind_with_privileges(
+    catalog: &Catalog,
+    settings: &Settings,
+    statement: &Statement,
+    declared: &[PgType],
+) -> Result<(Bound, RequiredPrivileges)> {
     let mut binder = Binder::new(catalog, settings, StatementText::of(&statement.source.positions));
     binder.parameters = Parameters::declared(declared);
-    bind_node(binder, &statement.node, &statement.source)
+    let recorder = binder.view.privileges.clone();
+    let bound = bind_node(binder, &statement.node, &statement.source)?;
+    let required = recorder.finish(&bound);
+    Ok((bound, required))
 }
 
 /// Binds the arguments of an EXECUTE to the types of the prepared statement's parameters. Their values need no row.
@@ -78,6 +93,11 @@ pub fn bind_arguments(
         let mut bound = Vec::with_capacity(types.len());
         for (n, (ast, ty)) in arguments.expressions.iter().zip(types).enumerate() {
             let value = binder.bind_expr(ast)?;
+            // No privileges are checked for the arguments, so they must not read relations.
+            if has_subquery(&value) {
+                let message = "cannot use subquery in EXECUTE parameter";
+                return Err(SqlError::unsupported(message).at(binder.text.at_expr(ast)));
+            }
             let from = value.ty();
             let converted =
                 binder.try_coerce(value, *ty, CoercionContext::Assignment, Some(ast))?;

@@ -31,6 +31,11 @@ impl Objects {
         self.with_memberships(name, false).contains(of)
     }
 
+    /// Whether a role has the privileges of another role without SET ROLE, or is that role.
+    pub(super) fn has_privileges_of(&self, name: &str, of: &str) -> bool {
+        self.with_memberships(name, true).contains(of)
+    }
+
     /// The roles whose privileges a role has without SET ROLE, itself and everybody among them.
     pub(super) fn privileged_as(&self, name: &str) -> impl Iterator<Item = &Role> {
         let names = self.with_memberships(name, true);

@@ -4,6 +4,7 @@
 //! replaced as a whole, after the file has been written, synced and renamed into place.
 
 mod membership;
+mod privileges;
 mod role;
 
 use std::collections::BTreeMap;
@@ -65,8 +66,12 @@ pub struct StoredView {
     pub columns: Vec<String>,
     /// Its query.
     pub query: String,
-    /// Who made it.
+    /// The role that created it. The view's query runs with this role's privileges.
     pub owner: String,
+    /// Whether readers need a grant on the view. False for views of earlier releases, which are also readable with
+    /// grants on their tables.
+    #[serde(default)]
+    pub requires_grant: bool,
 }
 
 impl StoredView {
@@ -79,6 +84,7 @@ impl StoredView {
             columns: view.columns.clone(),
             query: view.query.clone(),
             owner: owner.to_owned(),
+            requires_grant: true,
         }
     }
 

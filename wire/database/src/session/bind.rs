@@ -19,9 +19,9 @@ pub(crate) fn bind(
 ) -> Result<Arc<BoundStatement>> {
     let (catalog, generation) = access.names.catalog();
     let settings = access.settings.shared();
-    let bound = sql::bind(&catalog, &settings, statement, declared)?;
+    let (bound, privileges) = sql::bind_with_privileges(&catalog, &settings, statement, declared)?;
     let now = || access.now();
-    Ok(Arc::new(BoundStatement::new(bound, &settings, generation, declared, now)))
+    Ok(Arc::new(BoundStatement::new(bound, privileges, &settings, generation, declared, now)))
 }
 
 /// Binds a statement that is prepared, or takes what another session has bound.

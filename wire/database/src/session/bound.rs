@@ -13,7 +13,7 @@ use rotabase_queries::exec::{DirectPlan, Settings, direct};
 use rotabase_queries::optimize::{optimize, relations};
 use rotabase_queries::plan::{Plan, PlanNode};
 use rotabase_queries::relation::RelationSchema;
-use rotabase_queries::sql::{self, Bound, Statement};
+use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Statement};
 use rotabase_queries::types::PgType;
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 
@@ -47,6 +47,8 @@ impl SessionStatement {
 #[derive(Debug)]
 pub(crate) struct BoundStatement {
     pub(crate) bound: Bound,
+    /// The privileges that are checked before each execution.
+    pub(crate) privileges: Arc<RequiredPrivileges>,
     /// The rows of a query, or those that a command works on.
     pub(crate) rows: Option<Planned>,
     /// How many microseconds the optimiser took.
@@ -121,6 +123,7 @@ impl BoundStatement {
     /// What a statement was bound to, with an optimised plan; `now` tells the time that this takes.
     pub(crate) fn new(
         bound: Bound,
+        privileges: RequiredPrivileges,
         settings: &Settings,
         generation: u64,
         declared: &[PgType],
@@ -130,7 +133,7 @@ impl BoundStatement {
         let rows = plan_of(&bound).map(Planned::new);
         let planning_microseconds = now().saturating_sub(started);
         let with = BoundWith::new(settings, generation, declared);
-        Self { bound, rows, planning_microseconds, with }
+        Self { bound, privileges: Arc::new(privileges), rows, planning_microseconds, with }
     }
 
     /// Whether nothing has changed of what it was bound with.
@@ -150,6 +153,7 @@ impl BoundStatement {
         Self {
             rows: plan_of(&bound).map(Planned::new),
             bound,
+            privileges: Arc::clone(&self.privileges),
             planning_microseconds: self.planning_microseconds,
             with: self.with.clone(),
         }

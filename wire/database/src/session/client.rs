@@ -37,7 +37,7 @@ use super::utility::create_view;
 use super::visibility::tells_of_others;
 use super::wakeup::Wakeup;
 use super::write::{
-    check_returning, in_one_write, insert, insert_series, recompute_if_late, returns_computed,
+    StatementParts, in_one_write, insert, insert_series, recompute_if_late, returns_computed,
     run_all_parts, takes_series, truncate, update_or_delete,
 };
 
@@ -125,6 +125,7 @@ impl Session {
         self.access.database.check_place()?;
         self.access.follow_role();
         check_may_write(&self.access, &bound.bound)?;
+        self.access.names.check_statement(&bound.privileges)?;
         self.begin_implicit(&bound.bound, in_sequence);
         let access = &mut self.access;
         if let Some(block) = access.transaction.block_mut() {
@@ -132,9 +133,6 @@ impl Session {
         }
         let has_parts = matches!(bound.bound, Bound::With(_));
         let in_one_piece = has_parts || returns_computed(&bound.bound);
-        if in_one_piece {
-            check_returning(access, &bound.bound)?;
-        }
         let statement = self.running.begin(access.settings.statement_timeout());
         if in_one_piece && access.transaction.block().is_none() {
             return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
@@ -275,7 +273,8 @@ impl Session {
             return None;
         }
         let bound = bound_form(access, &prepared.statement).ok()?.into_owned();
-        let allowed = check_writable(access, bound.bound.tag()).is_ok();
+        let allowed = check_writable(access, bound.bound.tag()).is_ok()
+            && access.names.check_statement(&bound.privileges).is_ok();
         (allowed && takes_series(access, &bound)).then_some(bound)
     }
 
@@ -284,6 +283,7 @@ impl Session {
         prepared: &Prepared<SessionStatement>,
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> Vec<Result<Execution>> {
+        self.access.follow_role();
         let Some(bound) = self.series(prepared) else {
             let Some(parameters) = runs.pop_front() else { return Vec::new() };
             let options = ExecuteOptions { row_limit: usize::MAX, ends_transaction: true };

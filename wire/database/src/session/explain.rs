@@ -47,7 +47,7 @@ impl Session {
         let Some(rows) = &bound.rows else {
             return Err(SqlError::unsupported("this statement has no plan to explain"));
         };
-        self.access.names.check_reads(&rows.relations)?;
+        self.access.names.check_statement(&bound.privileges)?;
         let mut options = explain_options(asked);
         options.planning_microseconds = bound.planning_microseconds;
         options.command = command(&bound.bound);

@@ -5,9 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_queries::catalog::{Catalog, PUBLIC, System, is_read_with_legs};
+use rotabase_queries::catalog::{Catalog, PUBLIC, System};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::relation::RelationSchema;
+use rotabase_queries::sql::RequiredPrivileges;
 
 use super::settings::is_for_superusers;
 use crate::database::Database;
@@ -201,28 +201,16 @@ impl Names {
         if self.is_superuser() {
             return Ok(());
         }
-        let objects = self.objects();
-        let allows = |table| objects.allows(&self.user, privilege, table);
-        let is_with_legs = privilege == Privilege::Select && is_read_with_legs(table);
-        if allows(table) || (is_with_legs && allows("legs")) {
-            return Ok(());
-        }
-        Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("permission denied for table {table}"),
-        ))
+        self.objects().check_table(&self.user, privilege, table)
     }
 
-    /// 42501 unless every one of the relations may be read.
-    pub(crate) fn check_reads(&self, relations: &[Arc<RelationSchema>]) -> Result<()> {
-        if self.is_superuser() {
+    /// Returns 42501 unless the session's role and the owners of views have the privileges that a statement requires.
+    pub(crate) fn check_statement(&self, required: &RequiredPrivileges) -> Result<()> {
+        // A superuser also reads a view with the privileges of its owner.
+        if !required.involves_owners() && self.is_superuser() {
             return Ok(());
         }
-        relations.iter().try_for_each(|it| match it.read_as {
-            Some(table) if self.objects().allows(&self.user, Privilege::Select, table) => Ok(()),
-            Some(_) => self.check_privilege(Privilege::Select, PUBLIC, it.name),
-            None => self.check_privilege(Privilege::Select, it.schema, it.name),
-        })
+        self.objects().check_statement(&self.user, required)
     }
 
     /// Whether the transaction has changed some.

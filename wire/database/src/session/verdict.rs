@@ -1,5 +1,6 @@
 //! `rotabase.verdict`: what a change did to the schedule's validity, told with the statement that has stored it.
 
+use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use uuid::Uuid;
 
@@ -7,6 +8,7 @@ use super::access::Access;
 use super::api::Severity;
 use super::client::Session;
 use super::read::blocking;
+use crate::roles::Privilege;
 
 /// The violations that are named.
 const NAMED_MAX: usize = 10;
@@ -24,6 +26,8 @@ impl Session {
 }
 
 async fn verdict(session: &mut Session, change: Uuid) -> Result<()> {
+    // The notice contains rows of `violations_of_change`, so it requires the same privilege.
+    session.access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
     let statement = session.running.begin(session.access.settings.statement_timeout());
     let Access { visibility, database, notices, .. } = &mut session.access;
     visibility.wait_for(&visibility.written().clone(), &statement).await?;

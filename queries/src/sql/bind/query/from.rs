@@ -9,7 +9,7 @@ use sqlparser::ast::{
     self, Join, JoinConstraint, JoinOperator, Spanned, TableAlias, TableFactor, TableWithJoins,
 };
 
-use crate::catalog::{Entry, PUBLIC, ReadByView, View};
+use crate::catalog::{Entry, PUBLIC, View};
 use crate::error::{Result, SqlError, SqlState};
 use crate::instant::Instant;
 use crate::plan::references::lower_plan;
@@ -272,10 +272,8 @@ impl Binder<'_> {
         }
         match self.find_entry(name)? {
             Entry::Relation(relation) => {
-                let mut relation = self.as_of(&relation, instant, name)?;
-                if let Some(view) = self.view.built_in {
-                    relation = ReadByView::relation(relation, view);
-                }
+                self.view.privileges.read(&relation);
+                let relation = self.as_of(&relation, instant, name)?;
                 let (plan, named) = scan(&relation);
                 self.finish(plan, named, alias)
             }
@@ -326,7 +324,7 @@ impl Binder<'_> {
     }
 
     /// Binds a view's text, where nothing of the statement around it is in sight.
-    fn bind_view(&mut self, view: &View, instant: Option<&Arc<Instant>>) -> Result<Plan> {
+    fn bind_view(&mut self, view: &Arc<View>, instant: Option<&Arc<Instant>>) -> Result<Plan> {
         if self.view.depth >= VIEW_DEPTH_MAX {
             return Err(too_complex(format!("Views may use views {VIEW_DEPTH_MAX} deep.")));
         }
@@ -347,6 +345,7 @@ impl Binder<'_> {
             depth: self.view.depth + 1,
             instant: instant.or(self.view.instant.as_ref()).cloned(),
             built_in: view.built_in,
+            privileges: self.view.privileges.enter_view(view),
         };
         let mut plan = inner.bind_query(query, true)?;
         self.with.go_on_after(&inner.with);

@@ -211,6 +211,7 @@ impl Binder<'_> {
         if ordinality {
             return Err(unsupported("WITH ORDINALITY of this function"));
         }
+        self.view.privileges.call(relation.schema().name);
         let (mut plan, mut named) = scan(relation);
         if let PlanNode::Scan { access, columns, .. } = &mut plan.node {
             // The first column is the argument.

@@ -17,7 +17,7 @@ use super::progress::Entry;
 use super::spool::{Spool, Spooled};
 use crate::roles::Privilege;
 use crate::session::access::Access;
-use crate::session::api::{CopyInFormat, Notice};
+use crate::session::api::{CopyInFormat, Notice, Severity};
 use crate::session::read::{blocking, newest_snapshot, wait_until_current};
 use crate::session::running;
 use crate::session::undecided::Undecided;
@@ -148,8 +148,12 @@ pub(crate) async fn finish_copy(
             }
         }
     };
+    // Warnings describe the input. Notices compare it with stored rows, so they require the SELECT privilege.
+    let may_read = access.names.check_privilege(Privilege::Select, PUBLIC, table_of(&copy.target));
     for Notice { severity, error } in notices {
-        access.notices.add(severity, error);
+        if may_read.is_ok() || severity == Severity::Warning {
+            access.notices.add(severity, error);
+        }
     }
     Ok(format!("COPY {rows}"))
 }

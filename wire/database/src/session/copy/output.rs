@@ -50,7 +50,6 @@ pub(crate) async fn copy_to(
         sql::CopySource::Plan(_) => {}
     }
     let rows = bound.rows()?;
-    access.names.check_reads(&rows.relations)?;
     let context = reading(access, &rows.instants, &statement, Vec::new()).await?;
     let columns = Arc::clone(&rows.plan.columns);
     let permits = Arc::clone(&access.database.shared().queries);

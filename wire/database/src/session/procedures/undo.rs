@@ -1,6 +1,6 @@
 //! `CALL undo(..)`: takes changes back.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rotabase_queries::catalog::PUBLIC;
@@ -25,41 +25,83 @@ pub(super) async fn undo(
     arguments: &[Datum],
     statement: &running::Statement,
 ) -> Result<()> {
+    let privileges = UndoPrivileges::of(access)?;
     access.require_planning("undo")?;
     let changes = changes(arguments)?;
     let undone = access.transaction.block().map(Block::undone);
     if let Some(change) = undone.into_iter().flatten().find(|it| changes.contains(it)) {
         return Err(refused(&change, "It was undone by this transaction."));
     }
-    let (denied, ids) = (denied(access), changes.clone());
+    let ids = changes.clone();
     let compute = Arc::new(move |snapshot: &_, cancel: &rotabase_queries::exec::Cancel| {
-        let undoing = undo::undo(snapshot, &ids, &|| cancel.check().is_err())?;
-        let undoing = undoing.map_err(|obstacle| explain(&obstacle, &ids))?;
-        match undoing.statements.iter().find_map(|needed| denied.get(needed)) {
-            Some(denied) => Err(denied.clone()),
-            None => Ok((undoing.commands, ())),
+        let stopped = || cancel.check().is_err();
+        match undo::undo(snapshot, &ids, &stopped)? {
+            Ok(undoing) => {
+                privileges.check(&undoing.statements)?;
+                Ok((undoing.commands, ()))
+            }
+            Err(obstacle) => {
+                let statements = undo::reversing_statements(snapshot, &ids, &stopped)?;
+                privileges.check(&statements)?;
+                Err(privileges.redact(explain(&obstacle, &ids), &statements))
+            }
         }
     });
     store(access, statement, changes, compute).await
 }
 
-/// The statements that the session's role may not run, each with what it is told.
-fn denied(access: &Access) -> BTreeMap<(Target, Statement), SqlError> {
-    let tables = [Target::Airports, Target::Airplanes, Target::Rotations, Target::Legs];
-    let statements = [
-        (Statement::Insert, Privilege::Insert),
-        (Statement::Update, Privilege::Update),
-        (Statement::Delete, Privilege::Delete),
-    ];
-    let mut denied = BTreeMap::new();
-    for table in tables {
-        for (statement, privilege) in statements {
-            if let Err(error) = access.names.check_privilege(privilege, PUBLIC, table.table()) {
-                denied.insert((table, statement), error);
+/// The privileges of the session's role that matter for an undo.
+struct UndoPrivileges {
+    /// The statements that the role must not run, each with its error.
+    denied: BTreeMap<(Target, Statement), SqlError>,
+    /// The tables that the role can read. Empty if the role cannot read `changes`.
+    readable: BTreeSet<Target>,
+}
+
+impl UndoPrivileges {
+    /// Returns 42501 if the role cannot change any table.
+    fn of(access: &Access) -> Result<Self> {
+        let check = |privilege, table| access.names.check_privilege(privilege, PUBLIC, table);
+        let tables = [Target::Airports, Target::Airplanes, Target::Rotations, Target::Legs];
+        let statements = [
+            (Statement::Insert, Privilege::Insert),
+            (Statement::Update, Privilege::Update),
+            (Statement::Delete, Privilege::Delete),
+        ];
+        let mut denied = BTreeMap::new();
+        for table in tables {
+            for (statement, privilege) in statements {
+                if let Err(error) = check(privilege, table.table()) {
+                    denied.insert((table, statement), error);
+                }
             }
         }
+        if denied.len() == tables.len() * statements.len() {
+            let message = "permission denied for procedure undo";
+            let hint = "An undo requires the privileges of the statements that reverse the change.";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint));
+        }
+        let may_read = |table| check(Privilege::Select, table).is_ok();
+        let readable = tables.into_iter().filter(|it| may_read("changes") && may_read(it.table()));
+        Ok(Self { denied, readable: readable.collect() })
     }
-    denied
+
+    /// Returns 42501 unless the role may run all of the statements.
+    fn check(&self, statements: &BTreeSet<(Target, Statement)>) -> Result<()> {
+        statements.iter().find_map(|it| self.denied.get(it)).cloned().map_or(Ok(()), Err)
+    }
+
+    /// Removes the description of an obstacle unless the role can read the rows and the changes that it names.
+    fn redact(&self, error: SqlError, statements: &BTreeSet<(Target, Statement)>) -> SqlError {
+        if statements.iter().all(|(table, _)| self.readable.contains(table)) {
+            return error;
+        }
+        SqlError::new(error.state, error.message)
+            .with_detail("A later change conflicts with the undo.")
+            .with_hint(
+                "The details require the SELECT privilege on changes and on the changed tables.",
+            )
+    }
 }
 
 /// The ids that were given.

@@ -36,7 +36,6 @@ pub(crate) async fn declare_cursor(
     }
     portals.check_declared(&declare.name)?;
     let planned = bound.rows()?;
-    access.names.check_reads(&planned.relations)?;
     let context = reading(access, &planned.instants, &statement, parameters).await?;
     let permits = Arc::clone(&access.database.shared().queries);
     let backward = match declare.scroll {

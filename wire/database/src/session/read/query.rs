@@ -37,7 +37,6 @@ pub(crate) async fn query(
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let rows = bound.rows()?;
-    access.names.check_reads(&rows.relations)?;
     let mut context = reading(access, &rows.instants, &statement, parameters).await?;
     let columns = Arc::clone(&rows.plan.columns);
     let tag = RowsTag::Counted("SELECT");

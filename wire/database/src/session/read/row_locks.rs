@@ -82,7 +82,6 @@ async fn lock_and_read(
         let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
         let keyed = bound.with_bound(Bound::Query(parts));
         let planned = keyed.rows()?;
-        access.names.check_reads(&planned.relations)?;
         wait_until_current(access, statement).await?;
         let mut context = exec_context(access, statement, parameters.to_vec())?;
         look_back(access, &planned.instants, &mut context, statement).await?;

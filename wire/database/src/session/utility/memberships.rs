@@ -38,6 +38,9 @@ fn check_may_grant(access: &Access, of: &str) -> Result<()> {
     if !objects.roles.contains_key(of) || of == "public" {
         return Err(no_role(of));
     }
+    if objects.is_superuser(of) {
+        return access.names.require_superuser(&format!("grant role \"{of}\""));
+    }
     if is_role_admin(access, of) || objects.may_grant(access.names.user(), of) {
         return Ok(());
     }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_queries::catalog::Entry;
+use rotabase_queries::catalog::{Entry, PUBLIC};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::sql::{self, CreateView, Grant, GrantObjects, RoleName, RoleOptions};
+use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions};
 use rotabase_queries::types::{Datum, PgType, text};
 
-use crate::roles::{self, Attribute, Privilege, Role, StoredView};
+use crate::roles::{self, Attribute, Objects, Privilege, Role, StoredView};
 use crate::scram::{SALT_BYTES, ScramVerifier};
 use crate::session::access::Access;
 use crate::session::api::{Execution, Severity};
@@ -23,7 +23,7 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
     let replace = create.replace;
     access.define(move |objects| {
         let name = &view.name;
-        let before = objects.views.get(name).map(|view| view.oid);
+        let before = objects.views.get(name).cloned();
         if is_built_in && replace {
             let message = format!("\"{name}\" is not a view");
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
@@ -34,8 +34,17 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
                 format!("relation \"{name}\" already exists"),
             ));
         }
-        let oid = before.unwrap_or_else(|| objects.next_oid());
-        objects.views.insert(name.clone(), StoredView { oid, ..view.clone() });
+        let stored = match before {
+            // A replaced view keeps its owner and its readers.
+            Some(before) => {
+                StoredView { columns: view.columns.clone(), query: view.query.clone(), ..before }
+            }
+            None => {
+                objects.remove_grants(name);
+                StoredView { oid: objects.next_oid(), ..view.clone() }
+            }
+        };
+        objects.views.insert(name.clone(), stored);
         Ok(())
     })?;
     Ok(Execution::Done("CREATE VIEW".to_owned()))
@@ -51,7 +60,9 @@ pub(super) fn drop_views(
     let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
     access.define(move |objects| {
         for name in &names {
-            if objects.views.remove(name).is_none() && !if_exists {
+            if objects.views.remove(name).is_some() {
+                objects.remove_grants(name);
+            } else if !if_exists {
                 let message = format!("view \"{name}\" does not exist");
                 return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
             }
@@ -76,6 +87,10 @@ pub(super) fn require_role_admin(access: &Access, what: &str, name: &str) -> Res
 
 pub(super) fn create_role(access: &mut Access, name: &str, options: &RoleOptions) -> Result<()> {
     require_role_admin(access, "create role", name)?;
+    for of in &options.in_roles {
+        let of = role_name(access, of);
+        require_role_admin(access, &format!("grant role \"{of}\""), &of)?;
+    }
     let named = |all: &[RoleName]| -> Vec<String> {
         all.iter().map(|name| role_name(access, name)).collect()
     };
@@ -115,6 +130,11 @@ pub(super) fn alter_role(
         RoleOptions { password: options.password.clone(), ..RoleOptions::default() } == *options;
     if !(only_password && name == access.names.user()) {
         require_role_admin(access, "alter role", &name)?;
+        // The password of a replication role gives access to the whole log.
+        if access.names.objects().roles.get(&name).is_some_and(|it| it.has(Attribute::Replication))
+        {
+            access.names.require_superuser("alter a replication role")?;
+        }
     }
     let options = given(access, options)?;
     access.define(move |objects| {
@@ -157,12 +177,27 @@ pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: boo
     }
     access.define(move |objects| {
         for name in &names {
-            if !objects.remove_role(name) && !if_exists {
+            if objects.remove_role(name) {
+                check_owns_no_view(objects, name)?;
+            } else if !if_exists {
                 return Err(roles::no_role(name));
             }
         }
         Ok(())
     })
+}
+
+/// Returns 2BP01 for the owner of a view, because the view runs with that role's privileges.
+fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
+    let owned = objects.views.values().filter(|view| view.owner == role);
+    let lines: Vec<String> = owned.map(|view| format!("owner of view {}", view.name)).collect();
+    if lines.is_empty() {
+        return Ok(());
+    }
+    let message = format!("role \"{role}\" cannot be dropped because some objects depend on it");
+    Err(SqlError::new(SqlState("2BP01"), message)
+        .with_detail(lines.join("\n"))
+        .with_hint("Drop the views and create them again as another role."))
 }
 
 fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
@@ -250,29 +285,28 @@ pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
     })
 }
 
+/// The names of the relations in a `GRANT`. Grants are stored by name, so relations outside schema `public` are omitted:
+/// every role can read them, and a grant on `rotabase.sessions` must not apply to a view named `sessions`.
 fn granted_tables(access: &Access, objects: &GrantObjects) -> Result<Vec<String>> {
     let (catalog, _) = access.names.catalog();
     let settings = access.settings.shared();
-    match objects {
-        GrantObjects::Tables(tables) => tables
-            .iter()
-            .map(|(schema, name)| {
-                match catalog.find(schema.as_deref(), name, &settings.search_path) {
-                    Some(_) => Ok(name.clone()),
-                    None => Err(SqlError::new(
-                        SqlState::UNDEFINED_TABLE,
-                        format!("relation \"{name}\" does not exist"),
-                    )),
-                }
-            })
-            .collect(),
-        GrantObjects::AllTablesInSchemas(schemas) => Ok(schemas
-            .iter()
-            .flat_map(|schema| catalog.entries(schema))
-            .map(|entry| entry.name().to_owned())
-            .collect()),
-        GrantObjects::Schemas(_) | GrantObjects::Databases(_) => Ok(Vec::new()),
-    }
+    let find = |(schema, name): &(Option<String>, String)| {
+        catalog.find(schema.as_deref(), name, &settings.search_path).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+        })
+    };
+    let entries: Vec<&Entry> = match objects {
+        GrantObjects::Tables(tables) => tables.iter().map(find).collect::<Result<_>>()?,
+        GrantObjects::AllTablesInSchemas(schemas) => {
+            schemas.iter().flat_map(|schema| catalog.entries(schema)).collect()
+        }
+        GrantObjects::Schemas(_) | GrantObjects::Databases(_) => Vec::new(),
+    };
+    let is_restricted = |entry: &&Entry| match entry {
+        Entry::Relation(relation) if relation.schema().read_as.is_some() => true,
+        _ => entry.schema() == PUBLIC,
+    };
+    Ok(entries.into_iter().filter(is_restricted).map(|entry| entry.name().to_owned()).collect())
 }
 
 pub(super) fn role_name(access: &Access, name: &RoleName) -> String {
@@ -317,14 +351,5 @@ impl GivenOptions {
 fn granted_privileges(grant: &Grant) -> BTreeSet<Privilege> {
     let all = [Privilege::Select, Privilege::Insert, Privilege::Update, Privilege::Delete];
     let Some(named) = &grant.privileges else { return BTreeSet::from(all) };
-    named
-        .iter()
-        .filter_map(|privilege| match privilege {
-            sql::Privilege::Select => Some(Privilege::Select),
-            sql::Privilege::Insert => Some(Privilege::Insert),
-            sql::Privilege::Update => Some(Privilege::Update),
-            sql::Privilege::Delete => Some(Privilege::Delete),
-            _ => None,
-        })
-        .collect()
+    named.iter().copied().filter_map(Privilege::from_sql).collect()
 }

@@ -116,7 +116,6 @@ pub(crate) async fn update_or_delete(
     };
     let target = target_of(access, work.table(), work.privilege())?;
     let planned = bound.rows()?;
-    access.names.check_reads(&planned.relations)?;
     let (mut parameters, mut locked) = (parameters, Locked::new());
     let (changes, context) = loop {
         wait_until_current(access, statement).await?;

@@ -41,7 +41,6 @@ pub(crate) async fn insert(
 ) -> Result<Execution> {
     let target = target_of(access, &insert.table, Privilege::Insert)?;
     let planned = bound.rows()?;
-    access.names.check_reads(&planned.relations)?;
     // Rows that stand in the statement, or are computed, need no look at what is there: nothing has to be waited
     // for.
     let looks = !planned.relations.is_empty()

@@ -25,4 +25,4 @@ pub(crate) use recompute::{in_one_write, recompute_if_late};
 pub(crate) use series::{insert_series, takes_series};
 pub(crate) use submit::send;
 pub(crate) use truncate::truncate;
-pub(crate) use with::{check_returning, returns_computed, run_all_parts};
+pub(crate) use with::{returns_computed, run_all_parts};

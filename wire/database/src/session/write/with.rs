@@ -89,22 +89,12 @@ async fn run_parts(
     Ok(Execution::Rows(Rows::complete(Arc::clone(&rows.columns), tag, all)))
 }
 
-/// 42501 unless every relation that `RETURNING` reads may be read.
-pub(crate) fn check_returning(access: &Access, bound: &Bound) -> Result<()> {
-    let Some(returning) = returning(bound) else { return Ok(()) };
-    let input = Box::new(Plan::new(PlanNode::Values(Vec::new()), Vec::new()));
-    let node = PlanNode::Project { input, expressions: returning.expressions.clone() };
-    let plan = Plan { node, columns: Arc::clone(&returning.columns) };
-    access.names.check_reads(&rotabase_queries::optimize::relations(&plan))
-}
-
 async fn run_part(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
     parameters: Vec<Datum>,
     statement: &running::Statement,
 ) -> Result<Execution> {
-    check_returning(access, &bound.bound)?;
     match &bound.bound {
         Bound::Query(_) => query(access, bound, statement.begin_part(), parameters).await,
         Bound::Insert(of_part) => insert(access, of_part, bound, statement, parameters).await,

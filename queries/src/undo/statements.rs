@@ -1,0 +1,52 @@
+//! The SQL statements that an undo is equivalent to. They determine the privileges that it requires.
+
+use std::collections::BTreeSet;
+
+use uuid::Uuid;
+
+use super::done::done_by;
+use super::state::State;
+use super::{Statement, Stopped};
+use crate::error::Result;
+use crate::projection::Snapshot;
+use crate::tables::Target;
+
+/// The statements that would reverse the changes if no later change were in the way. Unknown ids are ignored.
+pub fn reversing_statements(
+    snapshot: &Snapshot,
+    ids: &[Uuid],
+    stopped: Stopped<'_>,
+) -> Result<BTreeSet<(Target, Statement)>> {
+    let mut statements = BTreeSet::new();
+    for id in ids {
+        let Some(change) = snapshot.change(*id)? else { continue };
+        let done = done_by(snapshot, &change, stopped)?;
+        let changed = done.values().filter(|done| done.left != done.found);
+        statements.extend(changed.map(|done| statement_between(&done.left, &done.found)));
+    }
+    Ok(statements)
+}
+
+/// The table and the kind of statement that turn one state of a subject into another.
+pub(super) fn statement_between(from: &State, to: &State) -> (Target, Statement) {
+    let (target, existed, exists) = match (from, to) {
+        (State::Airport(from), State::Airport(to)) => {
+            (Target::Airports, from.is_some(), to.is_some())
+        }
+        (State::Airplane(from), State::Airplane(to)) => {
+            (Target::Airplanes, from.is_some(), to.is_some())
+        }
+        (State::Rotation(from), State::Rotation(to)) => {
+            (Target::Rotations, from.is_some(), to.is_some())
+        }
+        (State::Leg(from), State::Leg(to)) => (Target::Legs, from.is_some(), to.is_some()),
+        // A filing belongs to the legs of its flight.
+        _ => (Target::Legs, true, true),
+    };
+    let statement = match (existed, exists) {
+        (false, _) => Statement::Insert,
+        (true, true) => Statement::Update,
+        (true, false) => Statement::Delete,
+    };
+    (target, statement)
+}

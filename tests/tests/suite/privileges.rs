@@ -1,0 +1,238 @@
+//! Privileges on tables and views, compared statement by statement with PostgreSQL 15.
+
+use rotabase_tests::postgres::Postgres;
+use rotabase_tests::server::Server;
+use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
+
+use super::transactions::Talk;
+
+/// The parts of Rotabase's schema that the scripts use.
+const POSTGRES_SCHEMA: &str = "
+    CREATE TABLE airports (code text PRIMARY KEY, minimum_ground_time interval);
+    CREATE TABLE rotations (name text);
+    CREATE TABLE legs (id uuid);
+    CREATE FUNCTION changes_since(timestamptz) RETURNS SETOF legs LANGUAGE sql AS 'SELECT * FROM legs';";
+
+const SETUP: &str = "
+    INSERT INTO airports (code) VALUES ('FRA'), ('MUC');
+    INSERT INTO rotations (name) VALUES ('JFK');
+    CREATE ROLE anna; CREATE ROLE ben; CREATE ROLE author SUPERUSER;";
+
+pub(super) async fn connect(conninfo: &str) -> Client {
+    let (client, connection) = tokio_postgres::connect(conninfo, NoTls).await.unwrap();
+    tokio::spawn(connection);
+    client
+}
+
+/// The rows of a statement or its SQLSTATE. Errors about views also include the message.
+async fn outcome(client: &Client, sql: &str) -> String {
+    let messages = match client.simple_query(sql).await {
+        Ok(messages) => messages,
+        Err(error) => {
+            let error = error.as_db_error().unwrap_or_else(|| panic!("{sql}: {error:?}"));
+            let message = Some(error.message()).filter(|it| it.contains("for view"));
+            return format!("{} {}", error.code().code(), message.unwrap_or_default());
+        }
+    };
+    let values = messages.iter().filter_map(|message| match message {
+        SimpleQueryMessage::Row(row) => {
+            Some((0..row.len()).map(|at| row.get(at).unwrap_or("null")).collect::<Vec<_>>())
+        }
+        _ => None,
+    });
+    format!("{:?}", values.collect::<Vec<_>>())
+}
+
+/// Runs each line as `role: statement` on both servers and compares the outcomes.
+async fn compare(script: &str) {
+    let (server, postgres) = (Server::start(), Postgres::start());
+    postgres.psql(POSTGRES_SCHEMA).expect_success();
+    let clients = [server.connect().await, connect(&postgres.conninfo()).await];
+    for client in &clients {
+        client.batch_execute(SETUP).await.unwrap();
+    }
+    let mut differences = Vec::new();
+    for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        let (role, sql) = line.split_once(": ").expect("a role and a statement");
+        let mut outcomes = Vec::new();
+        for client in &clients {
+            client.batch_execute(&format!("SET SESSION AUTHORIZATION {role}")).await.unwrap();
+            outcomes.push(outcome(client, sql).await);
+        }
+        assert!(!outcomes[1].starts_with("42601"), "the script has a syntax error: {line}");
+        if outcomes[0] != outcomes[1] {
+            differences.push(format!("{line}: {}, PostgreSQL: {}", outcomes[0], outcomes[1]));
+        }
+    }
+    assert!(differences.is_empty(), "{differences:#?}");
+}
+
+#[tokio::test]
+async fn a_view_requires_a_grant_and_runs_as_its_owner() {
+    compare(
+        "rotabase: CREATE VIEW hubs AS SELECT code FROM airports WHERE code = 'FRA'
+         rotabase: CREATE VIEW constant AS SELECT 42 AS answer
+         rotabase: GRANT SELECT ON hubs TO anna; GRANT SELECT ON airports TO ben
+         anna: SELECT * FROM hubs
+         anna: SELECT (SELECT count(*) FROM hubs), has_table_privilege('hubs', 'SELECT')
+         anna: WITH h AS (SELECT * FROM hubs) SELECT * FROM h
+         anna: BEGIN; DECLARE c CURSOR FOR SELECT * FROM hubs; FETCH ALL FROM c; COMMIT
+         anna: SELECT * FROM airports
+         anna: SELECT * FROM hubs, airports
+         anna: SELECT * FROM constant
+         ben: SELECT * FROM hubs
+         ben: SELECT * FROM hubs WHERE false
+         ben: EXPLAIN SELECT * FROM hubs
+         ben: COPY (SELECT * FROM hubs) TO STDOUT
+         rotabase: GRANT INSERT ON rotations TO anna; GRANT anna TO ben
+         anna: INSERT INTO rotations (name) SELECT code FROM hubs
+         ben: SELECT * FROM hubs
+         rotabase: CREATE OR REPLACE VIEW hubs AS SELECT code FROM airports WHERE code = 'MUC'
+         anna: SELECT * FROM hubs
+         rotabase: DROP VIEW hubs; CREATE VIEW hubs AS SELECT name FROM rotations
+         anna: SELECT * FROM hubs
+         rotabase: CREATE VIEW tables AS SELECT 1; GRANT SELECT ON information_schema.tables TO anna
+         anna: SELECT * FROM public.tables
+         rotabase: CREATE VIEW open_legs AS SELECT name FROM rotations; GRANT SELECT ON legs TO anna
+         anna: SELECT * FROM open_legs",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn nested_views_and_cached_plans_follow_the_privileges_of_each_owner() {
+    compare(
+        "rotabase: CREATE VIEW inner_view AS SELECT code FROM airports
+         author: CREATE VIEW outer_view AS SELECT code FROM inner_view, rotations ORDER BY 1
+         rotabase: GRANT SELECT ON outer_view TO anna
+         anna: PREPARE p AS SELECT * FROM outer_view
+         anna: EXECUTE p
+         anna: SELECT * FROM inner_view
+         ben: EXECUTE p
+         ben: EXPLAIN EXECUTE p
+         rotabase: ALTER ROLE author NOSUPERUSER; GRANT SELECT ON rotations TO author
+         anna: EXECUTE p
+         rotabase: EXECUTE p
+         rotabase: GRANT SELECT ON inner_view TO author
+         anna: EXECUTE p
+         author: EXECUTE p
+         rotabase: CREATE OR REPLACE VIEW outer_view AS SELECT code FROM inner_view, rotations ORDER BY 1 DESC
+         rotabase: REVOKE SELECT ON rotations FROM author; GRANT SELECT ON rotations TO anna
+         anna: EXECUTE p
+         rotabase: GRANT SELECT ON rotations TO author; ALTER ROLE author RENAME TO writer
+         anna: EXECUTE p
+         rotabase: REVOKE SELECT ON outer_view FROM anna
+         anna: EXECUTE p
+         rotabase: REVOKE SELECT ON rotations, inner_view FROM writer
+         rotabase: DROP ROLE writer
+         rotabase: DROP VIEW outer_view; DROP ROLE writer",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn functions_in_a_view_run_as_the_caller() {
+    compare(
+        "rotabase: CREATE VIEW me AS SELECT current_user, has_table_privilege('airports', 'SELECT')
+         rotabase: CREATE VIEW recent AS SELECT count(*) FROM changes_since(now())
+         rotabase: GRANT SELECT ON me, recent TO anna
+         anna: SELECT * FROM me
+         anna: SELECT * FROM recent
+         rotabase: CREATE VIEW changes_since AS SELECT 1; GRANT SELECT ON changes_since TO anna
+         anna: SELECT count(*) FROM changes_since(now())
+         rotabase: GRANT SELECT ON legs TO anna
+         anna: SELECT * FROM recent",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn every_clause_of_a_statement_is_checked() {
+    compare(
+        "rotabase: GRANT INSERT ON airports TO anna
+         anna: INSERT INTO airports (code) VALUES ('HAM') RETURNING 1
+         anna: INSERT INTO airports (code) VALUES ('CGN') RETURNING code
+         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING
+         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO NOTHING
+         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO UPDATE SET minimum_ground_time = '2 hours'
+         rotabase: GRANT SELECT ON airports TO anna
+         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO UPDATE SET minimum_ground_time = '2 hours'
+         anna: EXPLAIN DELETE FROM airports
+         anna: EXPLAIN INSERT INTO rotations (name) VALUES ('x')
+         anna: SELECT 1 FROM rotations WHERE false
+         anna: COPY rotations TO STDOUT
+         anna: PREPARE echo(text) AS SELECT $1
+         anna: EXECUTE echo((SELECT max(name) FROM rotations))
+         rotabase: GRANT UPDATE ON airports TO anna
+         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO UPDATE SET minimum_ground_time = '2 hours' RETURNING code
+         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO UPDATE SET minimum_ground_time = (SELECT max(name) FROM rotations)::interval
+         anna: WITH r AS (SELECT name FROM rotations) INSERT INTO airports (code) VALUES ('BER') RETURNING (SELECT name FROM r)
+         anna: WITH d AS (DELETE FROM airports RETURNING code) SELECT * FROM d",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn createrole_does_not_lead_to_a_superuser_or_to_the_log() {
+    compare(
+        "rotabase: ALTER ROLE anna CREATEROLE; CREATE ROLE backup REPLICATION
+         anna: CREATE ROLE carla IN ROLE author
+         anna: CREATE ROLE dora IN ROLE ben
+         anna: GRANT author TO anna
+         anna: ALTER ROLE backup PASSWORD 'known'
+         rotabase: GRANT author TO ben WITH ADMIN OPTION
+         ben: GRANT author TO anna",
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn procedure_arguments_and_past_reads_are_checked() {
+    let server = Server::start();
+    let talk = Talk::to(&server).await;
+    talk.run(SETUP).await;
+    talk.run("CREATE VIEW hubs AS SELECT code FROM airports WHERE code = 'FRA'").await;
+    talk.run("GRANT SELECT ON hubs TO anna; SET ROLE anna").await;
+    assert_eq!(talk.one("SELECT * FROM hubs FOR SYSTEM_TIME AS OF now()").await, "FRA");
+    for sql in [
+        "SELECT * FROM airports FOR SYSTEM_TIME AS OF now()",
+        "COPY (SUBSCRIBE TO events) TO STDOUT",
+        "COPY (SUBSCRIBE TO rotabase.entries) TO STDOUT",
+        "COPY ssim TO STDOUT",
+        "CALL assign_open_rotations()",
+        "CALL chain_open_legs()",
+        "CALL delay_leg(gen_random_uuid(), '1 hour')",
+        "CALL undo(gen_random_uuid())",
+    ] {
+        talk.refused(sql, "42501").await;
+    }
+    // The error of the cast would contain the name.
+    let read = "CALL delay_leg((SELECT max(name) FROM rotations)::uuid, '1 hour')";
+    assert!(!format!("{:?}", talk.0.batch_execute(read).await.unwrap_err()).contains("JFK"));
+}
+
+/// Earlier releases stored views without `requires_grant` and checked the reader's privileges on the tables.
+#[tokio::test]
+async fn a_view_of_an_earlier_release_keeps_its_readers() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let mut server = Server::start_on(&data, &[]);
+    server.psql(SETUP).expect_success();
+    server.psql("GRANT SELECT ON airports TO ben").expect_success();
+    assert!(server.terminate().success());
+    let file = data.join("catalog.json");
+    let mut catalog: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    catalog["views"] = serde_json::json!({ "hubs": {
+        "oid": 100_000, "schema": "public", "name": "hubs", "columns": ["code"],
+        "query": "SELECT code FROM airports WHERE code = 'FRA'", "owner": "rotabase",
+    }});
+    std::fs::write(&file, catalog.to_string()).unwrap();
+
+    let server = Server::start_on(&data, &[]);
+    let talk = Talk::to(&server).await;
+    assert_eq!(talk.one("SET ROLE ben; SELECT * FROM hubs").await, "FRA");
+    talk.refused("SET ROLE anna; SELECT * FROM hubs", "42501").await;
+    talk.run("RESET ROLE; GRANT SELECT ON hubs TO anna").await;
+    assert_eq!(talk.one("SET ROLE anna; SELECT * FROM hubs").await, "FRA");
+}

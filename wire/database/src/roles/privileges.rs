@@ -1,0 +1,122 @@
+//! Checks the privileges that a statement requires against the grants.
+//!
+//! As in PostgreSQL, the reader of a view needs `SELECT` on the view, and the view's owner needs the privileges for the
+//! view's query. Both are checked on every execution, so a cached plan does not outlive a `REVOKE`.
+
+use std::collections::BTreeMap;
+
+use rotabase_queries::catalog::{View, is_read_with_legs};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::relation::RelationSchema;
+use rotabase_queries::sql::{self, RequiredPrivileges, Requirement};
+
+use super::{Objects, Privilege};
+
+impl Objects {
+    /// Returns 42501 unless `role` may run a statement with these requirements.
+    pub(crate) fn check_statement(&self, role: &str, required: &RequiredPrivileges) -> Result<()> {
+        let mut check = StatementCheck { objects: self, required, checked: BTreeMap::new() };
+        check.requirements(role, required.of_caller())
+    }
+
+    /// Returns 42501 unless `role` has a privilege on a built-in relation of schema `public`.
+    pub(crate) fn check_table(&self, role: &str, privilege: Privilege, table: &str) -> Result<()> {
+        let follows_legs = privilege == Privilege::Select && is_read_with_legs(table);
+        if self.allows(role, privilege, table)
+            || (follows_legs && self.allows(role, privilege, "legs"))
+        {
+            return Ok(());
+        }
+        Err(denied("table", table))
+    }
+
+    /// Removes all grants on a view. Grants are stored by name and would otherwise apply to the next view of that name.
+    pub(crate) fn remove_grants(&mut self, view: &str) {
+        for role in self.roles.values_mut() {
+            role.grants.remove(view);
+        }
+    }
+}
+
+impl Privilege {
+    /// The stored form of a privilege; none for the privileges that `GRANT` accepts without effect.
+    pub(crate) fn from_sql(privilege: sql::Privilege) -> Option<Self> {
+        match privilege {
+            sql::Privilege::Select => Some(Self::Select),
+            sql::Privilege::Insert => Some(Self::Insert),
+            sql::Privilege::Update => Some(Self::Update),
+            sql::Privilege::Delete => Some(Self::Delete),
+            _ => None,
+        }
+    }
+}
+
+struct StatementCheck<'a> {
+    objects: &'a Objects,
+    required: &'a RequiredPrivileges,
+    /// The result for each role and view query, so that a view which many other views read is checked once.
+    checked: BTreeMap<(&'a str, &'a str), Result<()>>,
+}
+
+impl<'a> StatementCheck<'a> {
+    fn requirements(&mut self, role: &'a str, requirements: &'a [Requirement]) -> Result<()> {
+        requirements.iter().try_for_each(|requirement| match requirement {
+            Requirement::Relation(privilege, schema) => self.relation(role, *privilege, schema),
+            Requirement::View(view) if view.built_in.is_some() => {
+                self.objects.check_table(role, Privilege::Select, &view.name)
+            }
+            Requirement::View(view) => self.view(role, view),
+            Requirement::Function(_) if self.objects.allows(role, Privilege::Select, "legs") => {
+                Ok(())
+            }
+            Requirement::Function(name) => Err(denied("function", name)
+                .with_hint("The function requires the SELECT privilege on table legs.")),
+        })
+    }
+
+    fn relation(
+        &self,
+        role: &str,
+        privilege: sql::Privilege,
+        schema: &RelationSchema,
+    ) -> Result<()> {
+        let privilege =
+            Privilege::from_sql(privilege).ok_or_else(|| denied("table", schema.name))?;
+        let read_as = schema.read_as.filter(|_| privilege == Privilege::Select);
+        if read_as.is_some_and(|table| self.objects.allows(role, privilege, table)) {
+            return Ok(());
+        }
+        self.objects.check_table(role, privilege, schema.name)
+    }
+
+    fn view(&mut self, role: &'a str, view: &'a View) -> Result<()> {
+        let objects = self.objects;
+        let may_select = objects.allows(role, Privilege::Select, &view.name)
+            || objects.has_privileges_of(role, &view.owner);
+        let as_owner = if may_select {
+            self.query(&view.owner, view)
+        } else {
+            Err(denied("view", &view.name))
+        };
+        // Earlier releases checked only the reader's privileges on the tables. Their views keep those readers.
+        let requires_grant = objects.views.get(&view.name).is_none_or(|it| it.requires_grant);
+        if as_owner.is_err() && !requires_grant && self.query(role, view).is_ok() {
+            return Ok(());
+        }
+        as_owner
+    }
+
+    /// Checks that `role` may run the query of a view.
+    fn query(&mut self, role: &'a str, view: &'a View) -> Result<()> {
+        if let Some(result) = self.checked.get(&(role, view.name.as_str())) {
+            return result.clone();
+        }
+        let result = self.requirements(role, self.required.of_view(&view.name));
+        self.checked.insert((role, view.name.as_str()), result.clone());
+        result
+    }
+}
+
+fn denied(kind: &str, name: &str) -> SqlError {
+    SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {kind} {name}"))
+}
