@@ -1,9 +1,8 @@
 //! Who may do what with a relation. The session enforces it; here it is only told.
 
-use super::PUBLIC;
-use super::is_read_with_legs;
 use super::objects::{Class, Objects};
-use super::state::{BOOTSTRAP_ROLE, RoleRow, SystemState};
+use super::state::{BOOTSTRAP_ROLE, RoleRow, SessionRow, SystemState};
+use super::{Entry, PUBLIC, is_read_with_legs};
 
 /// What can be granted on a table.
 pub(crate) const TABLE_PRIVILEGES: [&str; 4] = ["INSERT", "SELECT", "UPDATE", "DELETE"];
@@ -38,6 +37,25 @@ pub(crate) fn privileged_as(state: &dyn SystemState, name: &str, all: bool) -> V
     found
 }
 
+/// The text that replaces the statement of a session which the role must not see.
+pub(crate) const INSUFFICIENT_PRIVILEGE: &str = "<insufficient privilege>";
+
+/// The sessions whose activity a role can see: as in PostgreSQL, those of the roles whose privileges it has.
+pub(crate) struct VisibleSessions {
+    /// The session users; none for a superuser, who sees all sessions.
+    users: Option<Vec<String>>,
+}
+
+impl VisibleSessions {
+    pub(crate) fn of(state: &dyn SystemState, role: &str) -> Self {
+        Self { users: (!is_superuser(state, role)).then(|| privileged_as(state, role, false)) }
+    }
+
+    pub(crate) fn contains(&self, session: &SessionRow) -> bool {
+        self.users.as_ref().is_none_or(|users| users.contains(&session.user))
+    }
+}
+
 /// Whether a role may do something with a relation.
 pub(crate) fn allows(
     state: &dyn SystemState,
@@ -52,9 +70,11 @@ pub(crate) fn allows(
     if class.schema != PUBLIC {
         return privilege == "SELECT";
     }
-    let legs = objects.public("legs").filter(|_| {
-        privilege == "SELECT" && class.entry.is_built_in() && is_read_with_legs(&class.name)
-    });
+    let follows_legs = match &class.entry {
+        Entry::Relation(relation) if relation.schema().read_as == Some("legs") => true,
+        entry => entry.is_built_in() && is_read_with_legs(&class.name),
+    };
+    let legs = objects.public("legs").filter(|_| privilege == "SELECT" && follows_legs);
     let has = |role: &String| {
         class.owner == super::role_oid(role)
             || granted(objects, class, role, privilege)

@@ -2,6 +2,7 @@
 
 use super::cell::{bool, int4, int8, text, text_or_null, time};
 use super::maker::{Maker, Scope};
+use super::privileges::{INSUFFICIENT_PRIVILEGE, VisibleSessions};
 use super::setting_unit::SettingUnit;
 use super::table::Rows;
 use crate::types::Datum;
@@ -112,7 +113,10 @@ const SESSION: &[&str] = &[
 ];
 
 fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+    let visible = VisibleSessions::of(scope.state, &scope.settings.user);
     for session in scope.state.sessions() {
+        let is_visible = visible.contains(&session);
+        let private = |value| if is_visible { value } else { Datum::Null };
         let client = session.client_address.as_ref().map(|address| match session.client_port {
             Some(port) => format!("{address}:{port}"),
             None => address.clone(),
@@ -122,12 +126,12 @@ fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
             text(&session.user),
             text(&session.database),
             text(&session.application_name),
-            text_or_null(client),
-            text(&session.state),
-            Datum::TimestampTz(session.connected_at),
-            time(session.query_start),
-            time(session.state_change),
-            text(&session.query),
+            private(text_or_null(client)),
+            private(text(&session.state)),
+            private(Datum::TimestampTz(session.connected_at)),
+            private(time(session.query_start)),
+            private(time(session.state_change)),
+            text(if is_visible { &session.query } else { INSUFFICIENT_PRIVILEGE }),
         ]);
     }
 }

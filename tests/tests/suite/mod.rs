@@ -48,6 +48,7 @@ mod psql;
 mod races;
 mod random_select;
 mod readiness;
+mod redaction;
 mod released;
 mod replica;
 mod row_locks;

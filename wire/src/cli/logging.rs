@@ -7,6 +7,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, ConfigError, LogFormat};
 use crate::log_filter;
+use crate::session::without_password;
 
 /// Has other lines be logged; whether that could be done.
 type Refilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
@@ -35,7 +36,8 @@ pub(crate) fn start(config: &Config) -> Result<(), ConfigError> {
     }
     panic::set_hook(Box::new(|panic| {
         let place = panic.location().map(ToString::to_string).unwrap_or_default();
-        let text = panic.payload_as_str().unwrap_or("no message");
+        // A panic message can quote the statement.
+        let text = &*without_password(panic.payload_as_str().unwrap_or("no message"));
         let backtrace = std::backtrace::Backtrace::capture();
         tracing::error!(place, text, %backtrace, "panic");
     }));

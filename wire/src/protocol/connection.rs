@@ -4,6 +4,7 @@
 //! statements costs one write. An error within the extended protocol passes over everything up to the next
 //! Sync. What simple and extended statements do is in [`super::simple`] and [`super::extended`].
 
+use std::borrow::Cow;
 use std::pin::pin;
 use std::sync::Arc;
 
@@ -16,7 +17,10 @@ use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
 use super::values::put_row;
-use crate::session::{Formats, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup};
+use crate::session::{
+    Formats, HIDDEN, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup, catch_async_panic,
+    without_password,
+};
 
 /// Whether a connection goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,10 +127,11 @@ impl<S: SessionApi> Connection<S> {
             return Ok(Flow::Continue);
         }
         let letter = frame.letter;
-        let dispatched = match self.link.convert_input(frame) {
-            Ok(frame) => self.dispatch(frame).await,
-            Err(error) => Err(error.into()),
-        };
+        // The session catches its own panics. This covers decoding parameters and encoding rows.
+        let dispatched = catch_async_panic(self.dispatch(frame)).await.unwrap_or_else(|error| {
+            self.link.output.discard_incomplete_message();
+            Err(error.into())
+        });
         match dispatched {
             Ok(flow) => Ok(flow),
             Err(Failure::Statement(error)) => {
@@ -147,6 +152,7 @@ impl<S: SessionApi> Connection<S> {
     }
 
     async fn dispatch(&mut self, frame: Frame) -> Outcome<Flow> {
+        let frame = self.link.convert_input(frame)?;
         match frame.letter {
             b'B' => self.bind(&frame)?,
             b'E' => self.execute(&frame).await?,
@@ -201,7 +207,7 @@ impl<S: SessionApi> Connection<S> {
     /// Sends an error of a statement and lets the transaction fail.
     pub(crate) fn report(&mut self, error: &SqlError) {
         self.notices();
-        tracing::debug!(sqlstate = error.state.0, reason = %error.message, "statement failed");
+        tracing::debug!(sqlstate = error.state.0, reason = %logged_reason(error), "statement failed");
         self.metrics.error(error.state);
         self.link.output.error(error);
         self.session.fail();
@@ -259,6 +265,16 @@ impl<S: SessionApi> Connection<S> {
             }
             RowsTag::Fixed(tag) => self.complete(tag),
         }
+    }
+}
+
+/// An error message for the log. A syntax error quotes part of the statement, and that part can be a password.
+fn logged_reason(error: &SqlError) -> Cow<'_, str> {
+    match error.message.split_once('"') {
+        Some((before, _)) if error.state == SqlState::SYNTAX_ERROR => {
+            Cow::Owned(format!("{before}{HIDDEN}"))
+        }
+        _ => without_password(&error.message),
     }
 }
 

@@ -79,6 +79,18 @@ impl Output {
         Ok(())
     }
 
+    /// Removes a message whose writer has panicked. Such a message is the last one, and its length is still zero.
+    pub(crate) fn discard_incomplete_message(&mut self) {
+        let mut end = self.converted;
+        while let Some([_, length @ ..]) = self.bytes[end..].first_chunk::<5>() {
+            match usize::try_from(u32::from_be_bytes(*length)) {
+                Ok(length) if length >= 4 && end + length < self.bytes.len() => end += 1 + length,
+                _ => break,
+            }
+        }
+        self.bytes.truncate(end);
+    }
+
     fn patch_length(&mut self, start: usize) {
         let length =
             i32::try_from(self.bytes.len() - start).expect("rows are checked, all else is small");

@@ -16,7 +16,7 @@ use super::extended::{BindNames, find, is_timeless, read_bind};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
 use super::limits::SERIES_MAX;
-use crate::session::{Execution, Prepared, SessionApi};
+use crate::session::{Execution, Prepared, SessionApi, catch_panic};
 
 /// A run of a statement: Bind, mostly Describe, Execute, with a Sync behind that is still to be looked at.
 pub(super) struct Run {
@@ -38,7 +38,7 @@ impl<S: SessionApi> Connection<S> {
         }
         while runs.len() + 1 < SERIES_MAX {
             let mark = self.link.input.mark();
-            let Some(run) = self.further_run(prepared) else {
+            let Ok(Some(run)) = catch_panic(|| self.further_run(prepared)) else {
                 // Whatever it is, it is dealt with in its turn.
                 self.link.input.rewind(&mark);
                 break;

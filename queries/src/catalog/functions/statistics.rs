@@ -3,6 +3,7 @@
 use super::context::system;
 use crate::catalog::cell::{int4, int8};
 use crate::catalog::pg::DATABASE_OID;
+use crate::catalog::privileges::{INSUFFICIENT_PRIVILEGE, VisibleSessions};
 use crate::catalog::state::{SessionRow, role_oid};
 use crate::error::Result;
 use crate::types::Datum;
@@ -62,6 +63,17 @@ fn of_session(
     let place = usize::try_from(a.int4(0)?).ok().and_then(|number| number.checked_sub(1));
     let sessions = system(context).state().sessions();
     Ok(place.and_then(|place| sessions.into_iter().nth(place)).map_or(Datum::Null, value))
+}
+
+/// Like [`of_session`], but returns `hidden` for a session whose activity the role must not see.
+fn of_visible_session(
+    context: &EvalContext,
+    a: &[Datum],
+    hidden: Datum,
+    value: impl Fn(SessionRow) -> Datum,
+) -> Result<Datum> {
+    let visible = VisibleSessions::of(system(context).state(), &context.settings.user);
+    of_session(context, a, |it| if visible.contains(&it) { value(it) } else { hidden.clone() })
 }
 
 fn moment_or_null(moment: Option<i64>) -> Datum {
@@ -149,14 +161,14 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1937, "pg_stat_get_backend_pid", &[Int4], Int4, |c, a| of_session(c, a, |it| Datum::Int4(it.pid))).stable(),
     f(1938, "pg_stat_get_backend_dbid", &[Int4], Oid, |c, a| of_session(c, a, |_| Datum::Oid(DATABASE_OID))).stable(),
     f(1939, "pg_stat_get_backend_userid", &[Int4], Oid, |c, a| of_session(c, a, |it| Datum::Oid(role_oid(&it.user)))).stable(),
-    f(1940, "pg_stat_get_backend_activity", &[Int4], Text, |c, a| of_session(c, a, |it| Datum::text(it.query))).stable(),
-    f(2094, "pg_stat_get_backend_activity_start", &[Int4], TimestampTz, |c, a| of_session(c, a, |it| moment_or_null(it.query_start))).stable(),
-    f(1391, "pg_stat_get_backend_start", &[Int4], TimestampTz, |c, a| of_session(c, a, |it| Datum::TimestampTz(it.connected_at))).stable(),
-    f(2857, "pg_stat_get_backend_xact_start", &[Int4], TimestampTz, |c, a| of_session(c, a, |it| moment_or_null(it.transaction_start))).stable(),
-    f(1392, "pg_stat_get_backend_client_addr", &[Int4], Inet, |c, a| of_session(c, a, |it| crate::catalog::cell::inet(it.client_address.as_deref()))).stable(),
-    f(1393, "pg_stat_get_backend_client_port", &[Int4], Int4, |c, a| of_session(c, a, |it| Datum::Int4(it.client_port.unwrap_or(-1)))).stable(),
-    f(2788, "pg_stat_get_backend_wait_event_type", &[Int4], Text, |c, a| of_session(c, a, |it| waiting(&it, "Client"))).stable(),
-    f(2853, "pg_stat_get_backend_wait_event", &[Int4], Text, |c, a| of_session(c, a, |it| waiting(&it, "ClientRead"))).stable(),
+    f(1940, "pg_stat_get_backend_activity", &[Int4], Text, |c, a| of_visible_session(c, a, Datum::text(INSUFFICIENT_PRIVILEGE), |it| Datum::text(it.query))).stable(),
+    f(2094, "pg_stat_get_backend_activity_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| moment_or_null(it.query_start))).stable(),
+    f(1391, "pg_stat_get_backend_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| Datum::TimestampTz(it.connected_at))).stable(),
+    f(2857, "pg_stat_get_backend_xact_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| moment_or_null(it.transaction_start))).stable(),
+    f(1392, "pg_stat_get_backend_client_addr", &[Int4], Inet, |c, a| of_visible_session(c, a, Datum::Null, |it| crate::catalog::cell::inet(it.client_address.as_deref()))).stable(),
+    f(1393, "pg_stat_get_backend_client_port", &[Int4], Int4, |c, a| of_visible_session(c, a, Datum::Null, |it| Datum::Int4(it.client_port.unwrap_or(-1)))).stable(),
+    f(2788, "pg_stat_get_backend_wait_event_type", &[Int4], Text, |c, a| of_visible_session(c, a, Datum::text(INSUFFICIENT_PRIVILEGE), |it| waiting(&it, "Client"))).stable(),
+    f(2853, "pg_stat_get_backend_wait_event", &[Int4], Text, |c, a| of_visible_session(c, a, Datum::text(INSUFFICIENT_PRIVILEGE), |it| waiting(&it, "ClientRead"))).stable(),
 ];
 
 fn waiting(session: &SessionRow, word: &str) -> Datum {

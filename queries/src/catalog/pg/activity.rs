@@ -3,6 +3,7 @@
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{array, bool, inet, int4, int8, oid, text, text_or_null, time};
 use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::privileges::{INSUFFICIENT_PRIVILEGE, VisibleSessions};
 use crate::catalog::setting_unit::{SettingUnit, read_integer};
 use crate::catalog::state::{SettingRow, role_oid};
 use crate::catalog::table::Rows;
@@ -37,7 +38,10 @@ const ACTIVITY: &[&str] = &[
 ];
 
 fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+    let visible = VisibleSessions::of(scope.state, &scope.settings.user);
     for session in scope.state.sessions() {
+        let is_visible = visible.contains(&session);
+        let private = |value| if is_visible { value } else { Datum::Null };
         let waiting = |word| if session.state == "active" { Datum::Null } else { text(word) };
         rows.push([
             oid(DATABASE_OID),
@@ -46,17 +50,17 @@ fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
             oid(role_oid(&session.user)),
             text(&session.user),
             text(&session.application_name),
-            inet(session.client_address.as_deref()),
-            int4(session.client_port.unwrap_or(-1)),
-            Datum::TimestampTz(session.connected_at),
-            time(session.transaction_start),
-            time(session.query_start),
-            time(session.state_change),
-            waiting("Client"),
-            waiting("ClientRead"),
-            text(&session.state),
-            text(&session.query),
-            text("client backend"),
+            private(inet(session.client_address.as_deref())),
+            private(int4(session.client_port.unwrap_or(-1))),
+            private(Datum::TimestampTz(session.connected_at)),
+            private(time(session.transaction_start)),
+            private(time(session.query_start)),
+            private(time(session.state_change)),
+            private(waiting("Client")),
+            private(waiting("ClientRead")),
+            private(text(&session.state)),
+            text(if is_visible { &session.query } else { INSUFFICIENT_PRIVILEGE }),
+            private(text("client backend")),
         ]);
     }
 }
@@ -75,18 +79,22 @@ const COPY: &[&str] = &[
 ];
 
 fn copies(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+    let visible = VisibleSessions::of(scope.state, &scope.settings.user);
+    let sessions = scope.state.sessions();
     for copy in scope.state.copies() {
+        let is_visible = sessions.iter().any(|it| it.pid == copy.pid && visible.contains(it));
+        let private = |value| if is_visible { value } else { Datum::Null };
         rows.push([
             int4(copy.pid),
             oid(DATABASE_OID),
             text(&copy.database),
-            oid(copy.relation),
-            text(copy.command),
-            text("PIPE"),
-            int8(copy.bytes_processed),
-            int8(copy.bytes_total),
-            int8(copy.tuples_processed),
-            int8(copy.tuples_excluded),
+            private(oid(copy.relation)),
+            private(text(copy.command)),
+            private(text("PIPE")),
+            private(int8(copy.bytes_processed)),
+            private(int8(copy.bytes_total)),
+            private(int8(copy.tuples_processed)),
+            private(int8(copy.tuples_excluded)),
         ]);
     }
 }

@@ -3,6 +3,8 @@
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{array, bool, int4, oid, text};
 use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::privileges::VisibleSessions;
+use crate::catalog::state::SessionRow;
 use crate::catalog::table::Rows;
 use crate::types::{Datum, PgType};
 
@@ -15,7 +17,7 @@ pub(super) static MAKERS: &[Maker] = &[
         rows.push_counts(vec![oid(DATABASE_OID), text(&scope.settings.database)]);
     }),
     Maker::live("pg_stat_ssl", &["pid", "ssl"], |scope, rows| {
-        for session in scope.state.sessions() {
+        for session in visible_sessions(scope) {
             rows.push([int4(session.pid), bool(session.tls)]);
         }
     }),
@@ -44,7 +46,7 @@ pub(super) static MAKERS: &[Maker] = &[
         }
     }),
     Maker::live("pg_stat_gssapi", &["pid", "gss_authenticated", "encrypted"], |scope, rows| {
-        for session in scope.state.sessions() {
+        for session in visible_sessions(scope) {
             rows.push([int4(session.pid), bool(false), bool(false)]);
         }
     }),
@@ -54,6 +56,11 @@ const PREPARED: &[&str] = &["name", "statement", "prepare_time", "parameter_type
 const CURSOR: &[&str] =
     &["name", "statement", "is_holdable", "is_binary", "is_scrollable", "creation_time"];
 const RESET: &[&str] = &["stats_reset"];
+
+fn visible_sessions(scope: &Scope<'_>) -> impl Iterator<Item = SessionRow> {
+    let visible = VisibleSessions::of(scope.state, &scope.settings.user);
+    scope.state.sessions().into_iter().filter(move |session| visible.contains(session))
+}
 
 fn since_start(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     rows.push_counts(vec![Datum::TimestampTz(scope.state.started_at())]);

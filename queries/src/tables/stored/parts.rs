@@ -9,13 +9,13 @@
 //! Nothing here knows what rows are: reading one range is passed in.
 
 use std::collections::VecDeque;
+use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};
 
 use rayon::ThreadPool;
 
 use crate::projection::key::Key;
-use crate::projection::row::corrupted;
 use crate::projection::rows::{Direction, Range, Result};
 use crate::types::Datum;
 
@@ -70,8 +70,9 @@ impl Parts {
             self.begin(range);
         }
         let Some(first) = self.reading.pop_front() else { return Ok(false) };
-        // The sender is gone without a word only if its thread has panicked.
-        let rows = first.recv().map_err(|_| corrupted("a part of a table could not be read"))?;
+        // Only a panic drops the sender without a result. It continues here, so that the statement fails with XX000
+        // instead of reporting corruption.
+        let rows = first.recv().unwrap_or_else(|error| resume_unwind(Box::new(error)));
         let (mut rows, left) = rows?;
         out.append(&mut rows);
         if let Some(left) = left {
@@ -135,6 +136,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::projection::row::corrupted;
     use crate::readers::readers;
 
     fn key(place: u16) -> Key {
@@ -209,8 +211,9 @@ mod tests {
     }
 
     #[test]
-    fn a_part_whose_thread_panics_is_an_error() {
+    fn a_panic_of_a_reader_continues_on_the_thread_of_the_statement() {
         let broken = |_: &Range, _: usize, _: &mut Vec<Datum>| panic!("a row");
-        assert!(whole(Arc::new(broken)).next(&mut Vec::new()).is_err());
+        let read = || whole(Arc::new(broken)).next(&mut Vec::new());
+        assert!(std::panic::catch_unwind(read).is_err());
     }
 }

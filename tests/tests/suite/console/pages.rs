@@ -248,3 +248,15 @@ fn names_are_text_on_every_page() {
         assert_eq!(browser.run("return document.querySelector('#markup')"), json!(null), "{page}");
     }
 }
+
+#[test]
+fn the_browser_stores_no_password_of_a_statement() {
+    let server = Server::start();
+    let browser = enter(&server);
+    browser.press("SQL");
+    browser.wait("document.querySelector('#save:not([hidden])')");
+    browser.fill("#statement textarea", "CREATE ROLE anna PASSWORD 'swordfish'");
+    browser.click("#statement button.main");
+    let draft = browser.wait("localStorage.getItem('rotabase.sql.draft')");
+    assert_eq!(draft, "CREATE ROLE anna PASSWORD ***");
+}

@@ -19,6 +19,12 @@ const cancel = find('#cancel', HTMLButtonElement);
 const save = find('#save', HTMLButtonElement);
 const state = find('#state', HTMLElement);
 
+/**
+ * Truncates a text after the first `password`, as the server's log does. Browser storage outlives the login.
+ * @param {string} sql
+ */
+const withoutPassword = sql => sql.replace(/(password).*/is, '$1 ***');
+
 /** @type {AbortController | null} */
 let running = null;
 
@@ -32,7 +38,7 @@ async function submit(submitter) {
     const body = new URLSearchParams();
     for (const [name, value] of new FormData(form)) body.append(name, String(value));
     body.set('give', submitter instanceof HTMLButtonElement ? submitter.value : 'rows');
-    localStorage.setItem(DRAFT, text.value);
+    localStorage.setItem(DRAFT, withoutPassword(text.value));
     const begun = performance.now();
     const clock = setInterval(() => { state.textContent = `${((performance.now() - begun) / 1000).toFixed(1)} s`; }, 100);
     cancel.hidden = false;
@@ -103,7 +109,7 @@ function showSaved() {
 function keep(name, sql) {
     const all = saved();
     if (sql === null) delete all[name];
-    else all[name] = sql;
+    else all[name] = withoutPassword(sql);
     localStorage.setItem(SAVED, JSON.stringify(all));
     showSaved();
 }

@@ -28,7 +28,8 @@ const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr)
         -- Pools and the console tidy up behind themselves. Nobody looks for that.
         CASE WHEN state = 'idle' AND upper(trim(query, ' ;')) IN ('DISCARD ALL', 'RESET ALL', 'ROLLBACK') THEN '' ELSE query END,
         current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER')
-    FROM pg_stat_activity WHERE pid <> pg_backend_pid()
+    -- The state is null for sessions whose activity the role must not see.
+    FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND state IS NOT NULL
     ORDER BY state = 'active' DESC, coalesce(query_start, backend_start) LIMIT 200";
 const STORAGE: &str = "SELECT part, bytes, rows, files FROM rotabase.storage ORDER BY bytes DESC";
 const SETTINGS: &str = "SELECT name, setting, unit, default_setting, description, needs_restart

@@ -26,10 +26,12 @@ use super::bound::{BoundStatement, SessionStatement};
 use super::channels::Listening;
 use super::copy::{CopyIn, copy_from, copy_to, finish_copy};
 use super::following::Followed;
+use super::panics::{catch_async_panic, catch_panic};
 use super::portals::Portals;
 use super::prepare::unbound;
 use super::procedures::call;
 use super::read::{declare_cursor, query, query_locking};
+use super::redaction::redact_violation;
 use super::registry::SessionEntry;
 use super::running::Running;
 use super::transaction::{Status, check_writable, set_mode};
@@ -87,7 +89,7 @@ impl Session {
         {
             result = Err(error);
         }
-        match &result {
+        match &mut result {
             Ok(_) => {
                 self.notify()?;
                 self.tell_verdict().await;
@@ -241,12 +243,28 @@ impl Session {
         Ok(())
     }
 
-    fn statement_failed(&mut self, error: &SqlError) {
+    fn statement_failed(&mut self, error: &mut SqlError) {
+        redact_violation(&self.access.names, error);
         if tells_of_others(error) {
             self.access.visibility.note_heard_of_others();
         }
         self.fail_transaction();
         self.listening.shown_is_void();
+    }
+
+    /// Discards the state that a statement left behind when it panicked, and fails its transaction.
+    #[cold]
+    fn recover_from_panic(&mut self, mut error: SqlError) -> SqlError {
+        self.access.parts = StatementParts::default();
+        self.access.measuring = None;
+        self.copy = None;
+        self.statement_failed(&mut error);
+        if self.access.transaction.block().is_none() {
+            self.access.transaction.unlock_rows();
+        }
+        let transaction = self.access.transaction.block().map(|block| block.started);
+        self.entry.end(self.transaction_status(), transaction, self.access.now());
+        error
     }
 
     fn fail_transaction(&mut self) {
@@ -292,9 +310,10 @@ impl Session {
         let (running, entry) = (self.running.begin(None), &self.entry);
         let begin = |now| entry.begin(&prepared.statement.statement, now);
         let inserting = insert_series(&mut self.access, &bound, runs, &running, begin);
-        let results = Box::pin(inserting).await;
-        for result in &results {
-            if result.is_err() {
+        let mut results = Box::pin(inserting).await;
+        for result in &mut results {
+            if let Err(error) = result {
+                redact_violation(&self.access.names, error);
                 self.access.visibility.note_heard_of_others();
                 self.fail_transaction();
                 self.listening.shown_is_void();
@@ -312,7 +331,7 @@ impl Session {
         {
             result = Err(error);
         }
-        match &result {
+        match &mut result {
             Ok(_) => self.tell_verdict().await,
             Err(error) => self.statement_failed(error),
         }
@@ -331,8 +350,8 @@ impl Session {
         if self.access.transaction.is_idle() {
             self.portals.end_statement();
         }
-        if let Err(error) = ended {
-            self.statement_failed(&error);
+        if let Err(mut error) = ended {
+            self.statement_failed(&mut error);
             return Err(error);
         }
         if self.access.transaction.block().is_none() && self.access.transaction.is_idle() {
@@ -344,6 +363,7 @@ impl Session {
 }
 
 /// What the protocol awaits, in boxes: it is compiled with the server, and would compile all of a session again.
+/// Each of these entry points converts a panic into an error.
 impl Session {
     #[inline(never)]
     fn executing<'s>(
@@ -352,7 +372,10 @@ impl Session {
         parameters: Vec<Datum>,
         options: ExecuteOptions,
     ) -> BoxFuture<'s, Result<Execution>> {
-        Box::pin(self.execute_one(prepared, parameters, options))
+        Box::pin(async move {
+            let result = catch_async_panic(self.execute_one(prepared, parameters, options)).await;
+            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+        })
     }
 
     #[inline(never)]
@@ -361,17 +384,39 @@ impl Session {
         prepared: &'s Prepared<SessionStatement>,
         runs: &'s mut VecDeque<Vec<Datum>>,
     ) -> BoxFuture<'s, Vec<Result<Execution>>> {
-        Box::pin(self.execute_runs(prepared, runs))
+        Box::pin(async move {
+            let waiting = runs.len();
+            let results = catch_async_panic(self.execute_runs(prepared, runs)).await;
+            results.unwrap_or_else(|error| {
+                // Every run that has started needs a result, and at least one run must end.
+                if runs.len() == waiting {
+                    runs.pop_front();
+                }
+                let error = self.recover_from_panic(error);
+                (runs.len()..waiting).map(|_| Err(error.clone())).collect()
+            })
+        })
     }
 
     #[inline(never)]
     fn ending_copy(&mut self, options: ExecuteOptions) -> BoxFuture<'_, Result<String>> {
-        Box::pin(self.end_copy(options))
+        Box::pin(async move {
+            let result = catch_async_panic(self.end_copy(options)).await;
+            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+        })
     }
 
     #[inline(never)]
     fn committing_implicit(&mut self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(self.commit_implicit())
+        Box::pin(async move {
+            let commit = async {
+                self.commit_implicit().await?;
+                self.tell_verdict().await;
+                Ok(())
+            };
+            let result = catch_async_panic(commit).await;
+            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+        })
     }
 }
 
@@ -409,7 +454,8 @@ impl SessionApi for Session {
     type Statement = SessionStatement;
 
     fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
-        let statements = sql::parse(text).inspect_err(|_| self.fail_transaction())?;
+        let parsed = catch_panic(|| sql::parse(text)).flatten();
+        let statements = parsed.inspect_err(|_| self.fail_transaction())?;
         Ok(statements.into_iter().filter(|statement| !statement.is_empty()).map(unbound).collect())
     }
 
@@ -418,7 +464,7 @@ impl SessionApi for Session {
         text: &str,
         parameter_oids: &[u32],
     ) -> Result<Arc<Prepared<SessionStatement>>> {
-        self.prepare_text(text, parameter_oids)
+        catch_panic(|| self.prepare_text(text, parameter_oids))?
     }
 
     fn statements(&mut self) -> &mut Statements<SessionStatement> {
@@ -448,7 +494,7 @@ impl SessionApi for Session {
 
     fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
         let Some(copy) = &mut self.copy else { return Ok(false) };
-        let result = copy.spool(data);
+        let result = catch_panic(|| copy.spool(data)).flatten();
         if result.is_err() {
             self.fail();
         }
@@ -471,9 +517,6 @@ impl SessionApi for Session {
         let mut ended = self.apply_requested();
         if ended.is_ok() && self.access.in_transaction() {
             ended = self.committing_implicit().await;
-            if ended.is_ok() {
-                self.tell_verdict().await;
-            }
         }
         self.after_sync(ended)
     }

@@ -7,6 +7,7 @@ use rotabase_queries::sql::DeclareCursor;
 
 use super::bound::BoundStatement;
 use super::client::Session;
+use super::redaction::without_password;
 
 /// The OIDs of `pg_prepared_statements` and `pg_cursors`.
 const VIEWS: [u32; 2] = [12_095, 12_077];
@@ -25,7 +26,7 @@ impl Session {
         open.prepared.clear();
         open.prepared.extend(self.statements.iter().map(|(name, prepared)| PreparedRow {
             name: name.to_owned(),
-            statement: prepared.statement.statement.text().to_owned(),
+            statement: without_password(prepared.statement.statement.text()).into_owned(),
             prepared_at: prepared.statement.prepared_at,
             parameters: prepared.parameters.clone(),
             from_sql: prepared.statement.from_sql,

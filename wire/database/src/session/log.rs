@@ -10,18 +10,13 @@ use rotabase_queries::sql::{Effect, Utility};
 
 use super::bound::SessionStatement;
 use super::client::Session;
+use super::redaction::without_password;
 
 /// What the log calls these lines by. They are written whatever `log_level` is, since somebody has asked for them.
 pub const LOG_TARGET: &str = "rotabase::log";
 
 /// The bytes of a statement, or of its parameters, that a line shows.
 const LOGGED_BYTES_MAX: usize = 16 << 10;
-
-/// What stands in the log in the place of what nobody may read there.
-pub const HIDDEN: &str = "***";
-
-/// The word after which a statement may hold a password.
-const PASSWORD: &[u8] = b"password";
 
 impl Session {
     /// Writes a line about this session's client.
@@ -65,7 +60,6 @@ impl Session {
             return;
         }
         let text = self.entry.statement();
-        let text = without_password(&text);
         let acting = self.access.names.user();
         let when = if self.access.settings.in_transaction() { " with its transaction" } else { "" };
         self.write_log(&format!("role \"{acting}\" changes roles{when}: {text}"), None);
@@ -115,17 +109,6 @@ fn session_time(microseconds: i64) -> String {
     format!("{hours}:{minutes:02}:{:02}.{milliseconds:03}", seconds % 60)
 }
 
-/// A statement up to where it may name a password. What stands behind is left out whatever it is: there are many ways to
-/// quote a text, and none of them may lead past this.
-fn without_password(text: &str) -> Cow<'_, str> {
-    let found = text.as_bytes().windows(PASSWORD.len());
-    let mut found = found.map(|word| word.eq_ignore_ascii_case(PASSWORD));
-    match found.position(|is_word| is_word) {
-        Some(place) => Cow::Owned(format!("{} {HIDDEN}", &text[..place + PASSWORD.len()])),
-        None => Cow::Borrowed(text),
-    }
-}
-
 /// A text that nobody can take for several entries of the log, and that does not fill it.
 fn in_one_entry(text: &str) -> Cow<'_, str> {
     let mut end = text.len().min(LOGGED_BYTES_MAX);
@@ -145,20 +128,6 @@ fn in_one_entry(text: &str) -> Cow<'_, str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn no_password_is_shown_however_it_is_written() {
-        for text in [
-            "CREATE ROLE anna PASSWORD 'secret' LOGIN",
-            "alter user anna encrypted passWord E'sec\\'ret'",
-            "ALTER ROLE anna PASSWORD\n$a$secret$a$",
-            "SELECT set_config('my.password', 'secret', false)",
-        ] {
-            let shown = without_password(text);
-            assert!(!shown.contains("sec") && shown.ends_with(" ***"), "{shown}");
-        }
-        assert_eq!(without_password("SELECT 'Zürich'"), "SELECT 'Zürich'");
-    }
 
     #[test]
     fn an_entry_is_one_entry() {

@@ -10,6 +10,7 @@ use rotabase_queries::catalog::{CursorRow, PreparedRow, SessionRow};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::Statement;
 
+use super::redaction::without_password;
 use super::running::Running;
 
 /// All sessions of a database, by a number of their own.
@@ -160,9 +161,9 @@ impl SessionEntry {
         self.known.open.lock()
     }
 
-    /// The statement that runs.
+    /// The text of the running statement, without any password.
     pub(crate) fn statement(&self) -> String {
-        self.known.statement.lock().as_ref().map(|it| it.text().to_owned()).unwrap_or_default()
+        self.known.statement_text()
     }
 
     /// What others see of it.
@@ -188,6 +189,11 @@ impl Drop for SessionEntry {
 }
 
 impl Known {
+    fn statement_text(&self) -> String {
+        let statement = self.statement.lock().clone();
+        statement.map(|it| without_password(it.text()).into_owned()).unwrap_or_default()
+    }
+
     fn row(&self) -> SessionRow {
         let time = |at: &AtomicI64| Some(at.load(Ordering::Relaxed)).filter(|at| *at != 0);
         let state = match (self.active.load(Ordering::Relaxed), self.status.load(Ordering::Relaxed))
@@ -211,12 +217,7 @@ impl Known {
                 .or_else(|| time(&self.query_start).filter(|_| state == "active")),
             query_start: time(&self.query_start),
             state_change: time(&self.state_change),
-            query: self
-                .statement
-                .lock()
-                .as_ref()
-                .map(|it| it.text().to_owned())
-                .unwrap_or_default(),
+            query: self.statement_text(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::session::panics::panic_error;
 use crate::session::running;
 
 /// Runs something that blocks or takes long on a thread for that.
@@ -13,6 +14,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 ) -> Result<T> {
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
+        Err(error) if error.is_panic() => Err(panic_error()),
         Err(error) => Err(SqlError::internal(format!("a statement's thread ended: {error}"))),
     }
 }
