@@ -49,7 +49,10 @@ fn source(node: &PlanNode) -> Option<Sets<'_>> {
                 let column = (grouping_sets.len() > 1).then(|| group.len() + aggregates.len());
                 return Some(Sets { sets: grouping_sets, column });
             }
+            // Projections between a `GROUPING` and its aggregation only append columns to the row.
             PlanNode::Filter { input, .. }
+            | PlanNode::Project { input, .. }
+            | PlanNode::ProjectSet { input, .. }
             | PlanNode::Window { input, .. }
             | PlanNode::Sort { input, .. }
             | PlanNode::Limit { input, .. }

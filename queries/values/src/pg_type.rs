@@ -182,7 +182,9 @@ impl PgType {
 
     /// Whether it is an array type proper.
     pub fn is_array(self) -> bool {
-        self.row().category == b'A' && self.row().kind == b'b' && !self.is_vector()
+        // `record[]` is an array although `pg_type` lists it as a pseudo-type.
+        self == Self::RecordArray
+            || self.row().category == b'A' && self.row().kind == b'b' && !self.is_vector()
     }
 
     /// Whether it is `int2vector` or `oidvector`: arrays with lower bound 0 and a form of their own.

@@ -5,6 +5,7 @@ use crate::exec::Settings;
 use crate::plan::{
     AggregateCall, Call, Expr, SetCall, SortKey, SubqueryKind, WindowCall, WindowCallee,
 };
+use crate::types::functions::row_fields::carries_field_names;
 use crate::types::functions::{ScalarFunction, registry};
 use crate::types::{self, Datum, PgType};
 
@@ -43,6 +44,7 @@ pub(super) fn expression(expr: &Expr, names: &Names<'_>) -> String {
         },
         Expr::Column(column, _) => names.get(*column),
         Expr::Outer { depth, column, .. } => names.outer(*depth, *column),
+        Expr::Call(it) if carries_field_names(it.function) => show(&it.arguments[0]),
         Expr::Call(it) => call(it, names),
         Expr::And(items) => joined(items, " AND "),
         Expr::Or(items) => joined(items, " OR "),

@@ -1,6 +1,6 @@
 //! Expressions that are written alike: what is grouped or ordered by is found again in what a query gives.
 
-use crate::plan::Expr;
+use crate::plan::{Expr, SetCall};
 
 /// Whether two expressions over the same row are written alike. Types of columns do not count: they only say how the
 /// value is seen.
@@ -32,6 +32,11 @@ pub(crate) fn same(left: &Expr, right: &Expr) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether two set-returning calls have the same function and the same arguments.
+pub(crate) fn same_set_call(left: &SetCall, right: &SetCall) -> bool {
+    std::ptr::eq(left.function, right.function) && same_all(&left.arguments, &right.arguments)
 }
 
 fn same_all(left: &[Expr], right: &[Expr]) -> bool {

@@ -11,7 +11,7 @@ use crate::catalog::{Catalog, PlanningView};
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::Settings;
 use crate::instant::Instant;
-use crate::types::PgType;
+use crate::types::functions::row_fields::RowFields;
 
 /// How deep views may use views.
 pub(crate) const VIEW_DEPTH_MAX: usize = 32;
@@ -53,7 +53,7 @@ pub(crate) struct ViewContext {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct QueryColumns {
     /// The fields of those that are records.
-    pub(crate) fields: Vec<Vec<(String, PgType)>>,
+    pub(crate) fields: Vec<RowFields>,
     /// Where they stand.
     pub(crate) positions: Vec<Option<usize>>,
 }

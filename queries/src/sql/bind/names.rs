@@ -3,12 +3,12 @@
 use sqlparser::ast;
 
 use super::binder::Binder;
-use super::scope::{Ambiguous, NamedColumn, NamedRelation, SETS};
+use super::expression::record::{is_star, whole_row};
+use super::scope::{Ambiguous, NamedRelation};
 use super::{fuzzy, system_column};
 use crate::catalog::SystemColumn;
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::{Expr, PlanNode, SubqueryKind};
-use crate::types::{Datum, PgType};
+use crate::plan::Expr;
 
 impl Binder<'_> {
     /// Binds `name`.
@@ -29,7 +29,7 @@ impl Binder<'_> {
             return Ok(self.refer(level, column.expr, ident));
         }
         if let Some((level, relation)) = self.scopes.find_relation(None, &ident.value) {
-            let row = whole_row(&relation);
+            let row = whole_row(&relation)?;
             return Ok(self.refer(level, row, ident));
         }
         Err(self.no_such_column(None, ident))
@@ -40,6 +40,10 @@ impl Binder<'_> {
         let (schema, relation, column) = match parts {
             [relation, column] => (None, relation, column),
             [schema, relation, column] => (Some(schema.value.as_str()), relation, column),
+            [database, schema, relation, column] => {
+                self.check_database(database, parts)?;
+                (Some(schema.value.as_str()), relation, column)
+            }
             _ => {
                 let name: Vec<&str> = parts.iter().map(|part| part.value.as_str()).collect();
                 let message =
@@ -52,6 +56,9 @@ impl Binder<'_> {
         let Some((level, found)) = self.scopes.find_relation(schema, &relation.value) else {
             return Err(self.no_such_relation(schema, relation, first));
         };
+        if is_star(column) {
+            return Ok(self.refer(level, whole_row(&found)?, first));
+        }
         let mut matching = found.columns.iter().filter(|it| it.name == column.value);
         match (matching.next(), matching.next()) {
             (Some(one), None) => Ok(self.refer(level, one.expr.clone(), first)),
@@ -66,6 +73,16 @@ impl Binder<'_> {
                 Err(error)
             }
         }
+    }
+
+    /// Rejects a name that begins with another database.
+    pub(crate) fn check_database(&self, database: &ast::Ident, name: &[ast::Ident]) -> Result<()> {
+        if database.value == self.settings.database {
+            return Ok(());
+        }
+        let name: Vec<&str> = name.iter().map(|part| part.value.as_str()).collect();
+        let message = format!("cross-database references are not implemented: {}", name.join("."));
+        Err(SqlError::unsupported(message).at(self.text.at_ident(database)))
     }
 
     /// A value at a level as it is seen from the innermost one.
@@ -143,74 +160,5 @@ impl Binder<'_> {
         }
         error.hint = guess.hint().or_else(|| self.column_hint(column));
         error
-    }
-
-    /// The names and types of a record's fields, where they are known when it is bound.
-    pub(crate) fn record_fields(&self, ast: &ast::Expr, bound: &Expr) -> Vec<(String, PgType)> {
-        let of = |columns: &[NamedColumn]| {
-            columns.iter().map(|it| (it.name.clone(), it.expr.ty())).collect()
-        };
-        match ast {
-            ast::Expr::Nested(inner) => return self.record_fields(inner, bound),
-            ast::Expr::Identifier(ident) => {
-                if let Ok(Some((_, column))) = self.scopes.find_column(&ident.value) {
-                    return column.fields;
-                }
-                if let Some((_, relation)) = self.scopes.find_relation(None, &ident.value) {
-                    return of(&relation.columns);
-                }
-            }
-            ast::Expr::CompoundIdentifier(parts) => {
-                if let [relation, column] = parts.as_slice()
-                    && let Some((_, relation)) = self.scopes.find_relation(None, &relation.value)
-                    && let Some(found) =
-                        relation.columns.into_iter().find(|it| it.name == column.value)
-                {
-                    return found.fields;
-                }
-            }
-            _ => {}
-        }
-        match bound {
-            Expr::Row(fields) => fields
-                .iter()
-                .enumerate()
-                .map(|(n, field)| (format!("f{}", n + 1), field.ty()))
-                .collect(),
-            Expr::Column(place, _) if (SETS..).contains(place) => {
-                let call = self.scopes.innermost().and_then(|level| level.sets.get(place - SETS));
-                call.map(|call| call.columns.clone()).unwrap_or_default()
-            }
-            Expr::Subquery(subquery) => match (&subquery.kind, subquery.plan.columns.as_ref()) {
-                (SubqueryKind::Scalar, [_]) => match &subquery.plan.node {
-                    PlanNode::Project { expressions, .. } => match expressions.as_slice() {
-                        [row @ Expr::Row(_)] => self.record_fields(ast, row),
-                        _ => Vec::new(),
-                    },
-                    _ => Vec::new(),
-                },
-                _ => Vec::new(),
-            },
-            _ => Vec::new(),
-        }
-    }
-}
-
-/// A relation's row as a value: null where an outer join has none, which a column tells that is never null in a row.
-pub(crate) fn whole_row(relation: &NamedRelation) -> Expr {
-    let columns = match relation.columns.as_slice() {
-        [only] if relation.scalar => return only.expr.clone(),
-        columns => columns,
-    };
-    let row = Expr::Row(columns.iter().map(|column| column.expr.clone()).collect());
-    let table = relation.relation.as_ref().filter(|_| relation.optional);
-    let present = table.and_then(|table| table.schema().columns.iter().position(|it| it.not_null));
-    match present.and_then(|place| columns.get(place)) {
-        Some(present) => {
-            let is_missing = Expr::IsNull(Box::new(present.expr.clone()));
-            let branches = vec![(is_missing, Expr::Literal(Datum::Null, PgType::Record))];
-            Expr::Case { branches, otherwise: Box::new(row), ty: PgType::Record }
-        }
-        None => row,
     }
 }

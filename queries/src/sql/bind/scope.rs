@@ -11,6 +11,7 @@ use crate::plan::walk::descend;
 use crate::plan::{AggregateCall, Expr, SetCall, WindowCall};
 use crate::relation::Relation;
 use crate::types::PgType;
+use crate::types::functions::row_fields::RowFields;
 
 /// Columns from here on stand for the aggregates of a level until the query's plan is made.
 pub(crate) const AGGREGATES: usize = 1 << 28;
@@ -29,7 +30,9 @@ pub(crate) struct NamedColumn {
     /// The table and column number that it is a plain column of, or zeros.
     pub(crate) origin: (u32, i16),
     /// Of a record, the names and types of its fields as far as they are known.
-    pub(crate) fields: Vec<(String, PgType)>,
+    pub(crate) fields: RowFields,
+    /// Whether `*` includes it. The recursive term of a query does not expand the columns of `SEARCH` and `CYCLE`.
+    pub(crate) in_star: bool,
 }
 
 /// A relation in sight: a table, a subquery, a function, by its alias.
@@ -43,8 +46,8 @@ pub(crate) struct NamedRelation {
     pub(crate) relation: Option<Arc<dyn Relation>>,
     /// A function with one unnamed column: the relation's name is that value, not a row.
     pub(crate) scalar: bool,
-    /// An outer join may have no row of it.
-    pub(crate) optional: bool,
+    /// On the nullable side of an outer join: a column that is null exactly where the relation has no row.
+    pub(crate) presence: Option<Expr>,
 }
 
 /// The schema and name of a table in sight.
@@ -218,9 +221,9 @@ impl Scopes {
         self.levels.last_mut().expect("one was just pushed")
     }
 
-    /// The same, if there is one.
-    pub(crate) fn innermost(&self) -> Option<&Level> {
-        self.levels.last()
+    /// The level that is `depth` levels outside the innermost one.
+    pub(crate) fn enclosing(&self, depth: usize) -> Option<&Level> {
+        self.levels.get(self.levels.len().checked_sub(1 + depth)?)
     }
 
     /// How many rows are in sight.
@@ -355,9 +358,7 @@ impl Scopes {
             Expr::Outer { depth, column, .. } => (*depth, *column),
             _ => return None,
         };
-        let level = self.levels.get(self.levels.len().checked_sub(1 + depth)?)?;
-        let mut columns = level.namespace.relations.iter().flat_map(|relation| &relation.columns);
-        columns.find(|it| matches!(it.expr, Expr::Column(place, _) if place == column))
+        self.enclosing(depth)?.namespace.column_at(column)
     }
 
     /// A value at a level as it is seen from the innermost one, noted as used at a position.
@@ -403,6 +404,12 @@ impl Namespace {
         Self { width: columns.len(), relations: vec![relation], columns }
     }
 
+    /// The named column at an offset in the row.
+    pub(crate) fn column_at(&self, offset: usize) -> Option<&NamedColumn> {
+        let mut columns = self.relations.iter().flat_map(|relation| &relation.columns);
+        columns.find(|it| matches!(it.expr, Expr::Column(place, _) if place == offset))
+    }
+
     /// Moves everything that many columns to the right.
     pub(crate) fn shift(&mut self, by: usize) {
         if by == 0 {
@@ -411,6 +418,9 @@ impl Namespace {
         let columns = self.relations.iter_mut().flat_map(|relation| &mut relation.columns);
         for column in columns.chain(&mut self.columns) {
             renumber(&mut column.expr, &|place| place + by);
+        }
+        for marker in self.relations.iter_mut().filter_map(|it| it.presence.as_mut()) {
+            renumber(marker, &|place| place + by);
         }
     }
 }
@@ -423,7 +433,8 @@ impl NamedColumn {
             expr: Expr::Column(place, ty),
             typmod: -1,
             origin: (0, 0),
-            fields: Vec::new(),
+            fields: RowFields::default(),
+            in_star: true,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! full of PostgreSQL's own words, and is parsed by modules of its own over the same tokens.
 
 mod call;
+pub(crate) mod clauses;
 mod copy;
 mod cursor;
 mod definition;
@@ -31,6 +32,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::statement::{Node, Source, Statement};
 use crate::error::{Result, SqlError};
+use clauses::rewrite_clauses;
 use dialect::RotabaseDialect;
 use grammar::check;
 use lex::{lex, too_complex};
@@ -122,9 +124,7 @@ fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
 
 /// Parses a query, an INSERT, an UPDATE or a DELETE.
 pub(crate) fn parse_tree(cursor: &TokenCursor<'_>) -> Result<Node> {
-    let names = names(cursor.rest(), cursor.positions())?;
-    check(cursor.rest(), &names, cursor.positions())?;
-    let tokens = rewrite(cursor.rest(), &names, cursor.positions())?;
+    let tokens = prepared(cursor)?;
     with_parser(tokens, cursor.positions(), |parser| {
         Ok(match parser.parse_statement()? {
             ast::Statement::Query(query) => Some(Node::Query(query)),
@@ -137,6 +137,15 @@ pub(crate) fn parse_tree(cursor: &TokenCursor<'_>) -> Result<Node> {
     .ok_or_else(|| cursor.error())
 }
 
+/// Checks the remaining tokens and rewrites them for `sqlparser`.
+fn prepared(cursor: &TokenCursor<'_>) -> Result<Vec<TokenWithSpan>> {
+    let positions = cursor.positions();
+    let tokens = rewrite_clauses(cursor.rest(), positions)?;
+    let names = names(&tokens, positions)?;
+    check(&tokens, &names, positions)?;
+    rewrite(&tokens, &names, positions)
+}
+
 /// Parses a query.
 pub(crate) fn parse_query(cursor: &TokenCursor<'_>) -> Result<Box<ast::Query>> {
     match cursor.word() {
@@ -144,9 +153,7 @@ pub(crate) fn parse_query(cursor: &TokenCursor<'_>) -> Result<Box<ast::Query>> {
         None if cursor.peek() == Some(&Token::LParen) => {}
         _ => return Err(cursor.error()),
     }
-    let names = names(cursor.rest(), cursor.positions())?;
-    check(cursor.rest(), &names, cursor.positions())?;
-    let tokens = rewrite(cursor.rest(), &names, cursor.positions())?;
+    let tokens = prepared(cursor)?;
     with_parser(tokens, cursor.positions(), |parser: &mut Parser<'_>| parser.parse_query())
 }
 
@@ -155,7 +162,8 @@ pub(crate) fn parse_expressions(
     tokens: &[TokenWithSpan],
     positions: &Arc<Positions>,
 ) -> Result<Vec<ast::Expr>> {
-    let tokens = rewrite(tokens, &names(tokens, positions)?, positions)?;
+    let tokens = rewrite_clauses(tokens, positions)?;
+    let tokens = rewrite(&tokens, &names(&tokens, positions)?, positions)?;
     with_parser(tokens, positions, |parser| parser.parse_comma_separated(Parser::parse_expr))
 }
 

@@ -11,7 +11,7 @@
 //! | `IN (VALUES ..)`, `ANY (VALUES ..)` | `IN (SELECT * FROM (VALUES ..) AS ..)` |
 //! | `OVER (.. EXCLUDE TIES)` | `OVER ("exclude ties" ..)`, a window name that starts with [`EXCLUDE`] |
 //! | `BETWEEN 'x'::interval PRECEDING` | `BETWEEN ('x'::interval) PRECEDING` |
-//! | `(x).*` | `(x)."*"`, a field named [`ALL_FIELDS`] |
+//! | `x.*`, `(x).*` | `x."*"`, `(x)."*"`, a field named [`ALL_FIELDS`] |
 //! | `FOR NO KEY UPDATE OF a, b` | `FOR UPDATE OF a FOR UPDATE OF b` |
 //! | `SELECT WHERE ..` | `SELECT "nothing" WHERE ..`, a column named [`NOTHING`] that is none |
 //!
@@ -97,7 +97,7 @@ impl Rewriter<'_> {
         match &self.tokens[self.at].token {
             Token::LParen | Token::LBracket => self.open(),
             Token::RParen | Token::RBracket => self.close(),
-            Token::Mul if self.follows_field_access() => {
+            Token::Mul if self.out.last().is_some_and(|it| it.token == Token::Period) => {
                 self.push(marked(ALL_FIELDS.to_owned()));
                 self.at += 1;
             }
@@ -151,17 +151,6 @@ impl Rewriter<'_> {
             self.names = rest;
         }
         self.at += count;
-    }
-
-    /// Whether a `*` comes after `).` or `].`.
-    fn follows_field_access(&self) -> bool {
-        match self.out.as_slice() {
-            [.., before, point] => {
-                point.token == Token::Period
-                    && matches!(before.token, Token::RParen | Token::RBracket)
-            }
-            _ => false,
-        }
     }
 
     fn open(&mut self) {
@@ -358,6 +347,6 @@ fn keyword(word: &str) -> Token {
     Token::make_keyword(word)
 }
 
-fn marked(value: String) -> Token {
+pub(super) fn marked(value: String) -> Token {
     Token::Word(Word { value, quote_style: Some(MARK), keyword: Keyword::NoKeyword })
 }

@@ -29,6 +29,7 @@ mod numerics;
 mod regexp;
 pub mod registry;
 pub mod resolve;
+pub mod row_fields;
 mod sets;
 mod string_any;
 mod string_casts;
@@ -39,7 +40,6 @@ mod to_char;
 mod unistr;
 mod windows;
 
-pub use aggregates::JSON_AGG_OF_ROWS;
 pub use arguments::Arguments;
 pub use function::{
     Accumulator, AggregateFunction, CompareFn, FunctionTable, Procedure, ScalarFunction,
@@ -48,7 +48,6 @@ pub use function::{
 #[allow(unused_imports)]
 pub(crate) use io::apply;
 pub use io::is_conversion;
-pub use json::build::RECORD_TO_JSON;
 pub use registry::Functions;
 pub use resolve::{
     Callee, Coercion, CoercionContext, ResolvedFunction, ResolvedOperator, Step, common_type,

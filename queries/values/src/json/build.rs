@@ -1,9 +1,10 @@
 //! Values of any type as JSON: what `to_json`, `json_agg` and their kin give.
 
-use super::{DEPTH_MAX, check, number, object, read, write as write_jsonb, write_string};
+use super::{DEPTH_MAX, number, object, read, write as write_jsonb, write_string};
 use crate::context::Settings;
 use crate::datetime::write_iso;
 use crate::error::{Result, SqlError, SqlState};
+use crate::functions::row_fields::keyed_fields;
 use crate::text::{self, number::read_float8};
 use crate::{ArrayValue, Datum, Jsonb, PgType, numeric};
 
@@ -64,11 +65,12 @@ fn write_at(
         }
         Datum::Record(fields) => {
             out.push(b'{');
-            for (place, (ty, field)) in fields.iter().enumerate() {
+            for (place, (key, (ty, field))) in keyed_fields(fields).enumerate() {
                 if place > 0 {
                     out.push(b',');
                 }
-                out.extend_from_slice(format!("\"f{}\":", place + 1).as_bytes());
+                write_string(&key, out);
+                out.push(b':');
                 write_at(field, *ty, settings, depth + 1, out)?;
             }
             out.push(b'}');
@@ -138,10 +140,10 @@ pub(crate) fn to_jsonb(value: &Datum, ty: PgType, settings: &Settings) -> Result
             level_to_jsonb(array, &array.dimensions, &mut array.elements.iter(), settings)?
         }
         Datum::Record(fields) => {
-            let convert = |(place, (ty, field)): (usize, &(PgType, Datum))| {
-                Ok((format!("f{}", place + 1), to_jsonb(field, *ty, settings)?))
+            let convert = |(key, (ty, field)): (String, &(PgType, Datum))| {
+                Ok((key, to_jsonb(field, *ty, settings)?))
             };
-            object(fields.iter().enumerate().map(convert).collect::<Result<_>>()?)
+            object(keyed_fields(fields).map(convert).collect::<Result<_>>()?)
         }
         Datum::Date(_) | Datum::Timestamp(_) | Datum::TimestampTz(_) => {
             let mut out = Vec::new();
@@ -184,24 +186,4 @@ pub(crate) fn key(value: &Datum, ty: PgType, settings: &Settings) -> Result<Stri
         return Ok(shown.trim_matches('"').to_owned());
     }
     Ok(text::to_string(value, ty, settings))
-}
-
-/// A record's fields under their names, as JSON text.
-pub(crate) fn named_record(
-    fields: &[(PgType, Datum)],
-    names: &[String],
-    settings: &Settings,
-) -> Result<String> {
-    let mut out = vec![b'{'];
-    for (place, ((ty, value), name)) in fields.iter().zip(names).enumerate() {
-        if place > 0 {
-            out.push(b',');
-        }
-        write_string(name, &mut out);
-        out.push(b':');
-        write_json(value, *ty, settings, &mut out)?;
-    }
-    out.push(b'}');
-    debug_assert!(check(&String::from_utf8_lossy(&out)).is_ok());
-    Ok(String::from_utf8_lossy(&out).into_owned())
 }

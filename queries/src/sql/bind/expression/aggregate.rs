@@ -3,16 +3,17 @@
 use sqlparser::ast::{self, DuplicateTreatment, Expr as Ast, FunctionArgumentClause};
 
 use super::call::{BoundArguments, CallName};
-use super::json_row::is_named_row;
+use super::record::unannotated;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::walk::{aggregate_expressions, aggregate_expressions_mut, transform, visit};
 use crate::plan::{AggregateCall, Expr, SortKey};
 use crate::sql::bind::alike::same;
 use crate::sql::bind::binder::{Binder, unsupported};
-use crate::sql::bind::scope::{AGGREGATES, Clause, SETS, WINDOWS};
+use crate::sql::bind::query::check_ordered;
+use crate::sql::bind::scope::{AGGREGATES, Clause};
 use crate::types::PgType;
 use crate::types::functions::resolve::signature;
-use crate::types::functions::{AggregateFunction, Callee, Functions, JSON_AGG_OF_ROWS};
+use crate::types::functions::{AggregateFunction, Callee, Functions};
 
 impl Binder<'_> {
     pub(crate) fn bind_aggregate_call(
@@ -63,12 +64,7 @@ impl Binder<'_> {
         };
         Self::check_aggregate_form(name, function, &arguments, within_group, list)?;
         let distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        // What `row_to_json` has made is no row any more.
-        let is_made = arguments.origins.first().is_some_and(|it| matches!(it, Ast::Function(_)));
         let mut values = self.convert_arguments(&resolved, arguments)?;
-        let of_rows =
-            function.name == "json_agg" && !is_made && values.first().is_some_and(is_named_row);
-        let function = if of_rows { &JSON_AGG_OF_ROWS } else { function };
         let mut order = Vec::new();
         if function.ordered_set {
             let sorted = values.split_off(direct);
@@ -84,9 +80,14 @@ impl Binder<'_> {
         }
         if distinct {
             Self::check_distinct_order(&values, &order, name.position)?;
+            for value in &values {
+                check_ordered(value.ty(), "equality").map_err(|error| error.at(name.position))?;
+            }
         }
         let filter = match filter {
-            Some(filter) => Some(self.bind_boolean(filter, "FILTER")?),
+            Some(filter) => Some(
+                self.in_clause(Clause::Filter, |binder| binder.bind_boolean(filter, "FILTER"))?,
+            ),
             None => None,
         };
         Ok(AggregateCall {
@@ -171,7 +172,9 @@ impl Binder<'_> {
         order: &[SortKey],
         position: Option<usize>,
     ) -> Result<()> {
-        let listed = |key: &SortKey| values.iter().any(|value| same(value, &key.expression));
+        let listed = |key: &SortKey| {
+            values.iter().any(|value| same(unannotated(value), unannotated(&key.expression)))
+        };
         if order.iter().all(listed) {
             return Ok(());
         }
@@ -186,27 +189,22 @@ impl Binder<'_> {
         mut call: AggregateCall,
         position: Option<usize>,
     ) -> Result<Expr> {
-        let mut nearest: Option<usize> = None;
-        let mut nested = None;
+        // The nearest level that the call refers to, and the nearest level with an aggregate inside the call.
+        let (mut nearest, mut nested): (Option<usize>, Option<usize>) = (None, None);
         let mut look = |expr: &Expr, level: usize| {
-            let out = match expr {
-                Expr::Column(column, _) if level == 0 => {
-                    nested = nested.or(kind_of(*column));
-                    Some(0)
-                }
-                Expr::Outer { depth, .. } => depth.checked_sub(level),
-                _ => None,
+            let (out, column) = match expr {
+                Expr::Column(column, _) if level == 0 => (Some(0), *column),
+                Expr::Outer { depth, column, .. } => (depth.checked_sub(level), *column),
+                _ => return,
             };
             nearest = [nearest, out].into_iter().flatten().min();
+            if column >= AGGREGATES {
+                nested = [nested, out].into_iter().flatten().min();
+            }
         };
         aggregate_expressions(&call, &mut |expr| visit(expr, 0, &mut look));
-        if let Some(kind) = nested {
-            let message = match kind {
-                Clause::WindowFrame => {
-                    "aggregate function calls cannot contain window function calls"
-                }
-                _ => "aggregate function calls cannot be nested",
-            };
+        if nested.is_some() && nested == nearest {
+            let message = "aggregate function calls cannot be nested";
             return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
         }
         let depth = nearest.unwrap_or(0);
@@ -245,14 +243,4 @@ impl Binder<'_> {
 fn hypothetical(functions: &Functions, name: &CallName<'_>) -> bool {
     let mut found = functions.named(name.name).iter();
     found.any(|it| matches!(it.callee, Callee::Aggregate(it) if it.hypothetical.is_some()))
-}
-
-/// What a column stands for while a query's plan is not made yet.
-fn kind_of(column: usize) -> Option<Clause> {
-    match column {
-        SETS.. => None,
-        WINDOWS.. => Some(Clause::WindowFrame),
-        AGGREGATES.. => Some(Clause::AggregateArguments),
-        _ => None,
-    }
 }

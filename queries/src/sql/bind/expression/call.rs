@@ -8,9 +8,10 @@ use sqlparser::ast::{
 };
 
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::references::column_at;
+use crate::plan::references::{column_at, is_repeatable};
 use crate::plan::walk::visit;
 use crate::plan::{Call, Expr, SetCall};
+use crate::sql::bind::alike::same_set_call;
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::sql::bind::scope::{AGGREGATES, Clause, Grouping, SETS};
 use crate::sql::parse::dialect::VARIADIC;
@@ -20,6 +21,10 @@ use crate::types::{Datum, PgType};
 
 /// The most arguments that a call may have, as in PostgreSQL.
 const ARGUMENTS_MAX: usize = 100;
+
+/// The hint for a misplaced set-returning function.
+pub(super) const LATERAL_HINT: &str =
+    "You might be able to move the set-returning function into a LATERAL FROM item.";
 
 /// A call's arguments, bound.
 pub(crate) struct BoundArguments<'e> {
@@ -98,9 +103,7 @@ impl Binder<'_> {
     ) -> Result<Option<Expr>> {
         let plain = || plain_arguments(list, name);
         Ok(Some(match name.name {
-            "row" => {
-                Expr::Row(plain()?.into_iter().map(|it| self.bind_expr(it)).collect::<Result<_>>()?)
-            }
+            "row" => Expr::Row(self.bind_row(plain()?)?),
             "coalesce" => {
                 let (values, ty) = self.bind_alike(&plain()?, "COALESCE", name)?;
                 Expr::Coalesce(values, ty)
@@ -154,7 +157,10 @@ impl Binder<'_> {
         if arguments.is_empty() {
             return Err(syntax("syntax error at or near \")\"").at(name.position));
         }
-        let before = self.scopes.level().no_sets.replace(construct);
+        let before = self.scopes.level().no_sets;
+        if construct == "COALESCE" {
+            self.scopes.level().no_sets = Some(construct);
+        }
         let bound = arguments.iter().map(|it| self.bind_expr(it)).collect::<Result<Vec<_>>>()?;
         self.scopes.level().no_sets = before;
         self.unify(bound, construct, arguments)
@@ -176,6 +182,10 @@ impl Binder<'_> {
     }
 
     fn bind_grouping(&mut self, arguments: &[&Ast], position: Option<usize>) -> Result<Expr> {
+        if self.scopes.level().clause == Clause::AggregateArguments {
+            let message = "aggregate function calls cannot be nested";
+            return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
+        }
         if !self.scopes.level().clause.allows_aggregates() {
             let message = format!(
                 "grouping operations are not allowed in {}",
@@ -319,16 +329,8 @@ impl Binder<'_> {
                     arguments.values.push(self.bind_expr(expr)?);
                     arguments.origins.push(expr);
                 }
-                FunctionArg::Unnamed(
-                    FunctionArgExpr::Expr(Ast::QualifiedWildcard(name, _))
-                    | FunctionArgExpr::QualifiedWildcard(name),
-                ) => {
-                    let row = self.bind_row_of(name)?;
-                    arguments.values.push(row);
-                }
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => {
-                    let value = self.bind_expr(expr)?;
-                    arguments.values.push(self.json_argument(name, expr, value));
+                    arguments.values.push(self.bind_expr(expr)?);
                     arguments.origins.push(expr);
                 }
                 FunctionArg::Unnamed(FunctionArgExpr::Wildcard) if count == 1 => {
@@ -343,18 +345,6 @@ impl Binder<'_> {
             }
         }
         Ok((arguments, names))
-    }
-
-    /// `relation.*` as an argument: its row.
-    fn bind_row_of(&mut self, name: &ast::ObjectName) -> Result<Expr> {
-        let Some(relation) = name.0.last().and_then(|part| part.as_ident()) else {
-            return Err(unsupported("this argument").at(self.text.at_name(name)));
-        };
-        let Some((level, found)) = self.scopes.find_relation(None, &relation.value) else {
-            return Err(self.no_such_relation(None, relation, relation));
-        };
-        let row = crate::sql::bind::names::whole_row(&found);
-        Ok(self.refer(level, row, relation))
     }
 
     /// Finds the function of a call.
@@ -390,9 +380,14 @@ impl Binder<'_> {
         let mut converted = Vec::with_capacity(values.len() + 1);
         for (place, value) in values.into_iter().enumerate() {
             let origin = origins.get(place).copied();
-            converted.push(match resolved.arguments.get(place) {
+            let value = match resolved.arguments.get(place) {
                 Some(ty) => self.coerce(value, *ty, origin)?,
                 None => value,
+            };
+            converted.push(match resolved.callee {
+                Callee::Scalar(function) => self.json_argument(function.name, value)?,
+                Callee::Aggregate(function) => self.json_argument(function.name, value)?,
+                _ => value,
             });
         }
         converted.extend(resolved.extra.clone().map(|(value, ty)| Expr::Literal(value, ty)));
@@ -408,13 +403,7 @@ impl Binder<'_> {
         match resolved.callee {
             Callee::Scalar(function) => {
                 let ty = resolved.result;
-                let origin = arguments.origins.first().copied();
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                if function.name == "row_to_json"
-                    && let Some(call) = self.row_to_json(origin, &arguments)
-                {
-                    return Ok(call);
-                }
                 Ok(Expr::Call(Call { function, arguments, ty, position: None }))
             }
             Callee::Cast(ty) => {
@@ -435,9 +424,16 @@ impl Binder<'_> {
                 let columns =
                     resolved.columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                let level = self.scopes.level();
-                level.sets.push(SetCall { function, arguments, columns });
-                Ok(Expr::Column(SETS + level.sets.len() - 1, ty))
+                // Equal calls share one column, so that ORDER BY and DISTINCT ON find their target.
+                let call = SetCall { function, arguments, columns };
+                let sets = &mut self.scopes.level().sets;
+                let known = sets.iter().position(|it| same_set_call(it, &call));
+                let place = known.filter(|_| call.arguments.iter().all(is_repeatable));
+                let place = place.unwrap_or_else(|| {
+                    sets.push(call);
+                    sets.len() - 1
+                });
+                Ok(Expr::Column(SETS + place, ty))
             }
             Callee::Window(_) => {
                 let message = format!("window function {} requires an OVER clause", name.name);
@@ -454,16 +450,14 @@ impl Binder<'_> {
     }
 
     fn check_sets_allowed(&mut self, position: Option<usize>) -> Result<()> {
-        const HINT: &str =
-            "You might be able to move the set-returning function into a LATERAL FROM item.";
         let level = self.scopes.level();
         if let Some(construct) = level.no_sets {
             let message = format!("set-returning functions are not allowed in {construct}");
-            return Err(SqlError::unsupported(message).with_hint(HINT).at(position));
+            return Err(SqlError::unsupported(message).with_hint(LATERAL_HINT).at(position));
         }
         if level.clause == Clause::AggregateArguments {
             let message = "aggregate function calls cannot contain set-returning function calls";
-            return Err(SqlError::unsupported(message).with_hint(HINT).at(position));
+            return Err(SqlError::unsupported(message).with_hint(LATERAL_HINT).at(position));
         }
         if !level.clause.allows_sets() {
             let message =

@@ -4,14 +4,14 @@ mod aggregate;
 pub(crate) mod call;
 mod coerce;
 pub(crate) mod data_type;
-mod json_row;
 mod literal;
 pub(crate) mod named_argument;
 mod operator;
 mod predicate;
+pub(crate) mod record;
 mod special;
 mod subquery;
-mod window;
+pub(crate) mod window;
 
 use sqlparser::ast::{
     self, AccessExpr, BinaryOperator, CastKind, Expr as Ast, Subscript, UnaryOperator,
@@ -21,7 +21,6 @@ use super::binder::{Binder, syntax, unsupported};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Expr, SubqueryKind};
 use crate::sql::parse::dialect::{SYMMETRIC, VARIADIC};
-use crate::sql::parse::rewrite::ALL_FIELDS;
 use crate::types::functions::common_type;
 use crate::types::{Datum, PgType};
 
@@ -93,11 +92,6 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let input = Box::new(self.bind_boolean(input, construct)?);
         Ok(Expr::IsBool { input, value, negated })
-    }
-
-    /// Binds the fields of a row; values without a type become text.
-    pub(crate) fn bind_row(&mut self, fields: &[Ast]) -> Result<Vec<Expr>> {
-        fields.iter().map(|field| self.bind_expr(field)).collect()
     }
 
     /// `AND`, `OR`, and chains of other operators from the left: without recursion along the chain.
@@ -273,7 +267,7 @@ impl Binder<'_> {
     }
 
     /// `x[1]`, `x[1:2]`, `(x).field`, and chains of these.
-    fn bind_access(&mut self, root: &Ast, chain: &[AccessExpr]) -> Result<Expr> {
+    pub(crate) fn bind_access(&mut self, root: &Ast, chain: &[AccessExpr]) -> Result<Expr> {
         // `table.column[1]` comes with the column in the chain.
         let mut names = Vec::new();
         let mut rest = chain;
@@ -284,20 +278,15 @@ impl Binder<'_> {
                 rest = after;
             }
         }
-        let (mut bound, mut place) = match names.as_slice() {
-            [] => (self.bind_expr(root)?, root.clone()),
-            [one] => (self.bind_expr(root)?, Ast::Identifier(one.clone())),
-            several => {
-                (self.bind_qualified_name(several)?, Ast::CompoundIdentifier(several.to_vec()))
-            }
+        let mut bound = match names.as_slice() {
+            [] | [_] => self.bind_expr(root)?,
+            several => self.bind_qualified_name(several)?,
         };
         while let Some(next) = rest.first() {
             match next {
                 AccessExpr::Dot(Ast::Identifier(field)) => {
-                    bound = self.bind_field(bound, &place, field)?;
+                    bound = self.bind_field(bound, root, field)?;
                     rest = &rest[1..];
-                    // What is known of nested records ends here.
-                    place = Ast::Value(ast::Value::Null.into());
                 }
                 AccessExpr::Dot(_) => {
                     return Err(unsupported("this field access").at(self.text.at_expr(root)));
@@ -314,32 +303,6 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    fn bind_field(&mut self, record: Expr, place: &Ast, field: &ast::Ident) -> Result<Expr> {
-        let at = self.text.at_ident(field);
-        if field.value == ALL_FIELDS && field.quote_style == Some(crate::sql::parse::rewrite::MARK)
-        {
-            return Err(unsupported("row expansion via \"*\" here").at(at));
-        }
-        if record.ty() != PgType::Record {
-            let message = format!(
-                "column notation .{} applied to type {}, which is not a composite type",
-                field.value,
-                record.ty()
-            );
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
-                .at(self.text.at_expr(place).or(at)));
-        }
-        let fields = self.record_fields(place, &record);
-        let Some(found) = fields.iter().position(|(name, _)| *name == field.value) else {
-            let message =
-                format!("could not identify column \"{}\" in record data type", field.value);
-            return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message)
-                .at(self.text.at_expr(place).or(at)));
-        };
-        let ty = fields[found].1;
-        Ok(Expr::Field { record: Box::new(record), field: found, ty })
-    }
-
     /// Subscripts of an array, all its dimensions at once; with one slice among them all are slices.
     fn bind_subscripts(
         &mut self,
@@ -353,7 +316,7 @@ impl Binder<'_> {
             AccessExpr::Dot(_) => None,
         });
         if ty == PgType::Jsonb {
-            return self.bind_jsonb_subscripts(array, subscripts);
+            return self.bind_jsonb_subscripts(array, root, subscripts);
         }
         // A `name` is its letters, from 0.
         let element = if ty == PgType::Name { Some(PgType::Char) } else { ty.element() };
@@ -414,12 +377,14 @@ impl Binder<'_> {
         })
     }
 
-    /// `jsonb['key'][0]` is `->` by another name.
+    /// `jsonb['key'][0]` follows a path of texts: each step is a key in an object and an index in an array.
     fn bind_jsonb_subscripts<'s>(
         &mut self,
-        mut value: Expr,
+        value: Expr,
+        root: &Ast,
         subscripts: impl Iterator<Item = &'s Subscript>,
     ) -> Result<Expr> {
+        let mut elements = Vec::new();
         for subscript in subscripts {
             let Subscript::Index { index } = subscript else {
                 return Err(SqlError::new(
@@ -428,15 +393,17 @@ impl Binder<'_> {
                 ));
             };
             let bound = self.bind_expr(index)?;
-            let ty = if matches!(bound.ty(), PgType::Int4 | PgType::Int2) {
-                PgType::Int4
-            } else {
-                PgType::Text
-            };
-            let key = self.coerce(bound, ty, Some(index))?;
-            value = self.operator("->", value, index, key, index)?;
+            let ty = bound.ty();
+            if !matches!(ty, PgType::Int2 | PgType::Int4 | PgType::Unknown) && ty.category() != b'S'
+            {
+                let message = format!("subscript type {ty} is not supported");
+                return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+                    .with_hint("jsonb subscript must be coercible to either integer or text.")
+                    .at(self.text.at_expr(index)));
+            }
+            elements.push(self.cast(bound, (PgType::Text, -1), Some(index), |_| None)?);
         }
-        Ok(value)
+        self.operator("#>", value, root, Expr::Array { elements, ty: PgType::TextArray }, root)
     }
 
     /// `ARRAY[..]`; the elements are brought to a wanted type, or to what they have in common.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, Expr as Ast};
 
+use super::record::declare_fields;
 use crate::error::Result;
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode, Subquery, SubqueryKind};
 use crate::sql::bind::binder::{Binder, syntax};
@@ -33,7 +34,7 @@ impl Binder<'_> {
             return Err(syntax("subquery must return only one column").at(self.before_query(whole)));
         };
         let ty = column.ty;
-        Ok(Expr::Subquery(Box::new(Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty })))
+        self.subquery_value(Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty })
     }
 
     /// `ARRAY(SELECT ..)`.
@@ -48,7 +49,13 @@ impl Binder<'_> {
             crate::error::SqlError::new(crate::error::SqlState::UNDEFINED_OBJECT, message)
                 .at(self.text.at_expr(whole))
         })?;
-        Ok(Expr::Subquery(Box::new(Subquery { plan, kind: SubqueryKind::Array, correlated, ty })))
+        self.subquery_value(Subquery { plan, kind: SubqueryKind::Array, correlated, ty })
+    }
+
+    /// The value of the one-column subquery that was bound last, with the fields of that column.
+    fn subquery_value(&mut self, subquery: Subquery) -> Result<Expr> {
+        let fields = self.last_columns.fields.pop().unwrap_or_default();
+        declare_fields(Expr::Subquery(Box::new(subquery)), &fields)
     }
 
     /// The place of the parenthesis before a subquery.

@@ -5,14 +5,15 @@ use sqlparser::ast::{
     WindowSpec, WindowType,
 };
 
-use super::call::CallName;
+use super::call::{CallName, LATERAL_HINT, has_placeholder};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::uses_row;
 use crate::plan::{
     Expr, Frame, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowCallee,
 };
 use crate::sql::bind::binder::{Binder, unsupported};
-use crate::sql::bind::scope::{Clause, WINDOWS};
+use crate::sql::bind::query::check_ordered;
+use crate::sql::bind::scope::{Clause, SETS, WINDOWS};
 use crate::sql::parse::rewrite::{EXCLUDE, MARK};
 use crate::types::PgType;
 use crate::types::functions::Callee;
@@ -48,6 +49,10 @@ impl Binder<'_> {
         let arguments = self.bind_arguments_of(list, name)?;
         if self.scopes.level().windows.len() > windows_before {
             return Err(windowing("window function calls cannot be nested").at(name.position));
+        }
+        if arguments.values.iter().any(|argument| has_placeholder(argument, SETS..)) {
+            let message = "window function calls cannot contain set-returning function calls";
+            return Err(SqlError::unsupported(message).with_hint(LATERAL_HINT).at(name.position));
         }
         let resolved = self.resolve_call(name, &arguments)?;
         let callee = window_callee(name, resolved.callee)?;
@@ -136,7 +141,12 @@ impl Binder<'_> {
             None => None,
         };
         let partition = self.in_clause(Clause::WindowPartition, |binder| {
-            let bind = |it| binder.bind_expr(it).and_then(|bound| binder.decided(bound, Some(it)));
+            let bind = |it| {
+                let bound = binder.bind_expr(it)?;
+                check_ordered(bound.ty(), "equality")
+                    .map_err(|error| error.at(binder.text.at_expr(it)))?;
+                binder.decided(bound, Some(it))
+            };
             spec.partition_by.iter().map(bind).collect::<Result<Vec<_>>>()
         })?;
         let order = self.in_clause(Clause::WindowOrder, |binder| {
@@ -274,7 +284,9 @@ impl Binder<'_> {
 }
 
 /// The window's base and what its frame leaves out, both of which may hide in its name.
-fn base_and_exclusion(name: Option<&ast::Ident>) -> (Option<ast::Ident>, FrameExclusion) {
+pub(crate) fn base_and_exclusion(
+    name: Option<&ast::Ident>,
+) -> (Option<ast::Ident>, FrameExclusion) {
     let Some(name) = name else { return (None, FrameExclusion::NoOthers) };
     let hidden =
         if name.quote_style == Some(MARK) { name.value.strip_prefix(EXCLUDE) } else { None };

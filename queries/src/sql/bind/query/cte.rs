@@ -1,9 +1,12 @@
 //! `WITH`: common table expressions, recursive ones too.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use sqlparser::ast::{self, Cte, SetExpr, SetOperator, SetQuantifier, With};
 
+use super::recursive_term::check_recursive_term;
+use super::search_cycle::{Traversal, split_clauses};
 use super::{Tail, Untyped};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{OutputColumn, Plan, PlanNode};
@@ -11,6 +14,7 @@ use crate::sql::bind::binder::{Binder, QueryColumns, unsupported};
 use crate::sql::bind::scope::NamedRelation;
 use crate::sql::bound::WritingCte;
 use crate::types::PgType;
+use crate::types::functions::row_fields::RowFields;
 
 /// The `WITH` clauses of a statement.
 #[derive(Debug, Default)]
@@ -116,7 +120,13 @@ pub(crate) struct CteEntry {
 #[derive(Debug)]
 enum CteState {
     /// Its rows can be read as those of a number.
-    Ready { number: usize, columns: Arc<[OutputColumn]>, fields: Vec<Vec<(String, PgType)>> },
+    Ready {
+        number: usize,
+        columns: Arc<[OutputColumn]>,
+        fields: Vec<RowFields>,
+        /// How many of the last columns `*` leaves out.
+        unexpanded: usize,
+    },
     /// It changes data and returns nothing.
     Silent,
     /// It is being bound, at a place where it must not refer to itself.
@@ -134,9 +144,10 @@ impl Binder<'_> {
         place_of_with: WithPlace,
     ) -> Result<Vec<(usize, Arc<Plan>)>> {
         let mut plans = Vec::with_capacity(with.cte_tables.len());
-        for (place, cte) in with.cte_tables.iter().enumerate() {
+        let mut names = BTreeSet::new();
+        for (cte, traversal) in split_clauses(&with.cte_tables) {
             let name = &cte.alias.name;
-            if with.cte_tables[..place].iter().any(|other| other.alias.name.value == name.value) {
+            if !names.insert(&name.value) {
                 let message =
                     format!("WITH query name \"{}\" specified more than once", name.value);
                 return Err(
@@ -151,14 +162,16 @@ impl Binder<'_> {
                 &*cte.query.body,
                 SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_)
             ) {
+                self.reject_traversal(cte, traversal)?;
                 place_of_with.check(self.text.at_ident(name))?;
                 self.bind_writing_cte(cte, &plans)?;
                 continue;
             }
             let height = self.scopes.height();
             let plan = if with.recursive {
-                self.bind_recursive(cte)?
+                self.bind_recursive(cte, traversal)?
             } else {
+                self.reject_traversal(cte, traversal)?;
                 self.bind_query(&cte.query, true)?
             };
             let fields = std::mem::take(&mut self.last_columns.fields);
@@ -166,7 +179,7 @@ impl Binder<'_> {
             let columns = self.cte_columns(cte, &plan)?;
             let number = self.with.take_number();
             plans.push((number, Arc::new(plan)));
-            let state = CteState::Ready { number, columns, fields };
+            let state = CteState::Ready { number, columns, fields, unexpanded: 0 };
             self.with.show(name.value.clone(), state);
         }
         Ok(plans)
@@ -190,7 +203,7 @@ impl Binder<'_> {
                 let name = Arc::from(cte.alias.name.value.as_str());
                 let plan = Plan { node: PlanNode::CteScan { cte: number, name }, columns };
                 let columns = self.cte_columns(cte, &plan)?;
-                CteState::Ready { number, fields: vec![Vec::new(); columns.len()], columns }
+                CteState::Ready { number, columns, fields: Vec::new(), unexpanded: 0 }
             }
         };
         self.with.writes.push(WritingCte { number, statement });
@@ -218,7 +231,7 @@ impl Binder<'_> {
     }
 
     /// Binds an expression that may refer to itself.
-    fn bind_recursive(&mut self, cte: &Cte) -> Result<Plan> {
+    fn bind_recursive(&mut self, cte: &Cte, traversal: Traversal<'_>) -> Result<Plan> {
         let query = &cte.query;
         let body = match &*query.body {
             SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } => {
@@ -227,7 +240,9 @@ impl Binder<'_> {
             _ => None,
         };
         let Some((start, quantifier, step)) = body else {
-            return self.with_forbidden(cte, NOT_A_UNION, |binder| binder.bind_query(query, true));
+            let plan =
+                self.with_forbidden(cte, NOT_A_UNION, |binder| binder.bind_query(query, true))?;
+            return self.reject_traversal(cte, traversal).map(|()| plan);
         };
         if query.with.is_some() {
             return Err(
@@ -237,16 +252,20 @@ impl Binder<'_> {
         let tail = Tail { untyped: Untyped::Text, ..Tail::default() };
         let term = "must not appear within its non-recursive term";
         let start_plan = self.with_forbidden(cte, term, |binder| binder.bind_body(start, &tail))?;
-        let QueryColumns { fields, positions } = std::mem::take(&mut self.last_columns);
+        let QueryColumns { mut fields, positions } = std::mem::take(&mut self.last_columns);
         let number = self.with.take_number();
-        let columns = self.cte_columns(cte, &start_plan)?;
-        let name = cte.alias.name.value.clone();
-        let state = CteState::Ready { number, columns: Arc::clone(&columns), fields };
-        self.with.show(name, state);
-        let step_plan = self.bind_body(step, &Tail::default());
+        let start_plan = Plan { columns: self.cte_columns(cte, &start_plan)?, ..start_plan };
+        let tracking = self.bind_traversal(traversal, &start_plan.columns, &mut fields)?;
+        let start_plan = self.track_start(&tracking, start_plan)?;
+        let (columns, unexpanded) = (Arc::clone(&start_plan.columns), tracking.added_columns());
+        let state = CteState::Ready { number, columns, fields: fields.clone(), unexpanded };
+        self.with.show(cte.alias.name.value.clone(), state);
+        let extended = tracking.extend_term(cte, step);
+        let step_plan = self.bind_body(extended.as_ref().unwrap_or(step), &Tail::default());
         let reads = self.with.in_sight.pop().map_or(0, |entry| entry.reads);
         let step_plan = step_plan?;
         if reads == 0 {
+            self.reject_traversal(cte, traversal)?;
             return self.bind_query(query, true);
         }
         if reads > 1 {
@@ -258,7 +277,19 @@ impl Binder<'_> {
                 .at(self.text.at_ident(&cte.alias.name)));
         }
         check_recursive_tail(query)?;
+        check_recursive_term(&step_plan, number, &cte.alias.name.value)
+            .map_err(|error| error.at(self.text.at_ident(&cte.alias.name)))?;
+        if unexpanded > 0 && extended.is_none() {
+            let message = format!(
+                "with a SEARCH or CYCLE clause, the recursive reference to WITH query \"{}\" must be at the top \
+                 level of its right-hand SELECT",
+                cte.alias.name.value
+            );
+            return Err(SqlError::unsupported(message));
+        }
         let step_plan = self.match_step(cte, step_plan, &start_plan, &positions)?;
+        let step_plan = self.track_step(&tracking, step_plan)?;
+        self.last_columns = QueryColumns { fields, positions };
         let distinct = !matches!(quantifier, SetQuantifier::All);
         let columns = Arc::clone(&start_plan.columns);
         let (start, step) = (Box::new(start_plan), Box::new(step_plan));
@@ -325,12 +356,13 @@ impl Binder<'_> {
         };
         entry.reads += 1;
         match &entry.state {
-            CteState::Ready { number, columns, fields } => {
+            CteState::Ready { number, columns, fields, unexpanded } => {
                 let node = PlanNode::CteScan { cte: *number, name: Arc::from(name.value.as_str()) };
                 let plan = Plan { node, columns: Arc::clone(columns) };
-                let mut relation = NamedRelation::of_plan(name.value.clone(), &plan);
-                for (column, fields) in relation.columns.iter_mut().zip(fields) {
-                    column.fields.clone_from(fields);
+                let mut relation =
+                    NamedRelation::of_plan(name.value.clone(), &plan).with_fields(fields);
+                for column in relation.columns.iter_mut().rev().take(*unexpanded) {
+                    column.in_star = false;
                 }
                 Ok(Some((plan, relation)))
             }
@@ -357,6 +389,8 @@ fn check_recursive_tail(query: &ast::Query) -> Result<()> {
         "ORDER BY"
     } else if query.limit_clause.is_some() || query.fetch.is_some() {
         "LIMIT"
+    } else if !query.locks.is_empty() {
+        "FOR UPDATE/SHARE"
     } else {
         return Ok(());
     };

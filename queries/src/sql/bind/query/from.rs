@@ -9,6 +9,7 @@ use sqlparser::ast::{
     self, Join, JoinConstraint, JoinOperator, Spanned, TableAlias, TableFactor, TableWithJoins,
 };
 
+use super::null_extension::mark_presence;
 use crate::catalog::{Entry, PUBLIC, View};
 use crate::error::{Result, SqlError, SqlState};
 use crate::instant::Instant;
@@ -24,6 +25,7 @@ use crate::sql::parse::lex::too_complex;
 use crate::sql::parse::parse;
 use crate::sql::parse::rewrite::{MARK, ROWS_FROM};
 use crate::sql::statement::Node;
+use crate::types::functions::row_fields::RowFields;
 
 /// How many items a `FROM` may have between commas.
 const FROM_ITEMS_MAX: usize = 1000;
@@ -116,18 +118,27 @@ impl Binder<'_> {
     /// Makes the join of two bound sides.
     pub(crate) fn join(
         &mut self,
-        (left, left_names): FromItem,
-        (right, mut right_names): FromItem,
+        left: FromItem,
+        right: FromItem,
         kind: JoinKind,
         lateral: bool,
         constraint: &JoinConstraint,
     ) -> Result<FromItem> {
-        check_names(&left_names, &right_names)?;
-        let on_left = left_names.relations.len();
+        check_names(&left.1, &right.1)?;
+        let (left, left_names) = if matches!(kind, JoinKind::Right | JoinKind::Full) {
+            mark_presence(left)
+        } else {
+            left
+        };
+        let (right, mut right_names) = if matches!(kind, JoinKind::Left | JoinKind::Full) {
+            mark_presence(right)
+        } else {
+            right
+        };
         right_names.shift(left_names.width);
         let columns: Arc<[OutputColumn]> =
             left.columns.iter().chain(right.columns.iter()).cloned().collect();
-        let (mut namespace, on) = match constraint {
+        let (namespace, on) = match constraint {
             JoinConstraint::None => (left_names.beside(right_names), None),
             JoinConstraint::On(condition) => {
                 let names = left_names.beside(right_names);
@@ -148,7 +159,16 @@ impl Binder<'_> {
                         }
                     }
                 }
-                self.merge(left_names, right_names, kind, &wanted)?
+                // The parser appends the alias of `USING (..) AS alias` to the list.
+                let alias = wanted.pop_if(|last| last.quote_style == Some(MARK));
+                let (mut names, on) = self.merge(left_names, right_names, kind, &wanted)?;
+                if let Some(alias) = alias {
+                    let merged = names.columns[..wanted.len()].to_vec();
+                    let joined = Namespace::of(NamedRelation::of_columns(alias.value, merged));
+                    check_names(&names, &joined)?;
+                    names.relations.extend(joined.relations);
+                }
+                (names, on)
             }
             JoinConstraint::Natural => {
                 let common = left_names.columns.iter().map(|column| &column.name);
@@ -159,14 +179,6 @@ impl Binder<'_> {
                 self.merge(left_names, right_names, kind, &wanted)?
             }
         };
-        for (place, relation) in namespace.relations.iter_mut().enumerate() {
-            relation.optional |= match kind {
-                JoinKind::Left => place >= on_left,
-                JoinKind::Right => place < on_left,
-                JoinKind::Full => true,
-                JoinKind::Inner | JoinKind::Semi | JoinKind::Anti => false,
-            };
-        }
         let (left, right) = (Box::new(left), Box::new(right));
         Ok((Plan { node: PlanNode::Join { left, right, kind, on, lateral }, columns }, namespace))
     }
@@ -279,7 +291,8 @@ impl Binder<'_> {
             }
             Entry::View(view) => {
                 let plan = self.bind_view(&view, instant)?;
-                let mut named = NamedRelation::of_plan(view.name.clone(), &plan);
+                let mut named = NamedRelation::of_plan(view.name.clone(), &plan)
+                    .with_fields(&self.last_columns.fields);
                 named.table = Some(TableName {
                     schema: view.schema.clone(),
                     name: view.name.clone(),
@@ -349,6 +362,7 @@ impl Binder<'_> {
         };
         let mut plan = inner.bind_query(query, true)?;
         self.with.go_on_after(&inner.with);
+        self.last_columns = std::mem::take(&mut inner.last_columns);
         if !view.columns.is_empty() {
             let mut columns = plan.columns.to_vec();
             for (column, name) in columns.iter_mut().zip(&view.columns) {
@@ -378,12 +392,8 @@ impl Binder<'_> {
         } else {
             self.without_lateral(|binder| binder.bind_query(query, true))?
         };
-        let mut relation = NamedRelation::of_plan(alias.name.value.clone(), &plan);
-        for (column, fields) in
-            relation.columns.iter_mut().zip(std::mem::take(&mut self.last_columns.fields))
-        {
-            column.fields = fields;
-        }
+        let relation = NamedRelation::of_plan(alias.name.value.clone(), &plan)
+            .with_fields(&self.last_columns.fields);
         self.finish(plan, relation, Some(alias))
     }
 
@@ -467,7 +477,7 @@ impl NamedRelation {
             columns: columns.collect(),
             relation: Some(Arc::clone(relation)),
             scalar: false,
-            optional: false,
+            presence: None,
         }
     }
 
@@ -481,9 +491,17 @@ impl NamedRelation {
         Self::of_columns(name, columns.collect())
     }
 
+    /// Sets the fields of the columns that are records.
+    pub(crate) fn with_fields(mut self, fields: &[RowFields]) -> Self {
+        for (column, fields) in self.columns.iter_mut().zip(fields) {
+            column.fields.clone_from(fields);
+        }
+        self
+    }
+
     /// These columns, under a name.
     pub(crate) fn of_columns(name: String, columns: Vec<NamedColumn>) -> Self {
-        Self { name, table: None, columns, relation: None, scalar: false, optional: false }
+        Self { name, table: None, columns, relation: None, scalar: false, presence: None }
     }
 }
 

@@ -4,6 +4,7 @@
 //! group expressions as a whole; a column that is left over is an error, unless the primary key of its table is
 //! grouped by.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use sqlparser::ast::{self, Expr as Ast};
@@ -17,11 +18,13 @@ use crate::plan::walk::descend;
 use crate::plan::{
     AggregateCall, Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, WindowCall,
 };
-use crate::sql::bind::alike::same;
+use crate::sql::bind::alike::{same, same_set_call};
 use crate::sql::bind::binder::{Binder, unsupported};
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::scope::{AGGREGATES, Clause, Grouping, Namespace, SETS, WINDOWS};
+use crate::sql::parse::clauses::{DISTINCT_SETS, NESTED_SETS};
+use crate::sql::parse::rewrite::MARK;
 use crate::types::PgType;
 
 /// The most grouping sets, as in PostgreSQL.
@@ -31,13 +34,35 @@ const GROUPING_SETS_MAX: usize = 4096;
 #[derive(Debug)]
 pub(crate) struct Groups {
     expressions: Vec<Expr>,
+    /// For each expression, the target that it is. Two targets with equal expressions are separate keys, because a
+    /// grouping set can contain one without the other.
+    targets: Vec<Option<usize>>,
     sets: Vec<Vec<usize>>,
+}
+
+impl Groups {
+    /// The key that equals an expression. Of several keys, that of the first target.
+    fn find(&self, is_equal: impl Fn(&Expr) -> bool) -> Option<usize> {
+        let equal = (0..self.expressions.len()).filter(|key| is_equal(&self.expressions[*key]));
+        equal.min_by_key(|key| self.targets[*key].unwrap_or(usize::MAX))
+    }
+
+    /// The key that is a target.
+    fn of_target(&self, target: usize) -> Option<usize> {
+        self.targets.iter().position(|it| *it == Some(target))
+    }
+
+    fn add(&mut self, expression: Expr, target: Option<usize>) -> usize {
+        self.expressions.push(expression);
+        self.targets.push(target);
+        self.expressions.len() - 1
+    }
 }
 
 impl Default for Groups {
     /// All rows are one group.
     fn default() -> Self {
-        Self { expressions: Vec::new(), sets: vec![vec![]] }
+        Self { expressions: Vec::new(), targets: Vec::new(), sets: vec![vec![]] }
     }
 }
 
@@ -60,10 +85,21 @@ impl Binder<'_> {
         if items.is_empty() {
             return Ok(None);
         }
-        let mut groups = Groups { expressions: Vec::new(), sets: vec![vec![]] };
+        let (distinct, items) = match items {
+            [Ast::Identifier(first), rest @ ..]
+                if first.quote_style == Some(MARK) && first.value == DISTINCT_SETS =>
+            {
+                (true, rest)
+            }
+            all => (false, all),
+        };
+        let mut groups = Groups::default();
         for item in items {
-            let sets = self.bind_group_item(item, targets, &mut groups.expressions)?;
+            let sets = self.bind_group_item(item, targets, &mut groups)?;
             // Items multiply: each set of one with each set of the others.
+            if groups.sets.len() * sets.len() > GROUPING_SETS_MAX {
+                return Err(too_many_sets().at(self.text.at_expr(item)));
+            }
             let mut product = Vec::with_capacity(groups.sets.len() * sets.len());
             for left in &groups.sets {
                 for right in &sets {
@@ -72,13 +108,11 @@ impl Binder<'_> {
                     product.push(both);
                 }
             }
-            if product.len() > GROUPING_SETS_MAX {
-                let message =
-                    format!("too many grouping sets present (maximum {GROUPING_SETS_MAX})");
-                return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, message)
-                    .at(self.text.at_expr(item)));
-            }
             groups.sets = product;
+        }
+        if distinct {
+            let mut seen = BTreeSet::new();
+            groups.sets.retain(|set| seen.insert(set.iter().copied().collect::<BTreeSet<_>>()));
         }
         Ok(Some(groups))
     }
@@ -88,11 +122,11 @@ impl Binder<'_> {
         &mut self,
         item: &Ast,
         targets: &mut Vec<Target>,
-        expressions: &mut Vec<Expr>,
+        groups: &mut Groups,
     ) -> Result<Vec<Vec<usize>>> {
         match item {
             Ast::Rollup(parts) => {
-                let parts = self.bind_group_parts(parts, targets, expressions)?;
+                let parts = self.bind_group_parts(parts, targets, groups)?;
                 Ok((0..=parts.len()).rev().map(|count| parts[..count].concat()).collect())
             }
             Ast::Cube(parts) => {
@@ -101,7 +135,7 @@ impl Binder<'_> {
                     return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message)
                         .at(self.text.at_expr(item)));
                 }
-                let parts = self.bind_group_parts(parts, targets, expressions)?;
+                let parts = self.bind_group_parts(parts, targets, groups)?;
                 let count = parts.len();
                 let chosen = |mask: usize| {
                     let inside = |bit: &usize| mask >> (count - 1 - bit) & 1 == 1;
@@ -114,19 +148,22 @@ impl Binder<'_> {
                 for set in sets {
                     match set.as_slice() {
                         [nested @ (Ast::Rollup(_) | Ast::Cube(_) | Ast::GroupingSets(_))] => {
-                            all.extend(self.bind_group_item(nested, targets, expressions)?);
+                            all.extend(self.bind_group_item(nested, targets, groups)?);
                         }
                         [Ast::Function(call)] if nested_set(call).is_some() => {
                             let nested = nested_set(call).unwrap_or(Ast::Rollup(Vec::new()));
-                            all.extend(self.bind_group_item(&nested, targets, expressions)?);
+                            all.extend(self.bind_group_item(&nested, targets, groups)?);
                         }
-                        plain => all.push(self.bind_group_set(plain, targets, expressions)?),
+                        plain => all.push(self.bind_group_set(plain, targets, groups)?),
+                    }
+                    if all.len() > GROUPING_SETS_MAX {
+                        return Err(too_many_sets().at(self.text.at_expr(item)));
                     }
                 }
                 Ok(all)
             }
-            Ast::Tuple(parts) => Ok(vec![self.bind_group_set(parts, targets, expressions)?]),
-            plain => Ok(vec![vec![self.bind_group(plain, targets, expressions)?]]),
+            Ast::Tuple(parts) => Ok(vec![self.bind_group_set(parts, targets, groups)?]),
+            plain => Ok(vec![vec![self.bind_group(plain, targets, groups)?]]),
         }
     }
 
@@ -134,25 +171,28 @@ impl Binder<'_> {
         &mut self,
         parts: &[Vec<Ast>],
         targets: &mut Vec<Target>,
-        expressions: &mut Vec<Expr>,
+        groups: &mut Groups,
     ) -> Result<Vec<Vec<usize>>> {
-        parts.iter().map(|part| self.bind_group_set(part, targets, expressions)).collect()
+        parts.iter().map(|part| self.bind_group_set(part, targets, groups)).collect()
     }
 
     fn bind_group_set(
         &mut self,
         set: &[Ast],
         targets: &mut Vec<Target>,
-        expressions: &mut Vec<Expr>,
+        groups: &mut Groups,
     ) -> Result<Vec<usize>> {
         let mut places = Vec::with_capacity(set.len());
         for item in set {
             if let Ast::Tuple(parts) = item {
-                places.extend(self.bind_group_set(parts, targets, expressions)?);
+                places.extend(self.bind_group_set(parts, targets, groups)?);
             } else {
-                places.push(self.bind_group(item, targets, expressions)?);
+                places.push(self.bind_group(item, targets, groups)?);
             }
         }
+        // A key counts once, however often the set lists it.
+        let mut seen = BTreeSet::new();
+        places.retain(|place| seen.insert(*place));
         Ok(places)
     }
 
@@ -161,9 +201,10 @@ impl Binder<'_> {
         &mut self,
         item: &Ast,
         targets: &mut [Target],
-        expressions: &mut Vec<Expr>,
+        groups: &mut Groups,
     ) -> Result<usize> {
-        let target = match self.ordinal(item, targets.len(), "GROUP BY")? {
+        let visible = targets.iter().filter(|target| !target.hidden).count();
+        let target = match self.ordinal(item, visible, "GROUP BY")? {
             Some(place) => Some(place),
             None if self.is_local_column(item) => None,
             None => self.named_target(item, targets, "GROUP BY")?,
@@ -188,12 +229,14 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(at));
         }
         check_ordered(bound.ty(), "equality").map_err(|error| error.at(at))?;
-        if let Some(known) = expressions.iter().position(|it| same(it, &bound)) {
-            return Ok(known);
-        }
-        expressions.push(bound);
-        check_count(expressions.len())?;
-        Ok(expressions.len() - 1)
+        let target = target.or_else(|| targets.iter().position(|it| same(&it.expr, &bound)));
+        let known = match target {
+            Some(target) => groups.of_target(target),
+            None => groups.find(|key| same(key, &bound)),
+        };
+        let key = known.unwrap_or_else(|| groups.add(bound, target));
+        check_count(groups.expressions.len())?;
+        Ok(key)
     }
 
     fn is_local_column(&mut self, item: &Ast) -> bool {
@@ -235,7 +278,7 @@ pub(crate) fn spread(
     // Where each call's value is to be found from now on; those that stay move up.
     let (mut moved, mut kept) = (Vec::with_capacity(sets.len()), Vec::new());
     for set in sets.iter() {
-        let alike = |place: &usize| same_call(&sets[*place], set);
+        let alike = |place: &usize| same_set_call(&sets[*place], set);
         moved.push(match run.iter().position(alike) {
             Some(nth) => width + nth,
             None => {
@@ -265,10 +308,9 @@ pub(crate) fn spread(
     Ok(Plan::new(PlanNode::ProjectSet { input: Box::new(plan), items }, columns))
 }
 
-fn same_call(left: &SetCall, right: &SetCall) -> bool {
-    std::ptr::eq(left.function, right.function)
-        && left.arguments.len() == right.arguments.len()
-        && left.arguments.iter().zip(&right.arguments).all(|(left, right)| same(left, right))
+fn too_many_sets() -> SqlError {
+    let message = format!("too many grouping sets present (maximum {GROUPING_SETS_MAX})");
+    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, message)
 }
 
 /// Groups a plan's rows, and makes everything above it refer to the groups.
@@ -281,8 +323,8 @@ pub(crate) fn aggregated(
     sets: &mut [SetCall],
 ) -> Result<Plan> {
     regroup.add_dependent();
-    for target in targets.iter_mut() {
-        if let Some(place) = regroup.constant(&target.expr) {
+    for (number, target) in targets.iter_mut().enumerate() {
+        if let Some(place) = regroup.groups.of_target(number) {
             target.expr = Expr::Column(place, target.expr.ty());
             continue;
         }
@@ -296,7 +338,7 @@ pub(crate) fn aggregated(
     regroup.apply(&uses, |visit| each_window(windows, visit))?;
     let arguments = sets.iter_mut().flat_map(|set| &mut set.arguments);
     regroup.apply(&uses, |visit| arguments.for_each(|argument| descend(argument, 0, visit)))?;
-    let Regroup { groups: Groups { expressions, sets }, aggregates, .. } = regroup;
+    let Regroup { groups: Groups { expressions, sets, .. }, aggregates, .. } = regroup;
     let keys = expressions.iter().map(|expr| OutputColumn::computed("", expr.ty()));
     let values = aggregates.iter().map(|call| OutputColumn::computed(call.function.name, call.ty));
     let number = (sets.len() > 1).then(|| OutputColumn::computed("grouping set", PgType::Int4));
@@ -339,19 +381,10 @@ impl Regroup<'_> {
             let used = self.uses.iter().any(|(used, _)| *used == column);
             let known = self.groups.expressions.iter().any(|it| same(it, &expr));
             if used && !known {
-                let place = self.groups.expressions.len();
+                let place = self.groups.add(expr, None);
                 self.groups.sets.iter_mut().for_each(|set| set.push(place));
-                self.groups.expressions.push(expr);
             }
         }
-    }
-
-    /// The place of a constant that is grouped by, where it stands alone: null in grouping sets without it.
-    fn constant(&self, expr: &Expr) -> Option<usize> {
-        if !matches!(expr, Expr::Literal(..)) {
-            return None;
-        }
-        self.groups.expressions.iter().position(|group| same(group, expr))
     }
 
     /// Rewrites the expressions that `walk` visits.
@@ -384,10 +417,10 @@ impl Regroup<'_> {
             }
             let found = match column {
                 Some(column) => {
-                    groups.iter().position(|it| matches!(it, Expr::Column(it, _) if *it == column))
+                    self.groups.find(|it| matches!(it, Expr::Column(it, _) if *it == column))
                 }
                 None if level == 0 && !matches!(expr, Expr::Literal(..) | Expr::Parameter(..)) => {
-                    groups.iter().position(|group| same(group, expr))
+                    self.groups.find(|group| same(group, expr))
                 }
                 None => None,
             };
@@ -409,7 +442,7 @@ impl Regroup<'_> {
         let Some(grouping) = grouping else { return Ok(places.to_vec()) };
         let mut found = Vec::with_capacity(grouping.arguments.len());
         for (argument, at) in grouping.arguments.iter().zip(&grouping.positions) {
-            let place = self.groups.expressions.iter().position(|group| same(group, argument));
+            let place = self.groups.find(|group| same(group, argument));
             found.push(place.ok_or_else(|| {
                 let message =
                     "arguments to GROUPING must be grouping expressions of the associated query level";
@@ -439,7 +472,7 @@ impl Regroup<'_> {
     }
 }
 
-/// `ROLLUP (..)` and `CUBE (..)` within `GROUPING SETS`, which the parser takes for calls of functions.
+/// `ROLLUP (..)`, `CUBE (..)` and `GROUPING SETS (..)` within `GROUPING SETS`, which the parser takes for calls of functions.
 fn nested_set(call: &ast::Function) -> Option<Ast> {
     let [ast::ObjectNamePart::Identifier(name)] = call.name.0.as_slice() else { return None };
     let ast::FunctionArguments::List(list) = &call.args else { return None };
@@ -454,6 +487,7 @@ fn nested_set(call: &ast::Function) -> Option<Ast> {
     match (name.quote_style, name.value.as_str()) {
         (None, "rollup") => Some(Ast::Rollup(parts)),
         (None, "cube") => Some(Ast::Cube(parts)),
+        (Some(MARK), NESTED_SETS) => Some(Ast::GroupingSets(parts)),
         _ => None,
     }
 }

@@ -84,7 +84,8 @@ impl Binder<'_> {
                 expr: value,
                 typmod,
                 origin,
-                fields: Vec::new(),
+                fields: source.fields,
+                in_star: true,
             },
             condition,
         ))

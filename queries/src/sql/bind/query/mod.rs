@@ -1,11 +1,15 @@
 //! Queries: what stands around `SELECT` — `WITH`, set operations, `VALUES`, `ORDER BY`, `LIMIT`.
 
 pub(crate) mod cte;
+mod distinct_on;
 pub(crate) mod from;
 mod group;
 mod join_columns;
 mod locking;
+mod null_extension;
+mod recursive_term;
 pub(crate) mod row_locking;
+mod search_cycle;
 pub(crate) mod select;
 mod set_operation;
 pub(crate) mod system_time;
@@ -26,6 +30,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::uses_row;
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode, SortKey};
 use crate::types::functions::common_type;
+use crate::types::functions::row_fields::RowFields;
 use crate::types::{Datum, PgType};
 
 /// What follows the body of a query.
@@ -175,20 +180,12 @@ impl Binder<'_> {
     /// `VALUES`: columns named `column1` …, each of the common type of its values.
     fn bind_values(&mut self, values: &ast::Values, decide_types: bool) -> Result<Plan> {
         let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
-        let width = rows.first().map_or(0, |row| row.len());
-        if let Some(uneven) = rows.iter().find(|row| row.len() != width) {
-            let at = uneven.first().and_then(|it| self.text.at_expr(it));
-            return Err(syntax("VALUES lists must all be the same length").at(at));
-        }
         let level = Level::new(Namespace::default(), Clause::Values);
-        let (mut bound, _) = self.with_level(level, |binder| {
-            let mut bound: Vec<Vec<Expr>> = Vec::with_capacity(rows.len());
-            for row in &rows {
-                let row = row.iter().map(|value| binder.bind_expr(value));
-                bound.push(row.collect::<Result<_>>()?);
-            }
-            Ok(bound)
-        })?;
+        let ((mut bound, fields), _) =
+            self.with_level(level, |binder| binder.bind_value_rows(&rows))?;
+        let width = fields.len();
+        // An entry has no expression of its own if the row contains `x.*`.
+        let origin = |row: usize, place: usize| rows[row].get(place);
         let mut columns = Vec::with_capacity(width);
         for place in 0..width {
             let types: Vec<PgType> = bound.iter().map(|row| row[place].ty()).collect();
@@ -199,21 +196,37 @@ impl Binder<'_> {
                 common_type(&types, "VALUES").map_err(|error| {
                     let unfit =
                         types.iter().position(|ty| common_type(&[types[0], *ty], "").is_err());
-                    error.at(unfit.and_then(|row| self.text.at_expr(&rows[row][place])))
+                    error.at(unfit.and_then(|row| self.text.at_expr(origin(row, place)?)))
                 })?
             };
             if !undecided {
-                for (row, origins) in bound.iter_mut().zip(&rows) {
+                for (number, row) in bound.iter_mut().enumerate() {
                     let value = std::mem::replace(&mut row[place], Expr::Literal(Datum::Null, ty));
-                    row[place] = self.coerce(value, ty, Some(&origins[place]))?;
+                    row[place] = self.coerce(value, ty, origin(number, place))?;
                 }
             }
             columns.push(OutputColumn::computed(format!("column{}", place + 1), ty));
         }
         let first = rows.first().into_iter().copied().flatten();
         let positions = first.map(|value| self.text.at_expr(value)).collect();
-        self.last_columns = QueryColumns { fields: vec![Vec::new(); width], positions };
+        self.last_columns = QueryColumns { fields, positions };
         Ok(Plan::new(PlanNode::Values(bound), columns))
+    }
+
+    /// Binds the rows of `VALUES`, and returns them with the fields of each column.
+    fn bind_value_rows(&mut self, rows: &[&[Ast]]) -> Result<(Vec<Vec<Expr>>, Vec<RowFields>)> {
+        let mut bound: Vec<Vec<Expr>> = Vec::with_capacity(rows.len());
+        for row in rows {
+            let values = self.bind_row(*row)?;
+            if bound.first().is_some_and(|first| first.len() != values.len()) {
+                let at = row.first().and_then(|it| self.text.at_expr(it));
+                return Err(syntax("VALUES lists must all be the same length").at(at));
+            }
+            bound.push(values);
+        }
+        let column = |place: usize| self.common_fields(bound.iter().map(|row| &row[place]), 0);
+        let fields = (0..bound.first().map_or(0, Vec::len)).map(column).collect();
+        Ok((bound, fields))
     }
 
     /// Orders and limits rows that are finished already: only their columns can be ordered by.
@@ -223,6 +236,8 @@ impl Binder<'_> {
         tail: &Tail<'_>,
         set_operation: bool,
     ) -> Result<Plan> {
+        // Subqueries in the keys and limits overwrite the description of the columns.
+        let described = std::mem::take(&mut self.last_columns);
         let mut keys = Vec::with_capacity(tail.order.len());
         for key in tail.order {
             let expression = self.output_key(&plan, &key.expr, set_operation)?;
@@ -233,6 +248,7 @@ impl Binder<'_> {
         }
         let level = Level::new(Namespace::default(), Clause::Limit);
         let (limits, _) = self.with_level(level, |binder| binder.bind_limits(tail))?;
+        self.last_columns = described;
         Ok(limits.of(plan, keys))
     }
 

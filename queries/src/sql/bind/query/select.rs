@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, Distinct, Expr as Ast, NamedWindowExpr, OrderByExpr, Select};
 
+use super::distinct_on::{first_input_rows, first_rows, postpones_sets};
 use super::from::FromItem;
 use super::group::{Groups, Regroup, aggregated, spread};
 use super::target::{Target, check_count};
@@ -22,6 +23,7 @@ use crate::sql::bind::alike::same;
 use crate::sql::bind::binder::{Binder, QueryColumns, unsupported};
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::expression::strip;
+use crate::sql::bind::expression::window::base_and_exclusion;
 use crate::sql::bind::scope::{Clause, Level, NamedWindow, SETS, WINDOWS};
 use crate::types::PgType;
 
@@ -77,6 +79,14 @@ impl Binder<'_> {
                     );
                 }
             };
+            // A window can only copy an earlier one, which also rules out cycles.
+            if let (Some(base), _) = base_and_exclusion(spec.window_name.as_ref())
+                && !windows.iter().any(|other| other.name == base.value)
+            {
+                let message = format!("window \"{}\" does not exist", base.value);
+                let at = self.text.at_before(base.span.start, "(");
+                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(at));
+            }
             windows.push(NamedWindow { name: name.value.clone(), spec });
         }
         Ok(windows)
@@ -138,7 +148,7 @@ impl Binder<'_> {
         targets: &mut Vec<Target>,
         clause: &str,
     ) -> Result<usize> {
-        let visible = targets.len();
+        let visible = targets.iter().filter(|target| !target.hidden).count();
         let found = match self.ordinal(key, visible, clause)? {
             Some(place) => Some(place),
             None => self.named_target(key, targets, clause)?,
@@ -149,7 +159,7 @@ impl Binder<'_> {
             let target = self.bind_target(key, "?column?".to_owned())?;
             let known = targets.iter().position(|it| same(&it.expr, &target.expr));
             known.unwrap_or_else(|| {
-                targets.push(target);
+                targets.push(Target { hidden: true, ..target });
                 targets.len() - 1
             })
         };
@@ -171,7 +181,7 @@ impl Binder<'_> {
         let Ast::Identifier(ident) = strip(key) else { return Ok(None) };
         let mut found: Option<usize> = None;
         for (place, target) in
-            targets.iter().enumerate().filter(|(_, target)| target.name == ident.value)
+            targets.iter().enumerate().filter(|(_, it)| !it.hidden && it.name == ident.value)
         {
             match found {
                 Some(other) if !same(&targets[other].expr, &target.expr) => {
@@ -293,27 +303,36 @@ impl Binder<'_> {
         for target in &mut targets[..visible] {
             fields.push(std::mem::take(&mut target.fields));
         }
-        plan = projected(plan, targets, columns.clone(), sets);
-        plan = arranged(plan, distinct, order, visible, limits);
-        if columns.len() > visible {
-            let expressions = columns[..visible]
-                .iter()
-                .enumerate()
-                .map(|(place, column)| Expr::Column(place, column.ty))
-                .collect();
-            let node = PlanNode::Project { input: Box::new(plan), expressions };
-            plan = Plan::new(node, columns[..visible].to_vec());
-        }
+        plan = match distinct {
+            Distinction::On(on) if postpones_sets(&targets, &on, &order) => {
+                let picked = first_input_rows(plan, &mut targets, &on, &order);
+                limits.of(projected(picked, targets, columns.clone(), sets), order)
+            }
+            distinct => {
+                let plan = projected(plan, targets, columns.clone(), sets);
+                arranged(plan, distinct, order, visible, limits)
+            }
+        };
         self.last_columns = QueryColumns { fields, positions };
-        Ok(plan)
+        Ok(first_columns(plan, &columns[..visible]))
     }
+}
+
+/// Drops the columns behind the visible ones.
+fn first_columns(plan: Plan, visible: &[OutputColumn]) -> Plan {
+    if plan.columns.len() == visible.len() {
+        return plan;
+    }
+    let expressions =
+        visible.iter().enumerate().map(|(place, column)| Expr::Column(place, column.ty)).collect();
+    Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, visible.to_vec())
 }
 
 /// `DISTINCT`, `ORDER BY` and `LIMIT` over the targets.
 fn arranged(
     mut plan: Plan,
     distinct: Distinction,
-    mut order: Vec<SortKey>,
+    order: Vec<SortKey>,
     visible: usize,
     limits: Limits,
 ) -> Plan {
@@ -321,20 +340,11 @@ fn arranged(
         Distinction::None => {}
         Distinction::Rows => {
             debug_assert!(plan.columns.len() == visible, "nothing hidden is ordered by");
-            plan = distinct_rows(plan, None);
+            plan = distinct_rows(plan);
         }
         Distinction::On(places) => {
-            let column = |place: usize, plan: &Plan| Expr::Column(place, plan.columns[place].ty);
-            for place in &places {
-                let is_it =
-                    |key: &SortKey| matches!(key.expression, Expr::Column(it, _) if it == *place);
-                if !order.iter().any(is_it) {
-                    let expression = column(*place, &plan);
-                    order.push(SortKey { expression, descending: false, nulls_first: false });
-                }
-            }
-            let on = places.iter().map(|place| column(*place, &plan)).collect();
-            return limits.of(distinct_rows(sorted(plan, order.clone()), Some(on)), order);
+            let (plan, order) = first_rows(plan, &places, order);
+            return limits.of(plan, order);
         }
     }
     if !order.is_empty() {
@@ -354,9 +364,9 @@ pub(crate) fn filtered(plan: Plan, predicate: Expr) -> Plan {
     Plan { node: PlanNode::Filter { input: Box::new(plan), predicate }, columns }
 }
 
-fn distinct_rows(plan: Plan, on: Option<Vec<Expr>>) -> Plan {
+fn distinct_rows(plan: Plan) -> Plan {
     let columns = Arc::clone(&plan.columns);
-    Plan { node: PlanNode::Distinct { input: Box::new(plan), on }, columns }
+    Plan { node: PlanNode::Distinct { input: Box::new(plan), on: None }, columns }
 }
 
 /// Makes the references to calls of a kind references to the columns that an operator adds.

@@ -14,12 +14,15 @@ use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::sql::bind::expression::call::{BoundArguments, CallName, is_procedure};
 use crate::sql::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
 use crate::tables::function_relation;
+use crate::types::functions::row_fields::{RowField, RowFields};
 use crate::types::functions::{Callee, ResolvedFunction};
 use crate::types::{ArrayValue, Datum, PgType};
 
 /// A function in `FROM`, bound.
 enum Item {
     Set(SetCall),
+    /// A function that returns records in one column, such as `unnest`. Each field becomes a column.
+    Records(SetCall, Vec<RowField>),
     /// A function that returns one value is one row of it.
     Value(Expr),
 }
@@ -67,12 +70,12 @@ impl Binder<'_> {
                 return self.finish_relation_call(&relation, arguments, ordinality, alias);
             }
             if !definition.is_empty() {
-                // The names are those of the function's columns now.
-                let plain = alias.cloned().map(|mut alias| {
-                    alias.columns.iter_mut().for_each(|column| column.data_type = None);
-                    alias
-                });
-                return self.finish_table_function(items, false, call.name, plain.as_ref());
+                return self.finish_table_function(
+                    items,
+                    false,
+                    call.name,
+                    untyped(alias).as_ref(),
+                );
             }
         }
         self.finish_table_function(items, ordinality, &default_name.unwrap_or_default(), alias)
@@ -85,14 +88,19 @@ impl Binder<'_> {
         ordinality: bool,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
+        let definition = self.column_definition(alias, ordinality)?;
+        if let (Some(first), [_, _, ..]) = (definition.first(), arrays) {
+            let message = "UNNEST() with multiple arguments cannot have a column definition list";
+            return Err(syntax(message).at(first.position));
+        }
         let mut items = Vec::with_capacity(arrays.len());
         for array in arrays {
             let position = self.text.at_prefix(array, "unnest");
             let name = CallName { schema: None, name: "unnest", quoted: false, position };
             let argument = [FunctionArg::Unnamed(FunctionArgExpr::Expr(array.clone()))];
-            items.push(self.bind_table_call(&name, &argument, &[])?);
+            items.push(self.bind_table_call(&name, &argument, &definition)?);
         }
-        self.finish_table_function(items, ordinality, "unnest", alias)
+        self.finish_table_function(items, ordinality, "unnest", untyped(alias).as_ref())
     }
 
     /// The columns that an alias defines: `AS x(a int, b text)`. None if it only names them.
@@ -149,6 +157,14 @@ impl Binder<'_> {
         arguments: BoundArguments<'_>,
         definition: &[Defined],
     ) -> Result<Item> {
+        if let (Callee::Set(function), [(_, PgType::Record)]) =
+            (resolved.callee, resolved.columns.as_slice())
+        {
+            let arguments = self.convert_arguments(resolved, arguments)?;
+            let fields = record_columns(name, &self.common_fields(&arguments, 0), definition)?;
+            let columns = vec![(function.name.to_owned(), PgType::Record)];
+            return Ok(Item::Records(SetCall { function, arguments, columns }, fields));
+        }
         let returns_record = matches!(resolved.callee, Callee::Set(it) if it.columns.is_empty());
         if let (Some(first), false) = (definition.first(), returns_record) {
             let outputs = matches!(resolved.callee, Callee::Set(it) if it.columns.len() > 1);
@@ -162,10 +178,7 @@ impl Binder<'_> {
         match resolved.callee {
             Callee::Set(function) if returns_record => {
                 if definition.is_empty() {
-                    return Err(syntax(
-                        "a column definition list is required for functions returning \"record\"",
-                    )
-                    .at(name.position));
+                    return Err(definition_required(name));
                 }
                 let mut arguments = self.convert_arguments(resolved, arguments)?;
                 arguments.extend(definition_literals(definition));
@@ -241,47 +254,107 @@ impl Binder<'_> {
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
         let label = alias.map_or_else(|| name.to_owned(), |alias| alias.name.value.clone());
-        let mut columns = Vec::new();
         let single = items.len() == 1;
-        let mut scalar = false;
+        let scalar = !ordinality
+            && match items.as_slice() {
+                [Item::Set(call)] => call.function.columns.len() == 1,
+                [Item::Value(_)] => true,
+                _ => false,
+            };
+        // The columns of the scan, and the columns that the query sees as expressions over them.
+        let (mut scanned, mut named) = (Vec::new(), Vec::new());
+        let mut column = |name: &str, ty: PgType| {
+            scanned.push(OutputColumn::computed(name, ty));
+            NamedColumn::new(name, scanned.len() - 1, ty)
+        };
         for item in &items {
             match item {
-                Item::Set(call) if call.function.columns.is_empty() => {
-                    columns.extend(call.columns.iter().cloned());
+                Item::Set(call) => named.extend(call.columns.iter().map(|(own, ty)| {
+                    // The name of an OUT parameter comes first, then the alias, then the function's name.
+                    let unnamed = call.function.columns.len() == 1
+                        && (own.is_empty() || own == call.function.name);
+                    let fallback = if single { &label } else { call.function.name };
+                    column(if unnamed { fallback } else { own }, *ty)
+                })),
+                Item::Records(call, fields) => {
+                    let record = column(call.function.name, PgType::Record).expr;
+                    named.extend(fields.iter().enumerate().map(|(field, it)| NamedColumn {
+                        expr: Expr::Field { record: Box::new(record.clone()), field, ty: it.ty },
+                        fields: it.fields.clone(),
+                        ..NamedColumn::new(it.name.clone(), 0, it.ty)
+                    }));
                 }
-                Item::Set(call) => match call.columns.as_slice() {
-                    // One column takes the alias, or the function's name.
-                    [(own, ty)] => {
-                        scalar = single && !ordinality;
-                        let plain = own.is_empty()
-                            || own == call.function.name
-                            || single && alias.is_some();
-                        let own = if own.is_empty() { call.function.name } else { own };
-                        let name = if plain && single { label.clone() } else { own.to_owned() };
-                        columns.push((name, *ty));
-                    }
-                    several => columns.extend(several.iter().cloned()),
-                },
-                Item::Value(value) => {
-                    scalar = single && !ordinality;
-                    columns.push((label.clone(), value.ty()));
-                }
+                Item::Value(value) => named.push(column(&label, value.ty())),
             }
         }
         if ordinality {
-            columns.push(("ordinality".to_owned(), PgType::Int8));
+            named.push(column("ordinality", PgType::Int8));
         }
-        let node = table_node(items, ordinality)?;
-        let output: Vec<OutputColumn> =
-            columns.iter().map(|(name, ty)| OutputColumn::computed(name.clone(), *ty)).collect();
-        let named = columns
-            .into_iter()
-            .enumerate()
-            .map(|(place, (name, ty))| NamedColumn::new(name, place, ty));
-        let mut relation = NamedRelation::of_columns(label, named.collect());
+        let has_records = items.iter().any(|item| matches!(item, Item::Records(..)));
+        let mut plan = Plan::new(table_node(items, ordinality)?, scanned);
+        if has_records {
+            plan = projected(plan, &mut named);
+        }
+        let mut relation = NamedRelation::of_columns(label, named);
         relation.scalar = scalar;
-        self.finish(Plan::new(node, output), relation, alias)
+        self.finish(plan, relation, alias)
     }
+}
+
+/// Computes the columns over a plan, and makes each of them a plain column of the result.
+fn projected(input: Plan, named: &mut [NamedColumn]) -> Plan {
+    let (mut expressions, mut columns) = (Vec::new(), Vec::new());
+    for (place, column) in named.iter_mut().enumerate() {
+        let ty = column.expr.ty();
+        expressions.push(std::mem::replace(&mut column.expr, Expr::Column(place, ty)));
+        columns.push(OutputColumn::computed(column.name.clone(), ty));
+    }
+    Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
+}
+
+/// An alias without the types of its column definitions.
+fn untyped(alias: Option<&TableAlias>) -> Option<TableAlias> {
+    let mut alias = alias?.clone();
+    for column in &mut alias.columns {
+        column.data_type = None;
+    }
+    Some(alias)
+}
+
+fn definition_required(name: &CallName<'_>) -> SqlError {
+    syntax("a column definition list is required for functions returning \"record\"")
+        .at(name.position)
+}
+
+/// The columns of a function that returns records with the given fields. A definition list must match the fields.
+fn record_columns(
+    name: &CallName<'_>,
+    fields: &RowFields,
+    definition: &[Defined],
+) -> Result<Vec<RowField>> {
+    let list = fields.list();
+    match (fields.is_known(), definition.is_empty()) {
+        (true, true) => return Ok(list),
+        (false, true) => return Err(definition_required(name)),
+        (false, false) => {
+            let what = format!("{} of records with unknown fields in FROM", name.name);
+            return Err(unsupported(what).at(name.position));
+        }
+        (true, false) => {}
+    }
+    let differing = list.iter().zip(definition).position(|(field, it)| field.ty != it.ty);
+    let detail = if list.len() != definition.len() {
+        let (count, expected) = (list.len(), definition.len());
+        let noun = if count == 1 { "attribute" } else { "attributes" };
+        format!("Returned row contains {count} {noun}, but query expects {expected}.")
+    } else if let Some(at) = differing {
+        let (found, expected, number) = (list[at].ty, definition[at].ty, at + 1);
+        format!("Returned type {found} at ordinal position {number}, but query expects {expected}.")
+    } else {
+        return Ok(list);
+    };
+    let message = "function return row and query-specified return row do not match";
+    Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail))
 }
 
 /// Column definitions as arguments: names, types and type modifiers.
@@ -307,7 +380,7 @@ fn table_node(items: Vec<Item>, ordinality: bool) -> Result<PlanNode> {
     let mut calls = Vec::with_capacity(items.len());
     for item in items {
         match item {
-            Item::Set(call) => calls.push(call),
+            Item::Set(call) | Item::Records(call, _) => calls.push(call),
             Item::Value(value) if alone => {
                 let number = ordinality.then(|| Expr::Literal(Datum::Int8(1), PgType::Int8));
                 return Ok(PlanNode::Values(vec![std::iter::once(value).chain(number).collect()]));

@@ -1,18 +1,17 @@
 //! The list of what a query gives: `*` written out, and the names that PostgreSQL gives to columns.
 
-use sqlparser::ast::{
-    self, Expr as Ast, ObjectNamePart, SelectItem, SelectItemQualifiedWildcardKind, SetExpr,
-    WildcardAdditionalOptions,
-};
+use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Expr, OutputColumn};
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::sql::bind::expression::data_type::type_column_name;
+use crate::sql::bind::expression::record::is_star;
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::scope::NamedColumn;
-use crate::sql::parse::rewrite::{ALL_FIELDS, MARK, NOTHING};
+use crate::sql::parse::rewrite::{MARK, NOTHING};
 use crate::types::PgType;
+use crate::types::functions::row_fields::{RowField, RowFields};
 
 /// The most columns that a query may give, as in PostgreSQL.
 const TARGETS_MAX: usize = 1664;
@@ -34,7 +33,9 @@ pub(crate) struct Target {
     pub(crate) typmod: i32,
     pub(crate) origin: (u32, i16),
     /// Of a record, its fields.
-    pub(crate) fields: Vec<(String, PgType)>,
+    pub(crate) fields: RowFields,
+    /// Whether it only serves `ORDER BY` or `DISTINCT ON`, and has neither a name nor a number.
+    pub(crate) hidden: bool,
     /// Which references to columns it made, as a range of the level's uses.
     pub(crate) uses: std::ops::Range<usize>,
     /// Where it stands.
@@ -57,28 +58,25 @@ impl Binder<'_> {
             match item {
                 SelectItem::UnnamedExpr(Ast::Identifier(ident))
                     if ident.quote_style == Some(MARK) && ident.value == NOTHING => {}
-                SelectItem::UnnamedExpr(expr) => {
-                    if let Some((record, field)) = row_expansion(expr) {
-                        self.expand_record(record, field, &mut targets)?;
-                    } else {
-                        targets.push(self.bind_target(expr, column_name(expr))?);
-                    }
-                }
-                SelectItem::ExprWithAlias { expr, alias } => {
-                    targets.push(self.bind_target(expr, alias.value.clone())?);
-                }
+                SelectItem::UnnamedExpr(expr) => match self.expand_star(expr)? {
+                    Some(expanded) => targets.extend(expanded),
+                    None => targets.push(self.bind_target(expr, column_name(expr))?),
+                },
+                SelectItem::ExprWithAlias { expr, alias } => match self.expand_star(expr)? {
+                    Some(expanded) => targets.extend(expanded),
+                    None => targets.push(self.bind_target(expr, alias.value.clone())?),
+                },
                 SelectItem::Wildcard(options) => {
                     check_wildcard(options)?;
-                    self.expand_all(options, &mut targets)?;
+                    targets.extend(self.expand_all(options)?);
                 }
-                SelectItem::QualifiedWildcard(kind, options) => {
-                    check_wildcard(options)?;
-                    self.expand_relation(kind, &mut targets)?;
+                SelectItem::QualifiedWildcard(..) => {
+                    return Err(SqlError::internal("x.* is rewritten before it is parsed"));
                 }
                 SelectItem::ExprWithAliases { .. } => return Err(unsupported("a list of aliases")),
             }
+            check_count(targets.len())?;
         }
-        check_count(targets.len())?;
         Ok(targets)
     }
 
@@ -102,132 +100,102 @@ impl Binder<'_> {
             }
             _ => {}
         }
-        let fields =
-            if expr.ty() == PgType::Record { self.record_fields(ast, &expr) } else { Vec::new() };
+        let fields = self.record_fields(&expr);
         Ok(Target {
             expr,
             name,
             typmod,
             origin,
             fields,
+            hidden: false,
             uses: start..end,
             position: self.text.at_expr(ast),
         })
     }
 
     /// `*`.
-    fn expand_all(
-        &mut self,
-        options: &WildcardAdditionalOptions,
-        targets: &mut Vec<Target>,
-    ) -> Result<()> {
+    fn expand_all(&mut self, options: &WildcardAdditionalOptions) -> Result<Vec<Target>> {
         let at = self.text.at(options.wildcard_token.0.span.start);
         let level = self.scopes.level();
         if level.namespace.relations.is_empty() {
             return Err(syntax("SELECT * with no tables specified is not valid").at(at));
         }
         let columns = level.namespace.columns.clone();
-        self.push_columns(columns, at, targets);
-        Ok(())
+        Ok(self.column_targets(self.scopes.height() - 1, columns, at))
+    }
+
+    /// The targets that `relation.*` or `(record).*` expands to; none for any other expression.
+    pub(crate) fn expand_star(&mut self, expr: &Ast) -> Result<Option<Vec<Target>>> {
+        match strip(expr) {
+            Ast::CompoundIdentifier(parts) if parts.last().is_some_and(is_star) => {
+                self.expand_relation(parts).map(Some)
+            }
+            Ast::CompoundFieldAccess { root, access_chain } => match access_chain.as_slice() {
+                [path @ .., ast::AccessExpr::Dot(Ast::Identifier(star))] if is_star(star) => {
+                    let record = self.bind_access(root, path)?;
+                    self.expand_record(&record, self.text.at_ident(star)).map(Some)
+                }
+                _ => Ok(None),
+            },
+            _ => Ok(None),
+        }
     }
 
     /// `relation.*`.
-    fn expand_relation(
-        &mut self,
-        kind: &SelectItemQualifiedWildcardKind,
-        targets: &mut Vec<Target>,
-    ) -> Result<()> {
-        let name = match kind {
-            SelectItemQualifiedWildcardKind::ObjectName(name) => name,
-            SelectItemQualifiedWildcardKind::Expr(expr) => {
-                return Err(unsupported("row expansion via \"*\" here").at(self.text.at_expr(expr)));
+    fn expand_relation(&mut self, parts: &[ast::Ident]) -> Result<Vec<Target>> {
+        let at = self.text.at_ident(&parts[0]);
+        let (schema, relation) = match parts {
+            [relation, _] => (None, relation),
+            [schema, relation, _] => (Some(schema.value.as_str()), relation),
+            [database, schema, relation, _] => {
+                self.check_database(database, parts)?;
+                (Some(schema.value.as_str()), relation)
             }
-        };
-        let parts: Vec<&ast::Ident> = name.0.iter().filter_map(ObjectNamePart::as_ident).collect();
-        let (schema, relation) = match parts.as_slice() {
-            [relation] => (None, *relation),
-            [schema, relation] => (Some(schema.value.as_str()), *relation),
-            _ => return Err(unsupported(format!("name {name}")).at(self.text.at_name(name))),
+            _ => return Err(syntax("improper qualified name (too many dotted names)").at(at)),
         };
         let Some((level, found)) = self.scopes.find_relation(schema, &relation.value) else {
-            return Err(self.no_such_relation(schema, relation, parts[0]));
+            return Err(self.no_such_relation(schema, relation, &parts[0]));
         };
-        let at = self.text.at_ident(parts[0]);
-        if level + 1 == self.scopes.height() {
-            self.push_columns(found.columns, at, targets);
-            return Ok(());
-        }
-        for column in found.columns {
-            let expr = self.refer(level, column.expr, relation);
-            let (name, typmod, origin, fields) =
-                (column.name, column.typmod, column.origin, column.fields);
-            targets.push(Target { expr, name, typmod, origin, fields, uses: 0..0, position: at });
-        }
-        Ok(())
+        Ok(self.column_targets(level, found.columns, at))
     }
 
     /// `(record).*`.
-    fn expand_record(
-        &mut self,
-        record: &Ast,
-        field: &ast::Ident,
-        targets: &mut Vec<Target>,
-    ) -> Result<()> {
-        let at = self.text.at_ident(field);
-        let expr = self.bind_expr(record)?;
-        let fields = self.record_fields(record, &expr);
-        if fields.is_empty() {
-            return Err(SqlError::new(
-                crate::error::SqlState::UNDEFINED_COLUMN,
-                "record type has not been registered",
-            )
-            .at(at));
+    fn expand_record(&self, record: &Expr, position: Option<usize>) -> Result<Vec<Target>> {
+        let fields = self.record_fields(record);
+        if record.ty() != PgType::Record || !fields.is_known() {
+            let message = match record.ty() {
+                PgType::Record => "record type has not been registered".to_owned(),
+                other => format!("type {other} is not composite"),
+            };
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(position));
         }
-        for (place, (name, ty)) in fields.into_iter().enumerate() {
-            let expr = Expr::Field { record: Box::new(expr.clone()), field: place, ty };
-            let (typmod, origin) = (-1, (0, 0));
-            targets.push(Target {
-                expr,
-                name,
-                typmod,
-                origin,
-                fields: vec![],
-                uses: 0..0,
-                position: at,
-            });
-        }
-        Ok(())
+        let target = |(field, RowField { name, ty, fields })| Target {
+            expr: Expr::Field { record: Box::new(record.clone()), field, ty },
+            name,
+            typmod: -1,
+            origin: (0, 0),
+            fields,
+            hidden: false,
+            uses: 0..0,
+            position,
+        };
+        Ok(fields.list().into_iter().enumerate().map(target).collect())
     }
 
-    fn push_columns(
+    /// One target for each of a level's columns that `*` includes.
+    fn column_targets(
         &mut self,
+        level: usize,
         columns: Vec<NamedColumn>,
-        at: Option<usize>,
-        targets: &mut Vec<Target>,
-    ) {
-        let level = self.scopes.touch(self.scopes.height() - 1);
-        for column in columns {
-            let start = level.uses.len();
-            if let Expr::Column(place, _) = column.expr {
-                level.uses.push((place, at));
-            }
-            let uses = start..level.uses.len();
-            let NamedColumn { name, expr, typmod, origin, fields } = column;
-            targets.push(Target { expr, name, typmod, origin, fields, uses, position: at });
-        }
-    }
-}
-
-/// `(record).*`: the record and the mark.
-fn row_expansion(expr: &Ast) -> Option<(&Ast, &ast::Ident)> {
-    let Ast::CompoundFieldAccess { root, access_chain } = expr else { return None };
-    match access_chain.as_slice() {
-        [ast::AccessExpr::Dot(Ast::Identifier(field))]
-            if field.quote_style == Some(MARK) && field.value == ALL_FIELDS =>
-        {
-            Some((root, field))
-        }
-        _ => None,
+        position: Option<usize>,
+    ) -> Vec<Target> {
+        let target = |NamedColumn { name, expr, typmod, origin, fields, .. }| {
+            let start = self.scopes.level().uses.len();
+            let expr = self.scopes.refer(level, expr, position);
+            let uses = start..self.scopes.level().uses.len();
+            Target { expr, name, typmod, origin, fields, hidden: false, uses, position }
+        };
+        columns.into_iter().filter(|column| column.in_star).map(target).collect()
     }
 }
 
@@ -266,7 +234,7 @@ fn name_and_strength(expr: &Ast) -> Option<(String, bool)> {
             good("current_catalog")
         }
         Ast::Identifier(ident) => good(&ident.value),
-        Ast::CompoundIdentifier(parts) => good(&parts.last()?.value),
+        Ast::CompoundIdentifier(parts) => good(&parts.iter().rfind(|it| !is_star(it))?.value),
         Ast::CompoundFieldAccess { root, access_chain } => {
             let field = access_chain.iter().rev().find_map(|access| match access {
                 ast::AccessExpr::Dot(Ast::Identifier(field)) => Some(field.value.clone()),

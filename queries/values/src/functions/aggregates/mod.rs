@@ -10,8 +10,6 @@ mod sum;
 
 use super::FunctionTable;
 
-pub use collect::JSON_AGG_OF_ROWS;
-
 const fn table(aggregates: &'static [super::AggregateFunction]) -> FunctionTable {
     FunctionTable { schema: "pg_catalog", scalars: &[], aggregates, sets: &[], windows: &[] }
 }

@@ -11,24 +11,6 @@ use crate::{ArrayValue, Datum, Jsonb};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// `row_to_json` for a record whose fields have names, which a value does not know: the second argument is their
-/// list, the third whether it is pretty. The binder puts it around a row of a table before the row goes into JSON.
-pub static RECORD_TO_JSON: ScalarFunction =
-    f(0, "row_to_json", &[Record, TextArray, Bool], Json, record_to_json).stable();
-
-fn record_to_json(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
-    let names = &a.array(1)?.elements;
-    let names: Vec<String> = names
-        .iter()
-        .map(|name| match name {
-            Datum::Text(name) => name.to_string(),
-            _ => String::new(),
-        })
-        .collect();
-    let plain = build::named_record(a.record(0)?, &names, &context.settings)?;
-    if a.bool(2)? { pretty(plain) } else { Ok(Datum::Json(plain.into())) }
-}
-
 fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }

@@ -1,0 +1,242 @@
+//! Records: row constructors, whole-row references, and the fields that a record expression is known to have.
+
+use sqlparser::ast::{self, Expr as Ast};
+
+use crate::error::{Result, SqlError, SqlState};
+use crate::plan::{Call, Expr};
+use crate::sql::bind::binder::Binder;
+use crate::sql::bind::scope::{AGGREGATES, NamedRelation, SETS, WINDOWS};
+use crate::sql::parse::rewrite::{ALL_FIELDS, MARK};
+use crate::types::functions::ScalarFunction;
+use crate::types::functions::row_fields::{
+    ATTACH_FIELD_NAMES, DECLARE_FIELDS, RowField, RowFields, carries_field_names,
+};
+use crate::types::{Datum, PgType};
+
+/// The most fields that a named record may have, nested fields included. Each level of subqueries can double them.
+const FIELDS_MAX: usize = 16_384;
+/// The most fields of a row constructor, as in PostgreSQL.
+const ROW_ENTRIES_MAX: usize = 1664;
+
+/// The functions whose results contain the field names of their arguments.
+const JSON_BUILDERS: [&str; 12] = [
+    "array_to_json",
+    "json_agg",
+    "json_build_array",
+    "json_build_object",
+    "json_object_agg",
+    "jsonb_agg",
+    "jsonb_build_array",
+    "jsonb_build_object",
+    "jsonb_object_agg",
+    "row_to_json",
+    "to_json",
+    "to_jsonb",
+];
+
+impl Binder<'_> {
+    /// Binds the entries of a row constructor or of a row of `VALUES`. `x.*` expands to the fields of `x`.
+    pub(crate) fn bind_row<'e>(
+        &mut self,
+        entries: impl IntoIterator<Item = &'e Ast>,
+    ) -> Result<Vec<Expr>> {
+        let mut values = Vec::new();
+        for entry in entries {
+            match self.expand_star(entry)? {
+                Some(targets) => values.extend(targets.into_iter().map(|target| target.expr)),
+                None => values.push(self.bind_expr(entry)?),
+            }
+            if values.len() > ROW_ENTRIES_MAX {
+                let message = format!("ROW expressions can have at most {ROW_ENTRIES_MAX} entries");
+                return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+            }
+        }
+        Ok(values)
+    }
+
+    /// The fields of a record or of an array of records, as far as they are known before execution.
+    pub(crate) fn record_fields(&self, expr: &Expr) -> RowFields {
+        self.fields_at(expr, 0)
+    }
+
+    /// The fields of an expression over the row that is `base` levels outside the innermost one.
+    fn fields_at(&self, expr: &Expr, base: usize) -> RowFields {
+        if !has_fields(expr.ty()) {
+            return RowFields::default();
+        }
+        match expr {
+            Expr::Column(column, _) => self.column_fields(*column, base),
+            Expr::Outer { depth, column, .. } => self.column_fields(*column, base + depth),
+            Expr::Row(values) => {
+                let field = |(place, value): (usize, &Expr)| RowField {
+                    name: format!("f{}", place + 1),
+                    ty: value.ty(),
+                    fields: self.fields_at(value, base),
+                };
+                values.iter().enumerate().map(field).collect()
+            }
+            Expr::Field { record, field, .. } => {
+                let fields = self.fields_at(record, base).list();
+                fields.into_iter().nth(*field).map(|it| it.fields).unwrap_or_default()
+            }
+            Expr::Call(call) => match call.arguments.as_slice() {
+                [_, Expr::Literal(fields, _)] if carries_field_names(call.function) => {
+                    RowFields::from_datum(fields)
+                }
+                arguments => self.common_fields(arguments, base),
+            },
+            Expr::Case { branches, otherwise, .. } => {
+                let results = branches.iter().map(|(_, result)| result);
+                self.common_fields(results.chain([&**otherwise]), base)
+            }
+            Expr::Coalesce(inputs, _)
+            | Expr::Extreme { inputs, .. }
+            | Expr::Array { elements: inputs, .. } => self.common_fields(inputs, base),
+            Expr::Subscript { array, .. } | Expr::Slice { array, .. } => {
+                self.fields_at(array, base)
+            }
+            _ => RowFields::default(),
+        }
+    }
+
+    /// The fields of a result that passes on the records among its inputs, as every polymorphic function does.
+    pub(crate) fn common_fields<'e>(
+        &self,
+        inputs: impl IntoIterator<Item = &'e Expr>,
+        base: usize,
+    ) -> RowFields {
+        let mut each = inputs.into_iter().map(|input| self.fields_at(input, base));
+        each.try_fold(RowFields::default(), RowFields::merge).unwrap_or_default()
+    }
+
+    fn column_fields(&self, column: usize, depth: usize) -> RowFields {
+        let Some(level) = self.scopes.enclosing(depth) else { return RowFields::default() };
+        let fields = match column {
+            SETS.. => level.sets.get(column - SETS).map(|call| match call.columns.as_slice() {
+                [_] => self.common_fields(&call.arguments, depth),
+                several => several.iter().map(|(name, ty)| plain_field(name, *ty)).collect(),
+            }),
+            WINDOWS.. => {
+                let call = level.windows.get(column - WINDOWS);
+                call.map(|call| self.common_fields(&call.arguments, depth))
+            }
+            AGGREGATES.. => level.aggregates.get(column - AGGREGATES).map(|call| {
+                let sorted = call.order.iter().filter(|_| call.function.ordered_set);
+                let inputs = call.arguments.iter().chain(sorted.map(|key| &key.expression));
+                self.common_fields(inputs, depth)
+            }),
+            _ => level.namespace.column_at(column).map(|it| it.fields.clone()),
+        };
+        fields.unwrap_or_default()
+    }
+
+    /// Attaches field names to a record that is an argument of a function that builds JSON.
+    pub(crate) fn json_argument(&self, function: &str, argument: Expr) -> Result<Expr> {
+        if !has_fields(argument.ty()) || !JSON_BUILDERS.contains(&function) {
+            return Ok(argument);
+        }
+        let fields = self.record_fields(&argument);
+        annotate(&ATTACH_FIELD_NAMES, argument, &fields)
+    }
+
+    /// `(record).field`.
+    pub(super) fn bind_field(
+        &mut self,
+        record: Expr,
+        root: &Ast,
+        field: &ast::Ident,
+    ) -> Result<Expr> {
+        let (ty, name) = (record.ty(), &field.value);
+        let error = |state, message: String| {
+            SqlError::new(state, message).at(self.text.at_expr(root).or(self.text.at_ident(field)))
+        };
+        if is_star(field) {
+            let message = "row expansion via \"*\" is not supported here".to_owned();
+            return Err(error(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        if ty != PgType::Record {
+            let message = format!(
+                "column notation .{name} applied to type {ty}, which is not a composite type"
+            );
+            return Err(error(SqlState::WRONG_OBJECT_TYPE, message));
+        }
+        let fields = self.record_fields(&record).list();
+        let mut found = fields.iter().enumerate().filter(|(_, it)| it.name == *name);
+        match (found.next(), found.next()) {
+            (Some((field, it)), None) => {
+                Ok(Expr::Field { record: Box::new(record), field, ty: it.ty })
+            }
+            (Some(_), Some(_)) => {
+                let message = format!("column reference \"{name}\" is ambiguous");
+                Err(error(SqlState::AMBIGUOUS_COLUMN, message))
+            }
+            (None, _) => {
+                let message = format!("could not identify column \"{name}\" in record data type");
+                Err(error(SqlState::UNDEFINED_COLUMN, message))
+            }
+        }
+    }
+}
+
+/// Whether an identifier is the `*` of `x.*`.
+pub(crate) fn is_star(ident: &ast::Ident) -> bool {
+    ident.quote_style == Some(MARK) && ident.value == ALL_FIELDS
+}
+
+/// A relation's row as one value, which is null where an outer join has no row of the relation.
+pub(crate) fn whole_row(relation: &NamedRelation) -> Result<Expr> {
+    if let ([only], true) = (relation.columns.as_slice(), relation.scalar) {
+        return Ok(only.expr.clone());
+    }
+    let columns = || relation.columns.iter().filter(|column| column.in_star);
+    let mut row = Expr::Row(columns().map(|column| column.expr.clone()).collect());
+    if let Some(marker) = &relation.presence {
+        let is_missing = Expr::IsNull(Box::new(marker.clone()));
+        let branches = vec![(is_missing, Expr::Literal(Datum::Null, PgType::Record))];
+        row = Expr::Case { branches, otherwise: Box::new(row), ty: PgType::Record };
+    }
+    let fields = columns().map(|column| RowField {
+        name: column.name.clone(),
+        ty: column.expr.ty(),
+        fields: column.fields.clone(),
+    });
+    declare_fields(row, &fields.collect())
+}
+
+/// Stores the fields of a value in its expression, where [`Binder::record_fields`] finds them.
+pub(crate) fn declare_fields(value: Expr, fields: &RowFields) -> Result<Expr> {
+    annotate(&DECLARE_FIELDS, value, fields)
+}
+
+/// An expression without the calls that only carry field names.
+pub(crate) fn unannotated(mut expr: &Expr) -> &Expr {
+    while let Expr::Call(call) = expr
+        && carries_field_names(call.function)
+    {
+        expr = &call.arguments[0];
+    }
+    expr
+}
+
+/// A field that has no known fields of its own.
+pub(crate) fn plain_field(name: &str, ty: PgType) -> RowField {
+    RowField { name: name.to_owned(), ty, fields: RowFields::default() }
+}
+
+fn has_fields(ty: PgType) -> bool {
+    matches!(ty, PgType::Record | PgType::RecordArray)
+}
+
+fn annotate(function: &'static ScalarFunction, value: Expr, fields: &RowFields) -> Result<Expr> {
+    if !fields.is_known() {
+        return Ok(value);
+    }
+    if !fields.is_within(FIELDS_MAX) {
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "record has too many fields")
+            .with_detail(format!("A record may have {FIELDS_MAX} fields, nested ones included."))
+            .with_hint("Select individual columns instead of whole rows."));
+    }
+    let ty = value.ty();
+    let arguments = vec![value, Expr::Literal(fields.to_datum(), PgType::Record)];
+    Ok(Expr::Call(Call { function, arguments, ty, position: None }))
+}

@@ -1,0 +1,43 @@
+//! The nullable side of an outer join. A missing row is null as a whole, unlike a row whose columns are all null.
+
+use std::sync::Arc;
+
+use super::from::FromItem;
+use crate::plan::{Expr, OutputColumn, Plan, PlanNode};
+use crate::sql::bind::scope::NamedRelation;
+use crate::types::{Datum, PgType};
+
+/// Gives each relation of the side a column that is null only where the join has no row of the relation.
+///
+/// A table uses one of its NOT NULL columns. Other relations share a constant column, which the optimizer removes
+/// unless the query refers to a whole row.
+pub(super) fn mark_presence((plan, mut names): FromItem) -> FromItem {
+    let mut needs_marker = false;
+    for relation in names.relations.iter_mut().filter(|it| it.presence.is_none() && !it.scalar) {
+        let own = not_null_column(relation);
+        needs_marker |= own.is_none();
+        relation.presence = own.or(Some(Expr::Column(names.width, PgType::Bool)));
+    }
+    if !needs_marker {
+        return (plan, names);
+    }
+    names.width += 1;
+    let marker = OutputColumn::computed("present", PgType::Bool);
+    let columns: Arc<[OutputColumn]> = plan.columns.iter().cloned().chain([marker]).collect();
+    let (input, mut expressions) = match plan.node {
+        PlanNode::Project { input, expressions } => (input, expressions),
+        node => {
+            let row = plan.columns.iter().enumerate().map(|(at, it)| Expr::Column(at, it.ty));
+            let row = row.collect();
+            (Box::new(Plan { node, columns: plan.columns }), row)
+        }
+    };
+    expressions.push(Expr::Literal(Datum::Bool(true), PgType::Bool));
+    (Plan { node: PlanNode::Project { input, expressions }, columns }, names)
+}
+
+fn not_null_column(relation: &NamedRelation) -> Option<Expr> {
+    let schema = relation.relation.as_ref()?.schema();
+    let place = schema.columns.iter().position(|column| column.not_null)?;
+    Some(relation.columns.get(place)?.expr.clone())
+}
