@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod http;
 pub mod isolation;
 pub mod load;
+pub mod model;
 pub mod net;
 pub mod pooler;
 pub mod postgres;

@@ -32,6 +32,7 @@ mod lock_conflicts;
 mod logging;
 mod lost_disk;
 mod main_job;
+mod model;
 mod moved_leaders;
 mod object_storage;
 mod packages;

@@ -1,0 +1,204 @@
+//! A connection that runs the model's statements and reads the server's state in the model's representation.
+
+use std::collections::BTreeMap;
+
+use bytes::{Bytes, BytesMut};
+use futures::SinkExt as _;
+use tokio_postgres::SimpleQueryMessage;
+use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
+
+use super::Failure;
+use super::schedule::Schedule;
+use super::schema::{Kind, Table, Value};
+use super::sql::{Ids, Request, column_list};
+use super::statement::{Label, Outcome, Reply, ServerError, Statement};
+use super::violations::DERIVED_QUERIES;
+use crate::server::{DEADLINE, Server};
+
+/// A statement that runs into this timeout counts as a hang.
+const STATEMENT_TIMEOUT: &str = "40s";
+
+/// Rows in PostgreSQL's text format.
+pub(super) type TextRows = Vec<Vec<Option<String>>>;
+
+#[derive(Debug)]
+pub(super) struct Client(tokio_postgres::Client);
+
+/// A parameter in text format, whose type the server infers.
+#[derive(Debug)]
+struct TextParameter(String);
+
+impl ToSql for TextParameter {
+    fn to_sql(
+        &self,
+        _: &Type,
+        out: &mut BytesMut,
+    ) -> Result<IsNull, Box<dyn std::error::Error + Sync + Send>> {
+        out.extend_from_slice(self.0.as_bytes());
+        Ok(IsNull::No)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    fn encode_format(&self, _: &Type) -> Format {
+        Format::Text
+    }
+
+    to_sql_checked!();
+}
+
+/// Waits for a response. A lost connection or a missing response becomes an error without a SQLSTATE.
+async fn response<T>(
+    request: impl Future<Output = Result<T, tokio_postgres::Error>>,
+) -> Result<T, ServerError> {
+    let broken = |message: String| ServerError { sqlstate: String::new(), message };
+    let result = tokio::time::timeout(DEADLINE, request).await;
+    result.map_err(|_| broken("no response".to_owned()))?.map_err(|error| {
+        match error.as_db_error() {
+            Some(error) => ServerError {
+                sqlstate: error.code().code().to_owned(),
+                message: format!("{} ({})", error.message(), error.detail().unwrap_or_default()),
+            },
+            None => broken(error.to_string()),
+        }
+    })
+}
+
+impl Client {
+    /// Connects with strong consistency, so that the client sees the commits of all nodes.
+    pub(super) async fn connect(server: &Server) -> Result<Self, Failure> {
+        let client = Self(server.connect().await);
+        client.query("SET rotabase.consistency = 'strong'; SET TimeZone = 'UTC'").await?;
+        client.query(&format!("SET statement_timeout = '{STATEMENT_TIMEOUT}'")).await?;
+        Ok(client)
+    }
+
+    /// Runs SQL that must succeed.
+    pub(super) async fn query(&self, sql: &str) -> Result<TextRows, Failure> {
+        let result = self.simple_query(sql).await;
+        result.map(|(rows, _)| rows).map_err(|error| format!("{sql} failed: {error:?}"))
+    }
+
+    /// Returns the rows, and the row count of the last command tag.
+    async fn simple_query(&self, sql: &str) -> Result<(TextRows, u64), ServerError> {
+        let (mut rows, mut count) = (Vec::new(), 0);
+        for message in response(self.0.simple_query(sql)).await? {
+            match message {
+                SimpleQueryMessage::Row(row) => {
+                    rows.push((0..row.len()).map(|it| row.get(it).map(str::to_owned)).collect());
+                }
+                SimpleQueryMessage::CommandComplete(tag) => count = tag,
+                _ => {}
+            }
+        }
+        Ok((rows, count))
+    }
+
+    pub(super) async fn copy(&self, sql: &str, input: String) -> Result<u64, ServerError> {
+        let copying = async {
+            let mut sink = std::pin::pin!(self.0.copy_in(sql).await?);
+            sink.send(Bytes::from(input)).await?;
+            sink.finish().await
+        };
+        response(copying).await
+    }
+
+    /// Sets the label of the changes that follow.
+    pub(super) async fn set_label(&self, label: Label) -> Result<(), Failure> {
+        self.query(&format!("SET rotabase.note = '{label}'")).await.map(drop)
+    }
+
+    /// Runs a statement. With `bind`, a write uses the extended protocol and parameters.
+    pub(super) async fn execute(&self, statement: &Statement, ids: &Ids, bind: bool) -> Outcome {
+        let Request { text, parameters, input } = Request::new(statement, ids, bind);
+        let kinds: Vec<Kind> = match statement {
+            Statement::Select { table, .. } => table.columns().iter().map(|it| it.kind()).collect(),
+            Statement::CountChanges(_) => vec![Kind::Integer],
+            _ => Vec::new(),
+        };
+        let count = if let Some(input) = input {
+            self.copy(&text, input).await?
+        } else if !parameters.is_empty() {
+            let parameters = parameters.into_iter().map(|text| text.map(TextParameter));
+            response(self.0.execute_raw(&text, parameters)).await?
+        } else if kinds.is_empty() {
+            self.simple_query(&text).await?.1
+        } else {
+            return Ok(Reply::Rows(parse(&self.simple_query(&text).await?.0, &kinds, ids)));
+        };
+        Ok(Reply::Count(usize::try_from(count).expect("a small count")))
+    }
+
+    /// Reads all tables, and checks the primary keys, the constraints and the rows that follow from the tables.
+    pub(super) async fn read_schedule(&self, ids: &Ids) -> Result<Schedule, Failure> {
+        let ids = self.with_generated_rotations(ids).await?;
+        let mut schedule = Schedule::default();
+        for table in Table::ALL {
+            let sql = format!("SELECT {} FROM {}", column_list(table.columns()), table.name());
+            let kinds: Vec<Kind> = table.columns().iter().map(|it| it.kind()).collect();
+            for values in parse(&self.query(&sql).await?, &kinds, &ids) {
+                let row = table.row(values);
+                if let Some(other) = schedule.rows.insert(table.key(&row), row) {
+                    return Err(format!("two rows have the key {:?}", table.key(&other)));
+                }
+            }
+        }
+        let broken = schedule.broken_constraints();
+        if !broken.is_empty() {
+            return Err(format!("the stored rows break the constraints {broken:?}"));
+        }
+        for query in &DERIVED_QUERIES {
+            let actual = parse(&self.query(query.sql).await?, query.kinds, &ids);
+            let mut expected = (query.expected)(&schedule);
+            expected.sort();
+            if actual != expected {
+                return Err(format!("{}\n returned {actual:?}\n expected {expected:?}", query.sql));
+            }
+        }
+        Ok(schedule)
+    }
+
+    /// Adds the ids of the rotations that `COPY leg_rotations` has created. Their names contain their model ids.
+    async fn with_generated_rotations(&self, ids: &Ids) -> Result<Ids, Failure> {
+        let mut ids = ids.clone();
+        let sql = "SELECT substr(name, 6), id FROM rotations WHERE name LIKE 'Line %'";
+        for (number, id) in self.numbered(sql).await? {
+            if ids.rotations.insert(number, id).is_some() {
+                return Err(format!("COPY leg_rotations created rotation Line {number} twice"));
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Reads the id of each labelled change.
+    pub(super) async fn read_changes(&self) -> Result<BTreeMap<Label, String>, Failure> {
+        let mut changes = BTreeMap::new();
+        for (label, id) in self.numbered("SELECT note, id FROM changes WHERE note <> ''").await? {
+            if changes.insert(label, id).is_some() {
+                return Err(format!("transaction {label} was stored twice"));
+            }
+        }
+        Ok(changes)
+    }
+
+    /// Runs a query that returns a number and a text.
+    async fn numbered<N: std::str::FromStr>(&self, sql: &str) -> Result<Vec<(N, String)>, Failure> {
+        let pair = |row: &Vec<Option<String>>| {
+            let number = row[0].as_ref().and_then(|text| text.parse().ok());
+            number.zip(row[1].clone()).ok_or_else(|| format!("{sql} returned {row:?}"))
+        };
+        self.query(sql).await?.iter().map(pair).collect()
+    }
+}
+
+/// Parses and sorts rows.
+fn parse(rows: &TextRows, kinds: &[Kind], ids: &Ids) -> Vec<Vec<Value>> {
+    let row = |row: &Vec<Option<String>>| {
+        kinds.iter().zip(row).map(|(kind, text)| ids.parse(*kind, text.as_deref())).collect()
+    };
+    let mut rows: Vec<Vec<Value>> = rows.iter().map(row).collect();
+    rows.sort();
+    rows
+}

@@ -1,0 +1,62 @@
+//! Model-based tests: random statements run against a server and against an in-memory model of `docs/sql.md`.
+//!
+//! ```text
+//! generator ──▶ statement ──┬──▶ sql ──▶ client ──▶ server ──▶ outcome, tables, violations ──┬──▶ must be equal
+//!                           └──▶ database (schedule, undo, violations) ──▶ prediction ───────┘
+//! ```
+//!
+//! - [`sequential`] runs one client and checks every statement.
+//! - [`concurrent`] runs rounds of competing transactions and searches for a serial order that explains each round.
+//! - [`imports`] loads SSIM files concurrently. The server derives those leg ids, so it checks invariants instead.
+//!
+//! A seed determines the statements and their planned interleaving. The server's timing and the ids that it generates
+//! vary between runs, so a race may need several replays.
+
+mod client;
+pub mod concurrent;
+mod database;
+mod deployment;
+mod generator;
+mod harness;
+pub mod imports;
+mod schedule;
+mod schema;
+pub mod sequential;
+mod sql;
+mod statement;
+mod undo;
+mod violations;
+
+use std::ops::Range;
+
+pub use deployment::Topology;
+
+/// The environment variable that selects the seeds: one number, or a range such as `0..500`.
+///
+/// It has no `ROTABASE_` prefix, because the server would inherit it and reject it as an unknown setting.
+pub const SEEDS_VARIABLE: &str = "MODEL_SEEDS";
+
+/// A description of a difference between the server and the model.
+pub type Failure = String;
+
+/// Runs `test` for each seed selected by [`SEEDS_VARIABLE`], or else for each seed in `default`.
+///
+/// Panics at the first failure, with the seed that replays it.
+pub async fn for_each_seed(default: Range<u64>, test: impl AsyncFn(u64) -> Result<(), Failure>) {
+    let seeds = std::env::var(SEEDS_VARIABLE).map_or(default, |text| {
+        parse_seeds(&text).unwrap_or_else(|| panic!("{SEEDS_VARIABLE} must be N or A..B: {text}"))
+    });
+    for seed in seeds {
+        if let Err(failure) = test(seed).await {
+            panic!("{failure}\n\nReplay this test with {SEEDS_VARIABLE}={seed}");
+        }
+    }
+}
+
+fn parse_seeds(text: &str) -> Option<Range<u64>> {
+    let seeds = match text.split_once("..") {
+        Some((first, end)) => first.parse().ok()?..end.parse().ok()?,
+        None => text.parse().ok().map(|seed: u64| seed..seed + 1)?,
+    };
+    (!seeds.is_empty()).then_some(seeds)
+}

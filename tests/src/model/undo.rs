@@ -1,0 +1,69 @@
+//! Committed changes, and the effect of `CALL undo`.
+
+use std::collections::BTreeSet;
+
+use super::schedule::Schedule;
+use super::schema::{Key, Row, Table};
+use super::statement::Label;
+
+/// The effect of one transaction.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Change {
+    pub(super) label: Label,
+    pub(super) correlation: Option<u32>,
+    pub(super) before: Schedule,
+    pub(super) after: Schedule,
+    /// The rows that any of its statements changed, even if a later statement restored them.
+    pub(super) touched: BTreeSet<Key>,
+    pub(super) undoes: Vec<Label>,
+}
+
+impl Change {
+    /// Reverts the columns that this change set. Returns `None` if any of them has changed since.
+    ///
+    /// The caller checks the constraints, because several changes may be undone together.
+    pub(super) fn revert(&self, now: &Schedule) -> Option<Schedule> {
+        let mut reverted = now.clone();
+        for key in &self.touched {
+            let [before, after, current] =
+                [&self.before, &self.after, now].map(|schedule| schedule.rows.get(key));
+            match (before, after, current) {
+                (None, None, _) => {}
+                (Some(_), Some(_), _) if key.0 == Table::AirplaneRotations => {}
+                (Some(before), None, None) => reverted.put(key.0, before.clone()),
+                (None, Some(after), Some(current)) if after == current => {
+                    reverted.rows.remove(key);
+                }
+                (Some(before), Some(after), Some(current)) => {
+                    reverted.put(key.0, revert_columns(before, after, current)?);
+                }
+                _ => return None,
+            }
+        }
+        self.airplanes_are_revertible(now).then_some(reverted)
+    }
+
+    /// An assignment also counts as a column of its airplane, `airplanes.rotation_id`.
+    fn airplanes_are_revertible(&self, now: &Schedule) -> bool {
+        let assignments = self.touched.iter().filter(|key| key.0 == Table::AirplaneRotations);
+        assignments.map(|key| &key.1[0]).all(|registration| {
+            let schedules = [&self.before, &self.after, now];
+            let [before, after, current] = schedules.map(|it| it.rotations_of(registration));
+            let exists = schedules.map(|it| it.get(Table::Airplanes, registration).is_some());
+            let is_single = [&before, &after, &current].iter().all(|it| it.len() < 2);
+            let is_replaced = is_single && before != after && after != current;
+            !exists[1] || (exists[2] && !is_replaced)
+        })
+    }
+}
+
+fn revert_columns(before: &Row, after: &Row, current: &Row) -> Option<Row> {
+    let mut row = current.clone();
+    for (column, old) in before.iter().filter(|(column, old)| after[*column] != **old) {
+        if current[column] != after[column] {
+            return None;
+        }
+        row.insert(*column, old.clone());
+    }
+    Some(row)
+}

@@ -1,0 +1,174 @@
+//! The expected rows of the validation views and of the maintained columns, computed from scratch.
+
+use super::schedule::Schedule;
+use super::schema::Column::*;
+use super::schema::{DESIGNATOR, Kind, Row, Table, Value, project};
+
+/// A query whose result follows from the tables.
+pub(super) struct DerivedQuery {
+    pub(super) sql: &'static str,
+    pub(super) kinds: &'static [Kind],
+    /// Computes the expected rows, in any order.
+    pub(super) expected: fn(&Schedule) -> Vec<Vec<Value>>,
+}
+
+pub(super) const DERIVED_QUERIES: [DerivedQuery; 6] = [
+    DerivedQuery {
+        sql: "SELECT rotation_id, leg_id, next_leg_id, registration FROM continuity_violations",
+        kinds: &[Kind::RotationId, Kind::LegId, Kind::LegId, Kind::Text],
+        expected: continuity,
+    },
+    DerivedQuery {
+        sql: "SELECT leg_id, next_leg_id, registration, ground_time, required, required_by \
+              FROM ground_time_violations",
+        kinds: &[Kind::LegId, Kind::LegId, Kind::Text, Kind::Interval, Kind::Interval, Kind::Text],
+        expected: ground_time,
+    },
+    DerivedQuery {
+        sql: "SELECT leg_id FROM designator_violations",
+        kinds: &[Kind::LegId],
+        expected: designator,
+    },
+    DerivedQuery {
+        sql: "SELECT registration, leg_id, other_leg_id FROM schedule_violations WHERE kind = 'airplane'",
+        kinds: &[Kind::Text, Kind::LegId, Kind::LegId],
+        expected: airplane,
+    },
+    DerivedQuery {
+        sql: "SELECT id, legs, first_departure, last_arrival FROM rotations",
+        kinds: &[Kind::RotationId, Kind::Integer, Kind::Timestamp, Kind::Timestamp],
+        expected: rotation_summaries,
+    },
+    // The server maintains this count, so it includes a leg that another leg with the same id hides.
+    DerivedQuery {
+        sql: "SELECT count(*) FROM legs",
+        kinds: &[Kind::Integer],
+        expected: |schedule| vec![vec![count(schedule.table(Table::Legs).count())]],
+    },
+];
+
+pub(super) fn count(count: usize) -> Value {
+    Value::Number(i64::try_from(count).expect("a small count"))
+}
+
+/// Two consecutive legs of a rotation or of an airplane.
+struct Turn<'a> {
+    inbound: &'a Row,
+    outbound: &'a Row,
+    /// The airplanes that fly both legs, in order of registration, or one null.
+    airplanes: Vec<Value>,
+}
+
+fn airplanes_of(schedule: &Schedule, rotation: &Value) -> Vec<Value> {
+    let rows = schedule.table(Table::AirplaneRotations).filter(|it| it[&RotationId] == *rotation);
+    rows.map(|row| row[&Registration].clone()).collect()
+}
+
+/// The first and last leg of each of an airplane's rotations, in order of departure and then of rotation id.
+fn itinerary<'a>(schedule: &'a Schedule, registration: &Value) -> Vec<(&'a Row, &'a Row)> {
+    let ends = |rotation: Value| {
+        let legs = schedule.legs_of(&rotation);
+        legs.first().copied().zip(legs.last().copied())
+    };
+    let mut ends: Vec<_> =
+        schedule.rotations_of(registration).into_iter().filter_map(ends).collect();
+    ends.sort_by_key(|(first, _)| &first[&DepartureTime]);
+    ends
+}
+
+fn turns(schedule: &Schedule) -> Vec<Turn<'_>> {
+    let mut turns = Vec::new();
+    for rotation in schedule.table(Table::Rotations).map(|row| &row[&RotationKey]) {
+        let mut airplanes = airplanes_of(schedule, rotation);
+        if airplanes.is_empty() {
+            airplanes.push(Value::Null);
+        }
+        for pair in schedule.legs_of(rotation).windows(2) {
+            turns.push(Turn { inbound: pair[0], outbound: pair[1], airplanes: airplanes.clone() });
+        }
+    }
+    for registration in schedule.table(Table::Airplanes).map(|row| &row[&Registration]) {
+        for pair in itinerary(schedule, registration).windows(2) {
+            let (inbound, outbound) = (pair[0].1, pair[1].0);
+            if inbound[&ArrivalTime] <= outbound[&DepartureTime] {
+                turns.push(Turn { inbound, outbound, airplanes: vec![registration.clone()] });
+            }
+        }
+    }
+    turns
+}
+
+fn continuity(schedule: &Schedule) -> Vec<Vec<Value>> {
+    let turns = turns(schedule).into_iter();
+    let broken = turns.filter(|it| it.inbound[&ArrivalAirport] != it.outbound[&DepartureAirport]);
+    let row = |Turn { inbound, outbound, airplanes }: Turn<'_>| {
+        let values = [&inbound[&RotationId], &inbound[&LegKey], &outbound[&LegKey], &airplanes[0]];
+        values.map(Value::clone).to_vec()
+    };
+    broken.map(row).collect()
+}
+
+fn ground_time(schedule: &Schedule) -> Vec<Vec<Value>> {
+    let minimum = |table: Table, key: &Value| {
+        schedule.get(table, key).and_then(|row| row[&MinimumGroundTime].number()).unwrap_or(0)
+    };
+    let mut rows = Vec::new();
+    for Turn { inbound, outbound, airplanes } in turns(schedule) {
+        let times = outbound[&DepartureTime].number().zip(inbound[&ArrivalTime].number());
+        let ground = times.map_or(0, |(departure, arrival)| departure - arrival);
+        let of_airport = minimum(Table::Airports, &inbound[&ArrivalAirport]);
+        for registration in airplanes {
+            let required = of_airport.max(minimum(Table::Airplanes, &registration));
+            if ground < required {
+                let source = if required == of_airport { "airport" } else { "airplane" };
+                let (leg, next) = (inbound[&LegKey].clone(), outbound[&LegKey].clone());
+                rows.push(vec![
+                    leg,
+                    next,
+                    registration,
+                    ground.into(),
+                    required.into(),
+                    source.into(),
+                ]);
+            }
+        }
+    }
+    rows
+}
+
+fn designator(schedule: &Schedule) -> Vec<Vec<Value>> {
+    let is_shared = |leg: &&Row| {
+        let mut others = schedule.table(Table::Legs).filter(|other| other != leg);
+        others.any(|other| project(other, &DESIGNATOR) == project(leg, &DESIGNATOR))
+    };
+    schedule.table(Table::Legs).filter(is_shared).map(|leg| project(leg, &[LegKey])).collect()
+}
+
+fn airplane(schedule: &Schedule) -> Vec<Vec<Value>> {
+    let mut rows = Vec::new();
+    for registration in schedule.table(Table::Airplanes).map(|row| &row[&Registration]) {
+        let itinerary = itinerary(schedule, registration);
+        for (index, (first, last)) in itinerary.iter().enumerate() {
+            let row =
+                |other: &Value| [registration, &first[&LegKey], other].map(Value::clone).to_vec();
+            if airplanes_of(schedule, &first[&RotationId])[0] != *registration {
+                rows.push(row(&Value::Null));
+            }
+            let later = itinerary[index + 1..].iter().map(|(next, _)| next);
+            let overlapping = later.filter(|next| next[&DepartureTime] < last[&ArrivalTime]);
+            rows.extend(overlapping.map(|next| row(&next[&LegKey])));
+        }
+    }
+    rows
+}
+
+fn rotation_summaries(schedule: &Schedule) -> Vec<Vec<Value>> {
+    let summary = |row: &Row| {
+        let id = &row[&RotationKey];
+        let span = schedule.span(id);
+        let (first, last) =
+            span.map_or((Value::Null, Value::Null), |it| (it.0.into(), it.1.into()));
+        vec![id.clone(), count(schedule.legs_of(id).len()), first, last]
+    };
+    schedule.table(Table::Rotations).map(summary).collect()
+}

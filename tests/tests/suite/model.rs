@@ -1,0 +1,83 @@
+//! Random statements against an independent model. `MODEL_SEEDS=A..B` selects other seeds.
+
+use rotabase_tests::model::concurrent::{self, Workload};
+use rotabase_tests::model::{Topology, for_each_seed, imports, sequential};
+
+const SINGLE_NODES: [Topology; 2] = [Topology::SingleNode(1), Topology::SingleNode(16)];
+
+/// The statements of one sequential seed.
+const STEPS: u32 = 250;
+
+/// The rounds of one concurrent seed.
+const ROUNDS: u32 = 40;
+
+#[tokio::test]
+async fn one_client_matches_the_model_on_one_shard() {
+    for_each_seed(0..6, async |seed| sequential::run(SINGLE_NODES[0], seed, STEPS).await).await;
+}
+
+#[tokio::test]
+async fn one_client_matches_the_model_on_sixteen_shards() {
+    for_each_seed(6..10, async |seed| sequential::run(SINGLE_NODES[1], seed, STEPS).await).await;
+}
+
+async fn contend(workload: Workload, topologies: &[Topology], rounds: u32) {
+    let test = async |seed| {
+        for topology in topologies {
+            concurrent::run(workload, *topology, seed, rounds).await?;
+        }
+        Ok(())
+    };
+    for_each_seed(0..1, test).await;
+}
+
+#[tokio::test]
+async fn leg_ids_stay_unique_on_a_single_node() {
+    contend(Workload::Keys, &SINGLE_NODES, ROUNDS).await;
+}
+
+#[tokio::test]
+async fn leg_ids_stay_unique_across_leader_transfers() {
+    contend(Workload::Keys, &[Topology::Cluster], ROUNDS).await;
+}
+
+#[tokio::test]
+async fn references_hold_on_a_single_node() {
+    contend(Workload::References, &SINGLE_NODES, ROUNDS).await;
+}
+
+#[tokio::test]
+async fn references_hold_across_leader_transfers() {
+    contend(Workload::References, &[Topology::Cluster], ROUNDS).await;
+}
+
+#[tokio::test]
+async fn row_locks_neither_lose_updates_nor_hang_on_a_single_node() {
+    contend(Workload::RowLocks, &SINGLE_NODES, ROUNDS).await;
+}
+
+#[tokio::test]
+async fn row_locks_neither_lose_updates_nor_hang_across_leader_transfers() {
+    contend(Workload::RowLocks, &[Topology::Cluster], ROUNDS).await;
+}
+
+#[tokio::test]
+async fn serializable_transactions_track_reads_of_changes() {
+    contend(Workload::ChangeGuards, &[SINGLE_NODES[1], Topology::Cluster], ROUNDS / 2).await;
+}
+
+#[tokio::test]
+async fn arbitrary_serializable_transactions_have_a_serial_order() {
+    contend(Workload::Serializable, &[SINGLE_NODES[1], Topology::Cluster], ROUNDS).await;
+}
+
+#[tokio::test]
+async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
+    let test = async |seed| {
+        for topology in [SINGLE_NODES[0], SINGLE_NODES[1], Topology::Cluster] {
+            imports::run(topology, seed, 6).await?;
+        }
+        Ok(())
+    };
+    for_each_seed(0..1, test).await;
+}
