@@ -1,46 +1,44 @@
-//! The walk-throughs of `docs/operating.md`, carried out as they stand there: each line in a block of a console that
-//! begins with `$ `.
+//! Runs the manual's shell walkthroughs as printed: every line of a section that starts with a shell prompt,
+//! `$ ` or `> `.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use tempfile::TempDir;
 
 use crate::cluster::free_port;
 use crate::server::binary;
 use crate::tool::{self, Printed};
 
-/// The seconds that a walk-through may take.
+/// The time limit of a walkthrough, in seconds.
 const SECONDS_MAX: &str = "180";
 
-/// What came of a walk-through.
+/// The port numbers that the manual uses.
+const MANUAL_PORTS: Range<u16> = 7400..7700;
+
+/// The result of a walkthrough.
 #[derive(Debug)]
 pub struct Walked {
-    /// What its commands printed.
+    /// The output of its commands.
     pub printed: Printed,
-    /// What its servers logged.
+    /// The logs of its servers.
     pub logs: String,
 }
 
-/// Carries out the commands of a section, in a directory of its own. The ports that it names are replaced by free ones,
-/// and all addresses of the machine by one that only the machine itself reaches. Its servers end with it.
-pub fn walk(section: &str, ports: &[u16]) -> Walked {
-    let mut script = script(&section_of_page(section));
-    // A port that is put in may hold another of the page's: all are marked first.
-    for port in ports {
-        script = script.replace(&port.to_string(), &format!("<{port}>"));
-    }
-    for port in ports {
-        script = script.replace(&format!("<{port}>"), &free_port().to_string());
-    }
-    let script = script.replace("0.0.0.0", "127.0.0.2");
-    let directory = tempfile::tempdir().expect("a temporary directory");
+/// Runs one section of a page in a temporary directory, then kills its servers. `page` is relative to the repository
+/// root. Free ports replace the printed ones, and a loopback address replaces the wildcard address.
+pub fn walk(page: &str, section: &str) -> Walked {
+    let script = script(&section_of_page(page, section));
+    let script = with_free_ports(&script).replace("0.0.0.0", "127.0.0.2");
+    let directory = working_directory();
     let binaries = binary().parent().expect("a directory").to_owned();
     let paths = std::env::var_os("PATH").unwrap_or_default();
     let paths = std::iter::once(binaries).chain(std::env::split_paths(&paths));
     let mut shell = Command::new("timeout");
     shell.args([SECONDS_MAX, "sh"]).current_dir(directory.path());
     shell.env("PATH", std::env::join_paths(paths).expect("plain paths"));
-    // Where a command does not say another.
-    shell.env("ROTABASE_HTTP", "127.0.0.1:0");
     let printed = tool::run(&mut shell, &script);
     for pid in files(directory.path(), "pid") {
         let pid = std::fs::read_to_string(pid).unwrap_or_default();
@@ -51,22 +49,51 @@ pub fn walk(section: &str, ports: &[u16]) -> Walked {
     Walked { printed, logs: logs.collect() }
 }
 
-fn section_of_page(section: &str) -> String {
-    let path = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../docs/operating.md");
-    let page = std::fs::read_to_string(path).expect("the page");
+/// Creates a temporary directory in which the manual's paths to sample files resolve, as in the repository root.
+pub fn working_directory() -> TempDir {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    for name in ["benches", "docs", "tests"] {
+        std::os::unix::fs::symlink(root().join(name), directory.path().join(name))
+            .expect("a writable directory");
+    }
+    directory
+}
+
+fn root() -> PathBuf {
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..")
+}
+
+fn section_of_page(page: &str, section: &str) -> String {
+    let text = std::fs::read_to_string(root().join(page)).expect("the page exists");
     let heading = format!("\n## {section}\n");
-    let (_, rest) = page.split_once(&heading).unwrap_or_else(|| panic!("no section {section}"));
+    let (_, rest) = text.split_once(&heading).unwrap_or_else(|| panic!("no section {section}"));
     rest.split("\n## ").next().unwrap_or_default().to_owned()
 }
 
+fn with_free_ports(script: &str) -> String {
+    let mut ports = BTreeMap::new();
+    let is_separator = |character: char| !character.is_ascii_alphanumeric();
+    let replace = |token: &str| {
+        let word = token.trim_end_matches(is_separator);
+        match word.parse().ok().filter(|port| MANUAL_PORTS.contains(port)) {
+            Some(port) => {
+                token.replace(word, &ports.entry(port).or_insert_with(free_port).to_string())
+            }
+            None => token.to_owned(),
+        }
+    };
+    script.split_inclusive(is_separator).map(replace).collect()
+}
+
 fn script(text: &str) -> String {
-    let mut script = String::from("set -e\n");
-    for line in text.lines().filter_map(|line| line.strip_prefix("$ ")) {
+    // The default HTTP port is replaced like any other, so two servers that both use it conflict, as for a reader.
+    let mut script = String::from("set -e\nexport ROTABASE_HTTP=127.0.0.1:7480\n");
+    let lines = text.lines();
+    for line in lines.filter_map(|line| line.strip_prefix("$ ").or(line.strip_prefix("> "))) {
         script.push_str(line);
         script.push('\n');
         if line.contains("rotabase start") {
-            // Whoever types is slower than a node starts, and sees when it does not.
+            // A reader waits for the server to start before typing the next command.
             let log = line.split("> ").nth(1).and_then(|it| it.split(' ').next()).expect("a log");
             script.extend(["until grep -q port= ", log, "; do kill -0 $!; sleep 0.1; done\n"]);
         }

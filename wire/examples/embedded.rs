@@ -29,7 +29,7 @@ async fn main() -> Result<()> {
             );
         }
     }
-    // Everything that has happened, from the beginning; a running program would go on waiting for more.
+    // Subscribe from the first event. A long-running program would call `next` in a loop.
     let mut events = database.subscribe(&rotabase_engine::position::Positions::default());
     let first = events.next().await?;
     println!("{} entries with events so far, the first of shard {}", first.len(), first[0].shard);

@@ -1,7 +1,7 @@
 //! A log entry: the events of one batch of commands, as they are stored, replicated and fed.
 //!
 //! An entry is encoded once, when its commands have been decided, and never again: the same bytes go to the
-//! log, to the other voters and to the feed. `docs/format.md` draws them. The header has a checksum and so has
+//! log, to the other voters and to the feed. `docs/internals/format.md` draws them. The header has a checksum and so has
 //! each event, so that one event can be read, and trusted, without reading its neighbours.
 //!
 //! ```text

@@ -21,7 +21,7 @@ pub(super) fn given(row: &[Datum]) -> Vec<Option<Datum>> {
     row.iter().cloned().map(Some).collect()
 }
 
-/// Reads domain values out of a row, with the errors of sql.md.
+/// Reads domain values out of a row, with the errors of `docs/reference/errors.md`.
 #[derive(Clone, Copy)]
 pub(super) struct GivenRow<'a> {
     pub(super) table: &'static str,

@@ -26,7 +26,7 @@ struct Milliseconds {
 /// Builds openraft's configuration.
 ///
 /// Leader restore must be off: a leader that is restarted in its own term can hand out a log id twice, and
-/// then an acknowledged write is silently lost (`docs/decisions/0006-a-leader-is-elected-anew.md`).
+/// then an acknowledged write is silently lost (`docs/internals/decisions/0006-no-leader-restore.md`).
 pub fn raft_config(timing: Timing) -> Arc<Config> {
     let timing = match timing {
         Timing::Fast => Milliseconds {

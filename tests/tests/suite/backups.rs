@@ -1,4 +1,4 @@
-//! Backups, restores to an instant, and databases that are made of what is left; the walks of `docs/operating.md` among them.
+//! Backups, restores to an instant, and databases that are made of what is left; includes the manual's walkthroughs.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -70,30 +70,29 @@ fn change(server: &Server, name: &str) {
     server.psql(&script).expect_success();
 }
 
-fn walked(section: &str, ports: &[u16]) {
-    let Walked { printed, logs } = walk(section, ports);
+fn walked(page: &str, section: &str) {
+    let Walked { printed, logs } = walk(page, section);
     assert!(printed.success, "{section}: {}\n{}\n{logs}", printed.out, printed.err);
 }
 
 #[test]
 fn the_page_leads_to_a_backup_and_back() {
-    walked("Backups", &[7432, 7532]);
+    walked("docs/operations/backup.md", "Back up and restore");
 }
 
 #[test]
 fn the_page_brings_a_deleted_rotation_back() {
-    walked("A rotation that was deleted by mistake", &[7432, 7532]);
+    walked("docs/operations/recovery.md", "Copy deleted rows from a backup");
 }
 
 #[test]
 fn the_page_makes_a_database_of_a_replica() {
-    walked("When a database is lost", &[7432, 7532, 7632]);
+    walked("docs/operations/recovery.md", "Promote a read replica");
 }
 
 #[test]
 fn the_page_goes_on_with_one_node_of_three() {
-    let ports = [7432, 7433, 7442, 7443, 7452, 7453, 7480, 7490, 7500, 7552];
-    walked("When a majority of a cluster is lost", &ports);
+    walked("docs/operations/recovery.md", "Recover from quorum loss");
 }
 
 /// Each relation is as it was at the instant, and the log has its places and versions.

@@ -187,11 +187,10 @@ fn a_database_alone_becomes_the_first_node_and_a_lost_node_is_replaced() {
     assert_eq!(shown(cluster.node(3)), shown(cluster.node(1)));
 }
 
-/// The commands of the walk-through in `docs/operating.md`, with ports that are free here.
+/// The commands of the walk-through in `docs/operations/clusters.md`, with ports that are free here.
 #[test]
 fn the_walk_through_works() {
-    let ports = [7432, 7433, 7480, 7442, 7443, 7490, 7452, 7453, 7500, 7462, 7463, 7510];
-    let Walked { printed, logs } = walk("A cluster of three nodes", &ports);
+    let Walked { printed, logs } = walk("docs/operations/clusters.md", "Run three nodes");
     assert!(printed.success, "{printed:?}\n{logs}");
     assert!(printed.out.contains("connected") && printed.out.contains("FRA"), "{printed:?}");
 }

@@ -1,4 +1,4 @@
-//! The schedule as foreign tables of a PostgreSQL 15: the statements of `docs/clients.md`, as they stand there.
+//! The schedule as foreign tables of a PostgreSQL 15: the statements of `docs/guide/foreign-tables.md`, as they stand there.
 
 use std::path::Path;
 
@@ -13,7 +13,8 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
 /// The SQL of the page, one block after the other.
 fn blocks(server: &Server) -> Vec<String> {
     let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
-    let page = std::fs::read_to_string(Path::new(&root).join("../docs/clients.md")).unwrap();
+    let page =
+        std::fs::read_to_string(Path::new(&root).join("../docs/guide/foreign-tables.md")).unwrap();
     let port = format!("port '{}'", server.port);
     let blocks = page.split("```sql\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     blocks.map(|block| block.replace("port '7432'", &port)).collect()

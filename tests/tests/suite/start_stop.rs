@@ -215,7 +215,7 @@ async fn sessions_that_there_are_follow() {
 /// The commands of the page's section on security, as they stand there.
 #[test]
 fn the_way_to_a_server_that_others_may_reach_works() {
-    let Walked { printed, logs } = walk("Security", &[7432]);
+    let Walked { printed, logs } = walk("docs/operations/security.md", "Secure a server");
     assert!(printed.success, "{printed:?}\n{logs}");
     let looked = printed.out.trim_end().ends_with("count \n-------\n     0\n(1 row)");
     assert!(looked && logs.contains("opened the database"), "{printed:?}\n{logs}");

@@ -1,5 +1,5 @@
 //! The one table from what the layers below answer to what a client is told: SQLSTATE, message, detail, hint.
-//! It agrees with `docs/sql.md`.
+//! It agrees with `docs/reference/errors.md`.
 
 use std::fmt::Write as _;
 

@@ -1,6 +1,6 @@
 //! The stored forms of the schedule: ids, events and states as bytes.
 //!
-//! Domain types know nothing of their stored form, so a refactoring never changes it. `docs/format.md` draws
+//! Domain types know nothing of their stored form, so a refactoring never changes it. `docs/internals/format.md` draws
 //! it; `tests/golden/` holds each version of each event for ever. Decoding trusts nothing: any bytes give a
 //! value or an error.
 

@@ -1,4 +1,4 @@
-//! The everyday jobs of planners, each done as a planner does it. How much it may take of her is in `docs/console.md`.
+//! The everyday jobs of planners, each done as a planner does it. `docs/guide/console.md` lists them.
 
 use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;

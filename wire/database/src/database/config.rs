@@ -37,7 +37,7 @@ pub fn is_database_name(name: &str) -> bool {
 pub const HISTORY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The shards that a database of one node gets when nothing else is said: whatever happens at once is one entry then
-/// (`docs/decisions/0019-one-shard-for-one-node.md`).
+/// (`docs/internals/decisions/0019-one-shard-for-one-node.md`).
 pub const SHARDS_OF_ONE_NODE: u16 = 1;
 
 /// The shards that a cluster gets when nothing else is said: enough to be led by several nodes evenly.

@@ -1,0 +1,10 @@
+//! Checks the README and the manual against the repository and the built server.
+//!
+//! With `UPDATE_MANUAL=1`, the tests rewrite stale example output and reference tables instead of failing.
+
+mod examples;
+mod links;
+mod page;
+mod programs;
+mod reference;
+mod walkthroughs;

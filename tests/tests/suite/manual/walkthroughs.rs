@@ -1,0 +1,34 @@
+//! Runs shell walkthroughs of the manual. `backups.rs`, `cluster.rs` and `start_stop.rs` run the others.
+
+use rotabase_tests::walk::{Walked, walk};
+
+/// Runs a walkthrough and returns its standard output.
+fn run(page: &str, section: &str) -> String {
+    let Walked { printed, logs } = walk(page, section);
+    assert!(printed.success, "{page}: {}\n{}\n{logs}", printed.out, printed.err);
+    printed.out
+}
+
+#[test]
+fn three_nodes_start_with_tls() {
+    let output = run("docs/operations/security.md", "Set up three nodes with TLS");
+    assert!(output.ends_with("FRA\n"), "{output}");
+}
+
+#[test]
+fn a_read_replica_serves_the_primarys_rows() {
+    let output = run("docs/operations/replicas.md", "Start a replica");
+    assert!(output.ends_with("FRA|t\n"), "{output}");
+}
+
+#[test]
+fn a_point_in_time_restore_omits_later_changes() {
+    let output = run("docs/operations/backup.md", "Restore to a point in time");
+    assert!(output.ends_with("\nFRA\n"), "{output}");
+}
+
+#[test]
+fn pgbench_runs_the_shipped_scripts() {
+    let output = run("docs/guide/load-testing.md", "Run pgbench");
+    assert_eq!(output.matches("number of failed transactions: 0 ").count(), 4, "{output}");
+}
