@@ -1,4 +1,4 @@
-//! Model-based tests: random statements run against a server and against an in-memory model of `docs/sql.md`.
+//! Model-based tests: random statements run against a server and against an in-memory model of the manual.
 //!
 //! ```text
 //! generator ──▶ statement ──┬──▶ sql ──▶ client ──▶ server ──▶ outcome, tables, violations ──┬──▶ must be equal
