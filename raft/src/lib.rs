@@ -65,5 +65,6 @@ pub use row_locks::{LockError, Row, RowLock};
 pub use shard::ShardStatus;
 pub use storage::committed_end::committed_end;
 pub use storage::directory::DirectoryStore;
+pub use transactions::key_locks::KeyLocks;
 pub use transactions::write::{PIECE_REQUESTS_MAX, Write};
 pub use transport::{router, simulated};

@@ -135,6 +135,11 @@ impl<D: Domain> Attempts<D> {
         self.seized
     }
 
+    /// Whether a part that an earlier leader prepared still waits for its outcome.
+    pub(super) fn has_recovered(&self) -> bool {
+        self.prepared.values().any(|part| matches!(part.prepares, Prepares::Recovered(_)))
+    }
+
     fn knows(&self, attempt: Attempt) -> bool {
         self.prepared.contains_key(&attempt)
             || self.held.contains_key(&attempt)

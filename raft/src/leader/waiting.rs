@@ -39,6 +39,12 @@ impl<D: Domain> LeaderTask<D> {
             *pending = None;
             return true;
         }
+        // A recovered part may be committed already, and has lost its key fences. Barriers and probes wait for its outcome.
+        let is_barrier = !*nowait && requests.iter().all(|request| request.command.is_none());
+        if is_barrier && self.attempts.has_recovered() {
+            *pending = None;
+            return true;
+        }
         if reservations.is_empty() {
             return false;
         }

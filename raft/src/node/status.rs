@@ -72,7 +72,7 @@ impl<D: Domain> Node<D> {
     }
 
     /// Returns when this machine has not reached some leader for so long without a break.
-    pub(crate) async fn cut_off_for(&self, patience: Duration) {
+    pub async fn cut_off_for(&self, patience: Duration) {
         let mut cut_off = Duration::ZERO;
         while cut_off < patience {
             tokio::time::sleep(CUT_OFF_LOOK).await;

@@ -48,6 +48,8 @@ pub struct Write<D: Domain> {
     held: Vec<D::Id>,
     /// The rows that it has locked with them.
     rows: Option<HeldRows<D>>,
+    /// Its turn in the queue for unique keys ([`crate::transactions::key_locks`]).
+    key_queue: Option<Box<Self>>,
     /// Whether it is refused, rather than waits, where others hold further aggregates.
     nowait: bool,
     stage: Stage,
@@ -121,6 +123,7 @@ impl<D: Domain> Write<D> {
             leaders: BTreeMap::new(),
             held: Vec::new(),
             rows: None,
+            key_queue: None,
             nowait: false,
             stage: Stage::New,
             attempt: None,
@@ -138,6 +141,35 @@ impl<D: Domain> Write<D> {
     /// The transaction that its events will belong to.
     pub fn transaction(&self) -> Uuid {
         self.transaction
+    }
+
+    /// The node that coordinates this write.
+    pub fn node(&self) -> &Node<D> {
+        &self.node
+    }
+
+    pub(super) fn id(&self) -> WriteId {
+        self.id
+    }
+
+    /// The leader that has decided commands of this write in a shard, if there are any.
+    pub(super) fn deciding_leader(&self, shard: ShardId) -> Option<&LeaderHandle<D>> {
+        self.shards.get(&shard).filter(|touched| touched.decided).and(self.leaders.get(&shard))
+    }
+
+    /// Waits for aggregates of one shard, and holds them until this write is dropped.
+    pub(super) async fn reserve_only(
+        &mut self,
+        shard: ShardId,
+        ids: Vec<D::Id>,
+    ) -> Result<(), WriteError<D>> {
+        self.open()?;
+        self.reserve(shard, ids, true).await
+    }
+
+    /// Keeps a turn in the key queue until this write's outcome is known.
+    pub(super) fn keep_until_ended(&mut self, key_queue: Self) {
+        self.key_queue = Some(Box::new(key_queue));
     }
 
     fn open(&mut self) -> Result<(), WriteError<D>> {
@@ -408,11 +440,11 @@ impl<D: Domain> Write<D> {
             // What is prepared already says who decides.
             deciding: self.shards.values().any(|held| held.prepared).then_some(first),
         };
-        let rows = self.rows.take();
+        let locks = (self.rows.take(), self.key_queue.take());
         let committed = crate::runtime::spawn(async move {
             let outcome = commit.run().await;
             // Whoever waits for them finds what was stored.
-            drop(rows);
+            drop(locks);
             outcome
         });
         let ended = async {

@@ -1,0 +1,160 @@
+//! Locks for keys that must be unique across all shards.
+//!
+//! No aggregate can enforce such a key, because two writes may add it to different aggregates. A write that introduces keys
+//! therefore takes one more step between its last decision and its commit:
+//!
+//! ```text
+//! decide all commands ──▶ queue ──▶ fence own shards ──▶ probe all shards ──▶ caller looks the keys up ──▶ commit
+//! ```
+//!
+//! 1. **Queue.** The write waits in the first shard for its turn on the keys' buckets. The queue only provides fairness and
+//!    prevents deadlock. It is lost when that shard changes its leader, so safety does not depend on it.
+//! 2. **Fence.** The write reserves the buckets in every shard in which it has decided commands. A leader change loses the
+//!    fence together with those commands, unless they are prepared. A new leader answers no probe until such prepares are resolved.
+//! 3. **Probe.** The write waits in every other shard until no other write fences the buckets there. Every shard then
+//!    returns a position that covers all that it has proposed.
+//!
+//! Each write sets its fences before it probes. Of two writes with a common key, at least one therefore waits for the other's
+//! outcome, and finds the key when it reads up to the returned positions.
+//!
+//! Key locks are the last locks that a write takes, so their holders never wait for aggregates or rows. They are reservations
+//! of aggregates that have no events: they need no log entry and no message of their own.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use rotabase_engine::domain::Domain;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::{Position, Positions, ShardId};
+use uuid::Uuid;
+
+use super::write::Write;
+use crate::error::WriteError;
+use crate::leader::reply::ShardAnswer;
+use crate::node::Node;
+use crate::remote::{LEADER_PATIENCE, LeaderHandle};
+use crate::request::Request;
+
+/// Keys share `2^BUCKET_BITS` locks, which bounds the locks of a bulk load. All nodes of a cluster must use the same value.
+const BUCKET_BITS: u32 = 10;
+
+/// The number of buckets.
+const BUCKETS: u32 = 1 << BUCKET_BITS;
+
+/// The shard whose leader keeps the queue.
+const QUEUE_SHARD: ShardId = ShardId(0);
+
+/// How long fences and probes may take. Two writes wait for each other's fences only after the queue was lost. This timeout
+/// ends such a deadlock, and the caller retries as after any leader change.
+const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The locks that cover a set of keys.
+#[derive(Debug)]
+pub struct KeyLocks<D: Domain> {
+    queue: Vec<D::Id>,
+    fences: Vec<D::Id>,
+}
+
+impl<D: Domain> KeyLocks<D> {
+    /// Returns the locks for keys, or for 128-bit hashes of longer keys.
+    ///
+    /// `lock_id` maps a lock's number to an aggregate that never has events. It must be the same function on every node.
+    pub fn new(keys: impl IntoIterator<Item = u128>, lock_id: fn(u32) -> D::Id) -> Self {
+        let mut buckets = BTreeSet::new();
+        for key in keys {
+            if buckets.insert(bucket_of(key)) && u32::try_from(buckets.len()) == Ok(BUCKETS) {
+                break;
+            }
+        }
+        let ids = |first: u32| buckets.iter().map(|bucket| lock_id(first + bucket)).collect();
+        Self { queue: ids(0), fences: ids(BUCKETS) }
+    }
+}
+
+/// Fibonacci hashing (Knuth, The Art of Computer Programming, volume 3, 6.4), which spreads consecutive keys evenly.
+fn bucket_of(key: u128) -> u32 {
+    let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
+    u32::try_from(hash >> (u128::BITS - BUCKET_BITS)).expect("a bucket has few bits")
+}
+
+impl<D: Domain> Write<D> {
+    /// Locks the keys that this write introduces, until the write ends. Call it once, after the last [`Write::decide`].
+    ///
+    /// Any other write that has locked one of the keys and commits before this one is covered by the returned positions.
+    /// The caller must read up to them, and drop this write if a key exists there.
+    pub async fn lock_keys(&mut self, locks: KeyLocks<D>) -> Result<Positions, WriteError<D>> {
+        // The queue has its own write id. A write that holds aggregates may overtake waiters, which would starve bulk loads.
+        let mut queue = self.node().begin(Metadata::default());
+        queue.reserve_only(QUEUE_SHARD, locks.queue).await?;
+        self.keep_until_ended(queue);
+        let fenced = tokio::time::timeout(FENCE_TIMEOUT, self.fence_and_probe(&locks.fences)).await;
+        fenced.unwrap_or(Err(WriteError::Unavailable { shard: QUEUE_SHARD }))
+    }
+
+    async fn fence_and_probe(&self, fences: &[D::Id]) -> Result<Positions, WriteError<D>> {
+        let node = self.node();
+        let shards = || (0..node.shards()).map(ShardId);
+        let own = shards().filter_map(|shard| self.deciding_leader(shard));
+        try_join_all(own.map(|leader| leader.reserve(self.id(), fences.to_vec(), true))).await?;
+        let probes = shards().map(|shard| {
+            let is_fenced = self.deciding_leader(shard).is_some();
+            probe(node, shard, if is_fenced { &[] } else { fences })
+        });
+        let mut positions = Positions::start(node.shards());
+        for (shard, position) in shards().zip(try_join_all(probes).await?) {
+            positions.advance(shard, position);
+        }
+        Ok(positions)
+    }
+}
+
+/// Waits until no write holds one of the fences in a shard. Returns a position that covers all earlier proposals there.
+async fn probe<D: Domain>(
+    node: &Node<D>,
+    shard: ShardId,
+    fences: &[D::Id],
+) -> Result<Position, WriteError<D>> {
+    let request = |id: &D::Id| Request { id: id.clone(), expected_version: None, command: None };
+    let statement = (fences.iter().map(request).collect(), Metadata::default(), Uuid::nil());
+    let until = tokio::time::Instant::now() + LEADER_PATIENCE;
+    let outcome = match node.inner.find_leader(shard, until).await? {
+        LeaderHandle::Local(_) => {
+            match node.execute_in(shard, statement, FENCE_TIMEOUT.into(), false).await {
+                Ok(ShardAnswer::Done(outcome)) => outcome.map(Some),
+                Ok(ShardAnswer::TooLong(..)) => Ok(None),
+                Err(error) => Err(error),
+            }
+        }
+        LeaderHandle::Remote(leader) => {
+            leader.execute(&statement, FENCE_TIMEOUT.into(), false).await
+        }
+    };
+    match outcome {
+        Ok(Some(outcome)) => Ok(Position::end_of(outcome.positions.get(shard).index())),
+        Ok(None) => Err(WriteError::TooLarge),
+        // A probe stores nothing, so the write can be retried whatever became of it.
+        Err(WriteError::OutcomeUnknown | WriteError::Deadline) => {
+            Err(WriteError::Unavailable { shard })
+        }
+        Err(error) => Err(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_keeps_its_bucket_across_releases() {
+        assert_eq!([0, 1, 2, 1 << 64, 1 << 127].map(bucket_of), [0, 632, 241, 974, 512]);
+    }
+
+    #[test]
+    fn consecutive_keys_use_different_buckets() {
+        for shift in [0, 22, 54, 64] {
+            let buckets: BTreeSet<u32> = (0..64).map(|key| bucket_of(key << shift)).collect();
+            assert!(buckets.len() >= 60, "{} buckets for shift {shift}", buckets.len());
+        }
+    }
+}
