@@ -12,6 +12,7 @@ use super::flown::{Ends, FlownRotation, encode_keys};
 use super::fold::designators::Sharing;
 use super::history;
 use super::key::{Key, is_step, table};
+use super::leg_ids::HiddenLeg;
 use super::lookup::rotation_legs;
 use super::recompute::{all, maintained, recomputed};
 use super::row::{AirplaneRow, LegRow, RotationLeg, RotationRow};
@@ -36,6 +37,25 @@ impl Report {
     /// Whether everything is as it should be.
     pub fn is_clean(&self) -> bool {
         self.findings_count == 0
+    }
+
+    /// Adds a finding for each leg that is hidden by another leg with its id. The projections are right in that case, but the
+    /// log violates the primary key.
+    pub fn add_duplicate_leg_ids(&mut self, snapshot: &Snapshot) -> Result<()> {
+        let describe = |row: &LegRow| {
+            let designator = row.leg.designator;
+            let place = row.rotation().map_or("open".to_owned(), |it| format!("rotation {it}"));
+            format!("leg {designator} of {} ({place})", designator.day_of_origin)
+        };
+        for HiddenLeg { hidden, visible } in snapshot.hidden_legs(usize::MAX)? {
+            self.add(|| {
+                let (id, hidden, visible) = (hidden.leg.id, describe(&hidden), describe(&visible));
+                format!(
+                    "duplicate leg id {id}: {hidden} is hidden by {visible}; start the server to give it a new id"
+                )
+            });
+        }
+        Ok(())
     }
 
     fn add(&mut self, finding: impl FnOnce() -> String) {

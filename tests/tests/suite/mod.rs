@@ -69,6 +69,7 @@ mod transactions_clashes;
 mod transactions_random;
 mod transactions_shown;
 mod undo;
+mod unique_leg_ids;
 mod verdicts;
 mod watching;
 mod weekly;

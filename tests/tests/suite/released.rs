@@ -13,7 +13,7 @@ fn archives() -> std::path::PathBuf {
     Path::new(&tests).join("data/released")
 }
 
-fn unpack(archive: &str, to: &Path) {
+pub(super) fn unpack(archive: &str, to: &Path) {
     let archive = archives().join(archive);
     let status = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(to).status();
     assert!(status.expect("tar is there").success());

@@ -30,6 +30,7 @@ pub mod database;
 pub mod definitions;
 pub mod env;
 pub mod health;
+mod leg_ids;
 pub mod metrics;
 pub mod replica;
 pub mod roles;

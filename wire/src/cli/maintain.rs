@@ -107,9 +107,13 @@ async fn verify_projections(
 ) -> Result<projection::Report, CliError> {
     let archive = archive_of(data)?;
     let config = DatabaseConfig { replica, archive, ..DatabaseConfig::new(data) };
-    let database = Database::open_with(config).await?;
+    let database = Database::open_for_inspection(config).await?;
     let snapshot = database.projections().snapshot();
-    let checked = tokio::task::spawn_blocking(move || projection::verify(&snapshot)).await;
+    let checked = tokio::task::spawn_blocking(move || {
+        let mut report = projection::verify(&snapshot)?;
+        report.add_duplicate_leg_ids(&snapshot).map(|()| report)
+    });
+    let checked = checked.await;
     database.close().await;
     Ok(checked.map_err(|error| CliError::Stopped(error.to_string()))?.map_err(SqlError::from)?)
 }

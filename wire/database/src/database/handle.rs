@@ -165,7 +165,8 @@ impl Database {
         requests: Vec<Request<Schedule>>,
         metadata: Metadata,
     ) -> std::result::Result<Outcome, WriteError<Schedule>> {
-        let outcome = self.shared.node.execute(requests, metadata, COMMAND_DEADLINE).await?;
+        let (store, patience) = ((self.node(), &**self.projections()), COMMAND_DEADLINE.into());
+        let outcome = crate::leg_ids::execute(store, requests, metadata, patience, false).await?;
         self.shared.acknowledged.note(&outcome.positions);
         Ok(outcome)
     }

@@ -20,7 +20,7 @@ use rotabase_queries::projection::{ProjectionOptions, Projections, Retention, de
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::router::Router;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
 use super::config::{DatabaseConfig, QUERIES_MAX};
 use super::files::{
@@ -58,6 +58,13 @@ impl Database {
 
     /// Opens a database with a configuration.
     pub async fn open_with(config: DatabaseConfig) -> Result<Self> {
+        let database = Self::opening(config).await?;
+        crate::leg_ids::repair::start(&database).await;
+        Ok(database)
+    }
+
+    /// Opens a database without repairing the duplicate leg ids of older releases, so that they can be reported.
+    pub async fn open_for_inspection(config: DatabaseConfig) -> Result<Self> {
         Self::opening(config).await
     }
 
@@ -145,7 +152,7 @@ impl Database {
             membership,
             following: Mutex::default(),
             tasks: Mutex::default(),
-            stop: tokio::sync::watch::Sender::new(false),
+            stop: watch::Sender::new(false),
             projections,
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
             spill_reserve: are_on_one_disk(&std::env::temp_dir(), &config.path)
@@ -192,17 +199,15 @@ impl Database {
 
     /// Begins what goes on by itself beside the node: it ends with it.
     fn note_and_archive(&self) {
-        let stop = || self.shared.stop.subscribe();
         if self.shared.replica.is_some() || self.shared.membership.is_some() {
-            let noting = crate::backup::complete::note(self.clone(), stop());
-            self.shared.tasks.lock().push(tokio::spawn(noting));
+            self.spawn_task(crate::backup::complete::note);
         }
         let archive = self.shared.archive.clone();
         if let (Some(archive), Some(options)) = (archive, self.shared.config.archive.clone()) {
             let log = Arc::clone(&self.shared.log);
-            let archiving =
-                crate::backup::archive::run(self.clone(), log, archive, options, stop());
-            self.shared.tasks.lock().push(tokio::spawn(archiving));
+            self.spawn_task(|database, stop| {
+                crate::backup::archive::run(database, log, archive, options, stop)
+            });
         }
     }
 
@@ -218,6 +223,15 @@ impl Database {
             settle_later(self);
         }
         Ok(())
+    }
+
+    /// Spawns a background task. [`Database::close`] signals the task through its argument and waits for it.
+    pub(crate) fn spawn_task<F>(&self, task: impl FnOnce(Self, watch::Receiver<bool>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let task = tokio::spawn(task(self.clone(), self.shared.stop.subscribe()));
+        self.shared.tasks.lock().push(task);
     }
 
     /// Finishes what was begun, writes what is cached and closes the files.

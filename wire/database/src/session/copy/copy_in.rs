@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::projection::{LegIdChanges, Snapshot};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_raft::remote::Moves;
@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use super::input::{Converter, Output, ReadRows};
 use super::progress::Entry;
 use super::spool::{Spool, Spooled};
+use crate::leg_ids::{self, LegIdSource};
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{CopyInFormat, Notice, Severity};
@@ -57,6 +58,8 @@ pub(crate) struct Chunk {
     pub(crate) requests: Vec<Request<Schedule>>,
     /// For each request the line that it came from.
     pub(crate) lines: Vec<u64>,
+    /// Where the ids of the legs that the requests insert come from.
+    pub(crate) leg_ids: LegIdSource,
 }
 
 impl CopyIn {
@@ -111,6 +114,8 @@ pub(crate) fn copy_from(access: &Access, copy: &CopyFrom) -> Result<(CopyIn, Cop
 enum Unstored {
     /// A leadership has moved: nothing was stored, and whoever leads next may do it.
     Moved(SqlError),
+    /// Another write has taken a leg id that the COPY found free. Reading the input again finds that leg.
+    Raced(SqlError),
     Failed(SqlError),
 }
 
@@ -127,7 +132,7 @@ pub(crate) async fn finish_copy(
     statement: &running::Statement,
 ) -> Result<String> {
     let spooled = spool.complete()?;
-    let mut moves = Moves::default();
+    let (mut moves, mut attempts) = (Moves::default(), 0);
     let ReadRows { rows, notices } = loop {
         let input = Input::read(access, &copy, (&spooled, &entry), statement).await?;
         let stored = match access.transaction.block() {
@@ -139,7 +144,8 @@ pub(crate) async fn finish_copy(
             // All of it begins anew: the schedule may have changed since.
             Err(Unstored::Moved(_))
                 if statement.wait(moves.wait(access.database.node())).await? => {}
-            Err(Unstored::Moved(error) | Unstored::Failed(error)) => {
+            Err(Unstored::Raced(_)) if attempts < ATTEMPTS_MAX => attempts += 1,
+            Err(Unstored::Moved(error) | Unstored::Raced(error) | Unstored::Failed(error)) => {
                 let error = match copy.options.on_conflict {
                     CopyConflict::Refuse => error,
                     CopyConflict::Update | CopyConflict::Ignore => raced(error),
@@ -189,7 +195,7 @@ pub(crate) async fn store_planned(
                 attempts += 1;
                 access.visibility.note_heard_of_others();
             }
-            Err(Unstored::Moved(error) | Unstored::Failed(error)) => {
+            Err(Unstored::Moved(error) | Unstored::Raced(error) | Unstored::Failed(error)) => {
                 return Err(statement.explain(error));
             }
         }
@@ -210,6 +216,7 @@ async fn decide_and_store(
     let mut write = access.database.node().begin(access.metadata());
     let mut refused = None;
     let mut stored_something = false;
+    let (mut ids, mut id_source) = (LegIdChanges::default(), LegIdSource::Generated);
     while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
         if refused.is_some() || chunk.requests.is_empty() {
             // The rest is read for its own errors only.
@@ -219,6 +226,10 @@ async fn decide_and_store(
         if let Err(error) = access.look_for_time_zones(&chunk.requests) {
             refused = Some(error);
             continue;
+        }
+        if chunk.leg_ids.needs_check() {
+            id_source = chunk.leg_ids;
+            leg_ids::note_requests(&mut ids, &chunk.requests);
         }
         match write.decide(chunk.requests, CHUNK_DEADLINE).await {
             Ok(_) => moves.get_on(),
@@ -235,7 +246,14 @@ async fn decide_and_store(
         return Err(error.into());
     }
     if stored_something {
-        let stored = write.commit(COMMIT_DEADLINE).await;
+        let checked = leg_ids::check(&mut write, access.database.projections(), ids);
+        let stored = match statement.wait(checked).await? {
+            Ok(()) => write.commit(COMMIT_DEADLINE).await,
+            Err(error) if leg_ids::is_taken(&error) && id_source == LegIdSource::FoundFree => {
+                return Err(Unstored::Raced(raced(sqlstate::write_error(error))));
+            }
+            Err(error) => Err(error),
+        };
         let outcome = stored.map_err(|error| {
             let is_moved = moves.explain(&error);
             let error = sqlstate::write_error(error);
@@ -257,7 +275,8 @@ async fn decide_in_block(
         if refused.is_some() || chunk.requests.is_empty() {
             continue;
         }
-        refused = match send(access, chunk.requests, statement.timeout(), false).await {
+        let sent = send(access, chunk.requests, statement.timeout(), false, chunk.leg_ids);
+        refused = match sent.await {
             Ok(_) => None,
             Err(Undecided::Write(error)) => Some(with_line(error, input.table, &chunk.lines)),
             Err(error @ Undecided::Block(_)) => Some(error.into_sql_error(statement)),

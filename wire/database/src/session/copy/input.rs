@@ -34,6 +34,7 @@ use super::remarks::{Airports, Doubtful, is_ambiguous_date};
 use super::rotations::{self, LegRotations};
 use super::spool::disk_error;
 use super::table::{TableRows, layouts};
+use crate::leg_ids::LegIdSource;
 use crate::session::access::Access;
 use crate::session::api::{Notice, Severity};
 use crate::session::read::{exec_context, newest_snapshot};
@@ -64,7 +65,7 @@ struct Records {
 /// Reads a COPY's input.
 pub(crate) struct Converter {
     pub(super) copy: CopyFrom,
-    output: Output,
+    pub(super) output: Output,
     settings: Arc<Settings>,
     now: i64,
     pub(super) snapshot: Snapshot,
@@ -92,6 +93,8 @@ pub(crate) struct Output {
     notices: Vec<Notice>,
     /// Where the legs of the input depart and arrive.
     airports: Airports,
+    /// Where the ids of the legs come from, in the commands that are sent from now on.
+    pub(super) leg_ids: LegIdSource,
 }
 
 impl Output {
@@ -103,6 +106,7 @@ impl Output {
             more_faults: 0,
             notices: Vec::new(),
             airports: Airports::default(),
+            leg_ids: LegIdSource::Generated,
         }
     }
 
@@ -148,7 +152,7 @@ impl Output {
     }
 
     fn flush(&mut self) -> Result<()> {
-        let chunk = std::mem::take(&mut self.chunk);
+        let chunk = Chunk { leg_ids: self.leg_ids, ..std::mem::take(&mut self.chunk) };
         // The session has ended the statement: there is nobody to tell.
         self.chunks.blocking_send(chunk).map_err(|_| {
             SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")

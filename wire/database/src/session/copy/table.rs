@@ -15,6 +15,7 @@ use rotabase_queries::tables::{
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use rotabase_raft::{Request, WriteError};
+use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::AirplaneRotations;
 use super::existing::Existing;
@@ -22,6 +23,7 @@ use super::heading::Shape;
 use super::input::Converter;
 use super::record::Record;
 use super::remarks::{self, Doubtful, MINUTES_HINT};
+use crate::leg_ids::LegIdSource;
 use crate::sqlstate::write_error;
 
 /// The columns that a row may have where neither the statement nor a header names them, told apart by their number: what
@@ -68,13 +70,15 @@ pub(super) struct TableRows {
     /// Legs that come to stand elsewhere, each with its line: they may take each other's places, so that the last one has
     /// to be known before the first can be moved.
     moved: Vec<(u64, CommandRequests)>,
+    /// The leg ids of the lines so far.
+    leg_ids: FxHashSet<LegId>,
     /// Rows of `airplane_rotations`, which are looked at together.
     flown: Option<AirplaneRotations>,
 }
 
-/// The legs that may come to stand elsewhere: no transaction can hold the commands of more
+/// The number of legs that a COPY keeps track of. No transaction can hold the commands of more
 /// ([`rotabase_raft::node::STATEMENT_BYTES_MAX`]).
-const MOVED_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
+const LEGS_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
 
 /// What a field of a row is.
 struct Field {
@@ -126,6 +130,7 @@ impl TableRows {
             existing: existing.map(|it| Existing::new(Arc::clone(table), target, it, action)),
             flown: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
             moved: Vec::new(),
+            leg_ids: FxHashSet::default(),
         })
     }
 
@@ -162,10 +167,8 @@ impl TableRows {
         let is_looked_at = self.existing.is_some();
         let mut new_id = || converter.new_id();
         let mut change = command::insert(self.target, &row, is_looked_at, &mut new_id)?;
-        if let (Target::Legs, None, Some(Some(Datum::Uuid(id)))) =
-            (self.target, &self.existing, row.first())
-        {
-            refuse_known_leg(converter, *id)?;
+        if let (Target::Legs, Some(Datum::Uuid(id))) = (self.target, &row[legs::ID]) {
+            self.note_leg_id(converter, LegId(*id))?;
         }
         if let Some(existing) = &mut self.existing {
             match existing.resolve(record.line, said.as_deref().unwrap_or(&row), change)? {
@@ -177,7 +180,7 @@ impl TableRows {
             self.look_at_ground_time(record, layout, column, row[column].as_ref());
         }
         if self.existing.is_some() && self.target == Target::Legs && moves_legs(&change.requests) {
-            if self.moved.len() >= MOVED_MAX {
+            if self.moved.len() >= LEGS_MAX {
                 return Err(write_error(WriteError::TooLarge));
             }
             self.moved.push((record.line, change.requests));
@@ -186,6 +189,23 @@ impl TableRows {
         let requests = change.requests.into_iter().map(|it| Request::new(it.id, it.command));
         converter.send(record.line, requests)?;
         Ok(true)
+    }
+
+    /// Records that the input gives a leg's id. Without `ON_CONFLICT`, rejects an id that exists or occurs in an earlier line.
+    /// Concurrent writes are checked later ([`crate::leg_ids`]).
+    fn note_leg_id(&mut self, converter: &mut Converter, id: LegId) -> Result<()> {
+        if self.existing.is_some() {
+            converter.output.leg_ids = LegIdSource::FoundFree;
+            return Ok(());
+        }
+        converter.output.leg_ids = LegIdSource::Client;
+        if self.leg_ids.len() >= LEGS_MAX {
+            return Err(write_error(WriteError::TooLarge));
+        }
+        if !self.leg_ids.insert(id) || converter.snapshot.leg(id)?.is_some() {
+            return Err(crate::sqlstate::refused(&Refusal::LegExists(id)));
+        }
+        Ok(())
     }
 
     /// Hands over the commands of the legs that come to stand elsewhere.
@@ -269,13 +289,4 @@ fn value(converter: &Converter, record: &Record, at: usize, field: &Field) -> Re
         return Ok(Datum::Null);
     }
     converter.value(record, at, field.ty)
-}
-
-/// A leg's id has to be unique over all aggregates, which no aggregate can see.
-fn refuse_known_leg(converter: &Converter, id: uuid::Uuid) -> Result<()> {
-    let id = LegId(id);
-    match converter.snapshot.leg(id)? {
-        Some(_) => Err(crate::sqlstate::refused(&Refusal::LegExists(id))),
-        None => Ok(()),
-    }
 }

@@ -12,11 +12,12 @@ use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::projection::{LegIdChanges, Snapshot};
 use rotabase_queries::tables::CommandRequest;
 use rotabase_raft::{Computed, PIECE_REQUESTS_MAX, Request, Subject, Unstored, Write, WriteError};
 use uuid::Uuid;
 
+use crate::leg_ids::{self, LegIdSource};
 use crate::session::access::Access;
 use crate::session::read::{blocking, lock_wait_ended, newest_snapshot};
 use crate::session::running;
@@ -89,7 +90,9 @@ impl<T: Send + 'static> Procedure<'_, T> {
         let Self { access, statement, undoes, .. } = self;
         let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
         let events = access.transaction.block().map_or(0, Block::events);
-        let sent = send(access, requests, statement.timeout(), true).await;
+        // Only an undo brings legs back under their former ids.
+        let ids = if undoes.is_empty() { LegIdSource::Generated } else { LegIdSource::FoundFree };
+        let sent = send(access, requests, statement.timeout(), true, ids).await;
         sent.map_err(|error| error.into_sql_error(statement))?;
         if let Some(block) = access.transaction.block_mut() {
             block.note_undone(events, undoes);
@@ -105,6 +108,10 @@ impl<T: Send + 'static> Procedure<'_, T> {
     ) -> Ended<()> {
         let subject = |it: &CommandRequest| (it.id, Schedule::changed_part(&it.command));
         let subjects: Vec<Subject<Schedule>> = commands.iter().map(subject).collect();
+        let mut ids = LegIdChanges::default();
+        for request in &commands {
+            ids.note_command(&request.command);
+        }
         let mut commands = commands.into_iter();
         loop {
             let piece = commands.by_ref().take(PIECE_REQUESTS_MAX);
@@ -125,6 +132,12 @@ impl<T: Send + 'static> Procedure<'_, T> {
                 ) => return Err(Unstored::Late(subjects)),
                 Err(error) => return Err(unstored(error)),
             }
+        }
+        let checked = leg_ids::check(&mut write, self.access.database.projections(), ids);
+        match self.statement.wait(checked).await.map_err(Unstored::Failed)? {
+            Ok(()) => {}
+            Err(error) if leg_ids::is_taken(&error) => return Err(Unstored::Late(subjects)),
+            Err(error) => return Err(unstored(error)),
         }
         self.statement.check().map_err(Unstored::Failed)?;
         let outcome = write.commit(STORE_DEADLINE).await.map_err(unstored)?;

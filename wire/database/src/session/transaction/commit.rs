@@ -32,6 +32,7 @@ use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
 use uuid::Uuid;
 
 use super::block::{Block, Conflict, Finished, Pending, command_of};
+use super::new_leg_ids;
 use crate::session::access::Access;
 use crate::session::read::{blocking, lock_rows};
 use crate::session::running;
@@ -96,7 +97,8 @@ pub(crate) async fn commit_block(
 ) -> Result<()> {
     let Some(mut finished) = block.finish() else { return Ok(()) };
     finished.adds_rotations &= access.all_know_planning();
-    match store_finished(access, &Arc::new(finished), statement).await {
+    let finished = Arc::new(finished);
+    match store_finished(access, &finished, statement).await {
         Ok(outcome) => {
             access.note_stored(&outcome);
             Ok(())
@@ -104,6 +106,7 @@ pub(crate) async fn commit_block(
         Err(error) => {
             if error.state == SqlState::SERIALIZATION_FAILURE {
                 see_what_was_faster(access, statement).await;
+                new_leg_ids::report_taken(access, &finished, statement).await?;
             }
             Err(error)
         }
@@ -160,7 +163,9 @@ async fn store_as_known(
     let node = access.database.node();
     let shard_of = |id: &AggregateId| node.shard_of(id);
     let requests = finished.as_known(&shard_of)?;
-    let alone = requests.len() <= STEP_REQUESTS_MAX && same_shard(&requests, &shard_of);
+    let alone = requests.len() <= STEP_REQUESTS_MAX
+        && same_shard(&requests, &shard_of)
+        && !finished.leg_ids.needs_check();
     if alone {
         // One entry of one log: the shard decides and stores it in one step.
         let patience = running::patience(statement.timeout());
@@ -174,7 +179,7 @@ async fn store_as_known(
     }
     let mut write = node.begin(finished.metadata(access));
     decide(&mut write, requests, moves, statement).await?;
-    store(write, moves, statement).await
+    store(access, finished, write, moves, statement).await
 }
 
 /// Stores a block if it does not conflict with what is there, whatever the versions.
@@ -209,7 +214,7 @@ async fn store_checked(
         let requests = finished.commands(indexes, |id| Ok(newest.version(id)?))?;
         decide(&mut write, requests, moves, statement).await?;
     }
-    store(write, moves, statement).await
+    store(access, finished, write, moves, statement).await
 }
 
 async fn decide(
@@ -223,12 +228,18 @@ async fn decide(
 }
 
 async fn store(
-    write: Write<Schedule>,
+    access: &Access,
+    finished: &Finished,
+    mut write: Write<Schedule>,
     moves: &mut Moves,
     statement: &running::Statement,
 ) -> Result<Outcome, Unstored> {
-    statement.check()?;
     moves.get_on();
+    if finished.leg_ids.needs_check() {
+        let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
+        checked.map_err(|error| unstored(error, moves, statement))?;
+    }
+    statement.check()?;
     // From here on it cannot be stopped: the client is told how it ended.
     let stored = write.commit(STORE_DEADLINE).await;
     stored.map_err(|error| unstored(error, moves, statement))

@@ -5,6 +5,7 @@ mod commit;
 mod control;
 mod current;
 mod modes;
+mod new_leg_ids;
 mod store;
 
 pub(crate) use current::{Status, Transaction};

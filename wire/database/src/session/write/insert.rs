@@ -18,6 +18,7 @@ use super::rows::{
 };
 use super::submit::{not_written, submit, submit_undecided, warn_of_ground_times};
 use super::target::target_of;
+use crate::leg_ids::LegIdSource;
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
@@ -90,7 +91,10 @@ fn new_rows(
     let is_looked_at = insert.returning.is_some() || names_legs(target, insert);
     let mut changes = insert_changes(access, target, rows, is_looked_at)?;
     let skips = insert.on_conflict.is_some();
-    drop_known_ids(access, target, insert, &mut changes, skips)?;
+    if names_legs(target, insert) {
+        changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
+        drop_known_ids(access, &mut changes, skips)?;
+    }
     if skips && access.parts.are_open() {
         drop_known_keys(access, target, &mut changes, context)?;
     }
@@ -115,7 +119,7 @@ async fn upsert(
     }
     refuse_repeated_keys(target, &rows)?;
     let (mut context, mut locked) = (context.clone(), Locked::new());
-    let changes = loop {
+    let mut changes = loop {
         let changes = upserted_rows(access, target, &conflict.action, &rows, &context)?;
         let again = locks_written(access)
             && lock_written(access, changes.locks(), &mut locked, &context.snapshot, statement)
@@ -125,6 +129,9 @@ async fn upsert(
         }
         context.snapshot = read_snapshot(access)?;
     };
+    if names_legs(target, insert) {
+        changes.leg_ids = LegIdSource::FoundFree;
+    }
     let decided = submit(access, target, &changes, statement, &context.parameters).await?;
     warn_of_ground_times(access, target, &changes);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
@@ -142,11 +149,17 @@ fn upserted_rows(
         return Err(SqlError::internal("DO UPDATE has assignments"));
     };
     let time_zones = context.snapshot.time_zones()?;
+    let decided_legs = access.parts.decided_legs();
     let mut changes = Changes::of(Vec::with_capacity(rows.len()), true);
     for row in rows {
         let inserted =
             insert_changes(access, target, std::slice::from_ref(row), true)?.rows.remove(0);
         let key = &inserted.change.row[0];
+        if let (Target::Legs, Datum::Uuid(id)) = (target, key)
+            && decided_legs.get(&LegId(*id)) == Some(&true)
+        {
+            return Err(changed_twice(target));
+        }
         let Some(old) = find_row(access, target, key, context)? else {
             changes.rows.push(inserted);
             continue;
@@ -200,36 +213,27 @@ pub(super) fn insert_changes(
     Ok(changes)
 }
 
-/// A leg's id has to be unique over all aggregates, which no aggregate can see: ids that the client gave are
-/// looked up.
-fn drop_known_ids(
-    access: &mut Access,
-    target: Target,
-    insert: &Insert,
-    changes: &mut Changes,
-    skips: bool,
-) -> Result<()> {
-    if !names_legs(target, insert) {
-        return Ok(());
-    }
+/// Rejects the legs whose ids exist or occur earlier in the statement, or with `skips` leaves them out. Concurrent writes are
+/// checked later ([`crate::leg_ids`]).
+fn drop_known_ids(access: &mut Access, changes: &mut Changes, skips: bool) -> Result<()> {
     let snapshot = newest_snapshot(access)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
     let reads = access.transaction.block().and_then(Block::reads);
+    let mut is_present = access.parts.decided_legs();
     for row in changes.rows.drain(..) {
-        let known = match &row.change.row[legs::ID] {
-            Datum::Uuid(id) => snapshot.leg(LegId(*id))?,
-            _ => None,
+        let Datum::Uuid(id) = row.change.row[legs::ID] else {
+            return Err(SqlError::internal("an inserted leg has no id"));
         };
-        let Some(known) = known else {
+        let id = LegId(id);
+        let in_statement = is_present.insert(id, true);
+        let stored = if in_statement.is_none() { snapshot.leg(id)? } else { None };
+        if !in_statement.unwrap_or(stored.is_some()) {
             kept.push(row);
-            continue;
-        };
-        if !skips {
-            return Err(sqlstate::refused(&Refusal::LegExists(known.leg.id)));
-        }
-        if let Some(reads) = &reads {
-            let holder = known.owner.aggregate();
-            reads.note([(holder, snapshot.version(&holder)?, Part::Leg(known.leg.id))]);
+        } else if !skips {
+            return Err(sqlstate::refused(&Refusal::LegExists(id)));
+        } else if let (Some(reads), Some(stored)) = (&reads, stored) {
+            let holder = stored.owner.aggregate();
+            reads.note([(holder, snapshot.version(&holder)?, Part::Leg(id))]);
         }
     }
     changes.rows = kept;
@@ -275,6 +279,10 @@ pub(super) async fn submit_inserts(
             })) if skips => {
                 let row = changes.row_of(request);
                 changes.rows.remove(row);
+                if changes.leg_ids.needs_check() {
+                    // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
+                    drop_known_ids(access, changes, skips)?;
+                }
                 access.visibility.note_heard_of_others();
             }
             Err(error) => {

@@ -6,10 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_engine::entry::Metadata;
-use rotabase_engine::schedule::{Refusal, Schedule};
+use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, Node, Request, Subject, Write, WriteError};
+use rustc_hash::FxHashMap;
+
+use crate::leg_ids::LegIdSource;
 
 /// The parts of the running statement; one that is not divided is a part by itself.
 #[derive(Debug, Default)]
@@ -38,6 +41,8 @@ pub(crate) struct OpenWrite {
     pub(super) write: Write<Schedule>,
     /// What it has decided.
     pub(super) decided: Vec<Request<Schedule>>,
+    /// Where the ids of the legs that it inserts come from.
+    pub(super) leg_ids: LegIdSource,
     /// Whether what it is about is held, and was read since.
     holds: bool,
 }
@@ -45,12 +50,12 @@ pub(crate) struct OpenWrite {
 impl OpenWrite {
     /// A write that holds nothing yet.
     pub(super) fn new(write: Write<Schedule>) -> Self {
-        Self { write: write.nowait(true), decided: Vec::new(), holds: false }
+        Self { holds: false, ..Self::holding(write.nowait(true)) }
     }
 
     /// A write that holds what the statement is about; what it reads from now on is the newest.
     pub(super) fn holding(write: Write<Schedule>) -> Self {
-        Self { write, decided: Vec::new(), holds: true }
+        Self { write, decided: Vec::new(), leg_ids: LegIdSource::Generated, holds: true }
     }
 }
 
@@ -99,6 +104,24 @@ impl StatementParts {
         self.write.as_ref().is_some_and(|open| open.holds)
     }
 
+    /// Records where the ids of the legs that the next part inserts come from.
+    pub(super) fn note_leg_ids(&mut self, source: LegIdSource) {
+        if let Some(open) = &mut self.write {
+            open.leg_ids = open.leg_ids.max(source);
+        }
+    }
+
+    /// Returns the legs that earlier parts have inserted (true) or deleted (false). No snapshot shows these changes yet.
+    pub(super) fn decided_legs(&self) -> FxHashMap<LegId, bool> {
+        let decided = self.write.iter().flat_map(|open| &open.decided);
+        let presence = |request: &Request<Schedule>| match request.command.as_ref()? {
+            Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => Some((leg.id, true)),
+            Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => Some((*id, false)),
+            _ => None,
+        };
+        decided.filter_map(presence).collect()
+    }
+
     /// Notes that the statement has to be computed again.
     pub(super) fn note_late(&mut self, late: Late) {
         self.late = Some(late);
@@ -131,7 +154,7 @@ impl StatementParts {
                 ..
             })
         ) {
-            let decided = std::mem::take(&mut open.decided);
+            let (decided, leg_ids) = (std::mem::take(&mut open.decided), open.leg_ids);
             // What the ended write has held is let go in a moment.
             drop(open);
             let mut write = node.begin(metadata);
@@ -139,7 +162,7 @@ impl StatementParts {
                 let again = write.decide(decided.clone(), deadline).await;
                 again.map_err(|_| WriteError::Conflict)?;
             }
-            open = OpenWrite { decided, ..OpenWrite::new(write) };
+            open = OpenWrite { decided, leg_ids, ..OpenWrite::new(write) };
         }
         self.write = Some(open);
         result

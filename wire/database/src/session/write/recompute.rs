@@ -10,6 +10,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::LegIdChanges;
 use rotabase_queries::types::Datum;
 use rotabase_raft::remote::Moves;
 use rotabase_raft::{Computed, Request, Subject, Unstored, Write, WriteError};
@@ -17,6 +18,7 @@ use rotabase_raft::{Computed, Request, Subject, Unstored, Write, WriteError};
 use super::parts::{Late, OpenWrite};
 use super::with::run_all_parts;
 use crate::database::COMMAND_DEADLINE;
+use crate::leg_ids;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
@@ -90,13 +92,35 @@ async fn decide_parts(
         return Err(Unstored::Late(late.subjects.into_iter().chain(before).collect()));
     }
     let execution = execution.map_err(unstored)?;
-    if let Some(OpenWrite { write, .. }) = open {
+    if let Some(mut open) = open {
         moves.get_on();
+        if open.leg_ids.needs_check() {
+            Box::pin(check_leg_ids(access, &mut open, statement)).await?;
+        }
+        let OpenWrite { write, .. } = open;
         let outcome = write.commit(COMMAND_DEADLINE).await;
         let outcome = outcome.map_err(|error| unstored(sqlstate::write_error(error)))?;
         access.note_stored(&outcome);
     }
     Ok(execution)
+}
+
+/// Checks the ids of the legs that a statement inserts. If one was taken meanwhile, the statement is computed again: it then
+/// finds that leg, and fails or follows its `ON CONFLICT` clause.
+async fn check_leg_ids(
+    access: &Access,
+    open: &mut OpenWrite,
+    statement: &running::Statement,
+) -> std::result::Result<(), Unstored<Schedule, SqlError>> {
+    let mut changes = LegIdChanges::default();
+    leg_ids::note_requests(&mut changes, &open.decided);
+    let checked = leg_ids::check(&mut open.write, access.database.projections(), changes);
+    statement.wait(checked).await.map_err(Unstored::Failed)?.map_err(|error| {
+        if leg_ids::is_taken(&error) {
+            return Unstored::Late(open.decided.iter().map(Request::subject).collect());
+        }
+        unstored(sqlstate::write_error(error))
+    })
 }
 
 /// Why a statement was not stored, from what its client would be told.

@@ -18,6 +18,7 @@ use rotabase_queries::tables::{fill_in_offsets, leaves_out_offsets};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 
+use crate::leg_ids::LegIdSource;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
 use crate::session::undecided::Undecided;
@@ -28,6 +29,8 @@ pub(super) struct Changes {
     pub(super) rows: Vec<ChangedRow>,
     /// Whether they rest on rows that were read.
     pub(super) computed: bool,
+    /// Where the ids of the legs that they insert come from.
+    pub(super) leg_ids: LegIdSource,
     /// The order of their commands, where it is another one than that of the rows.
     order: Option<Vec<Place>>,
 }
@@ -42,7 +45,7 @@ pub(super) struct ChangedRow {
 impl Changes {
     /// Those of these rows.
     pub(super) fn of(rows: Vec<ChangedRow>, computed: bool) -> Self {
-        Self { rows, computed, order: None }
+        Self { rows, computed, leg_ids: LegIdSource::Generated, order: None }
     }
 
     /// Puts the commands in an order in which legs can take each other's places: overlaps count at the statement's end.
@@ -167,7 +170,8 @@ impl Changes {
             Refusal::LegMissing(_)
             | Refusal::LegChanged(_)
             | Refusal::RotationHasLegs(_)
-            | Refusal::AlreadyExists(_) => true,
+            | Refusal::AlreadyExists(_)
+            | Refusal::LegExists(_) => true,
             // The row's own aggregate is gone, not one that the row refers to.
             Refusal::Missing(id) => {
                 let row = self.row_of(request);

@@ -11,6 +11,7 @@ use rotabase_raft::{Decided, Request, WriteError};
 
 use super::parts::Late;
 use super::rows::Changes;
+use crate::leg_ids::{self, LegIdSource};
 use crate::session::access::Access;
 use crate::session::copy::ground_times_given;
 use crate::session::read::blocking;
@@ -73,7 +74,7 @@ pub(super) async fn submit_undecided(
     if requests.is_empty() {
         return Ok(Decided::default());
     }
-    send(access, requests, statement.timeout(), changes.computed).await
+    send(access, requests, statement.timeout(), changes.computed, changes.leg_ids).await
 }
 
 /// Decides and stores commands, or keeps them for the block's end. `computed` says that they rest on rows that were
@@ -83,18 +84,23 @@ pub(crate) async fn send(
     requests: Vec<Request<Schedule>>,
     timeout: Option<Duration>,
     computed: bool,
+    leg_ids: LegIdSource,
 ) -> Result<Decided, Undecided> {
     access.look_for_time_zones(&requests)?;
     let patience = running::patience(timeout);
     if access.parts.are_open() {
         let (metadata, node) = (access.metadata(), access.database.node());
+        access.parts.note_leg_ids(leg_ids);
         let deciding = access.parts.decide(requests, node, metadata, patience.taken_up);
         return Ok(Box::pin(deciding).await?);
     }
     let Some(mut block) = access.transaction.lend_block() else {
         let (metadata, commands) = (access.metadata(), requests.len());
         let node = access.database.node();
-        let outcome = if computed {
+        let outcome = if leg_ids.needs_check() {
+            let store = (node, &**access.database.projections());
+            Box::pin(leg_ids::execute(store, requests, metadata, patience, computed)).await?
+        } else if computed {
             node.execute_computed(requests, metadata, patience).await?
         } else {
             node.execute(requests, metadata, patience).await?
@@ -103,6 +109,7 @@ pub(crate) async fn send(
         access.visibility.note_commands(commands);
         return Ok(Decided { versions: outcome.versions, emitted: outcome.emitted });
     };
+    block.note_leg_ids(leg_ids);
     if requests.len() <= DECIDED_HERE_MAX {
         let decided = look_at_schedule(access, &mut block).and_then(|()| block.decide(&requests));
         access.transaction.put_back(block);

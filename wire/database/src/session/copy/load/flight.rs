@@ -104,6 +104,15 @@ impl Known<'_> {
         self.filed.map(|filed| filed.leg.id).or(now).expect("one of both is there")
     }
 
+    /// Whether the leg has left the flight and cannot return under its id. `taken` is sorted.
+    ///
+    /// An id that does not derive from this flight is never reused, because another flight's filing may name it too.
+    fn has_lost_its_id(&self, taken: &[LegId]) -> bool {
+        let id = self.id();
+        let (first, last) = ssim::leg_id_bounds(&self.leg().designator.flight);
+        self.now.is_none() && (!(first..=last).contains(&id) || taken.binary_search(&id).is_ok())
+    }
+
     /// What the last file said of it or, if none did, what it is.
     fn leg(&self) -> &Leg {
         let now = self.now.map(|row| &row.leg);
@@ -112,15 +121,18 @@ impl Known<'_> {
 }
 
 /// Compares the legs of a file with what was filed before and with what is there. All are of one flight, and those of
-/// files are in the order of their days.
+/// files are in the order of their days. `taken` are the ids of this flight that legs of other flights have, usually because
+/// a planner has renumbered them.
 pub(super) fn compare(
     terms: &Terms,
     file: Vec<FileLeg>,
     filed: &[FileLeg],
     stored: &[LegRow],
+    taken: &[LegId],
 ) -> Compared {
     let mut known = known(filed, stored);
     let mut ids: FxHashSet<LegId> = known.iter().map(Known::id).collect();
+    ids.extend(taken);
     let mut compared = Compared::default();
     compared.filed.reserve(file.len());
     let mut rest = known.as_mut_slice();
@@ -141,9 +153,11 @@ pub(super) fn compare(
         } else {
             let indexes = matches(&of_day, known);
             for (leg, index) in of_day.drain(..).zip(indexes) {
-                match index {
-                    Some(index) => compared.met(terms, leg, &known[index]),
-                    None => compared.new_leg(leg, &mut ids),
+                match index.map(|index| &known[index]) {
+                    Some(known) if !(terms.overwrite && known.has_lost_its_id(taken)) => {
+                        compared.met(terms, leg, known);
+                    }
+                    _ => compared.new_leg(leg, &mut ids),
                 }
             }
             compared.left_out(known);

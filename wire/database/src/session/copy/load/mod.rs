@@ -37,6 +37,7 @@ use rustc_hash::FxHashMap;
 use super::input::Output;
 use super::progress::Entry;
 use super::spool::disk_error;
+use crate::leg_ids::LegIdSource;
 use crate::session::api::Severity;
 use crate::ssim::{
     SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary, leg_id_bounds,
@@ -78,6 +79,7 @@ pub(super) fn load(
         let warning = SqlError::new(SqlState("01000"), warning.to_string());
         output.notice(Severity::Warning, warning);
     }
+    output.leg_ids = LegIdSource::FoundFree;
     records.sort_by_key(|record| (record.template().designator.flight, record.number));
     let is_empty = snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?;
     let may_be_named = snapshot.count(Count::NamedLegs)? > 0;
@@ -286,7 +288,7 @@ impl Load<'_> {
     /// Compares the records of a flight with what it was.
     fn flight(&self, terms: &Terms, flight: FlightId, records: &[SsimRecord]) -> Result<OfFlight> {
         if self.is_empty {
-            let compared = compare(terms, legs_of(records), &[], &[]);
+            let compared = compare(terms, legs_of(records), &[], &[], &[]);
             let filing = Some(filing::of(&compared.filed));
             return Ok(OfFlight { compared, before: Filing::default(), filing });
         }
@@ -302,12 +304,13 @@ impl Load<'_> {
         // Those that came from files are enough, unless designators change: then others may have the same ones.
         let (first, last) = leg_id_bounds(&flight);
         let mut stored = self.snapshot.legs_between(first, last)?;
-        stored.retain(|row| row.leg.designator.flight == flight);
-        let mut compared = compare(terms, legs_of(records), &filed, &stored);
+        let renumbered = stored.extract_if(.., |row| row.leg.designator.flight != flight);
+        let taken: Vec<LegId> = renumbered.map(|row| row.leg.id).collect();
+        let mut compared = compare(terms, legs_of(records), &filed, &stored, &taken);
         let is_elsewhere = |filed: &FileLeg| !(first..=last).contains(&filed.leg.id);
         if self.may_be_named || compared.changes_designators() || filed.iter().any(is_elsewhere) {
             let stored = self.snapshot.legs_of_flight(flight)?;
-            compared = compare(terms, legs_of(records), &filed, &stored);
+            compared = compare(terms, legs_of(records), &filed, &stored, &taken);
         }
         let same = |(one, other): (&FileLeg, &FileLeg)| {
             one.leg == other.leg && one.attributes == other.attributes

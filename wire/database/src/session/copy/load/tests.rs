@@ -53,7 +53,8 @@ fn open(leg: Leg) -> LegRow {
 fn next_file(terms: &Terms, last: &[Leg], now: &[Leg], file: &[Leg]) -> (Compared, Vec<Leg>) {
     let filed: Vec<FileLeg> = last.iter().copied().map(of_file).collect();
     let stored: Vec<LegRow> = now.iter().copied().map(open).collect();
-    let compared = compare(terms, file.iter().copied().map(of_file).collect(), &filed, &stored);
+    let compared =
+        compare(terms, file.iter().copied().map(of_file).collect(), &filed, &stored, &[]);
     let mut legs: BTreeMap<LegId, Leg> = now.iter().map(|leg| (leg.id, *leg)).collect();
     for (_, change) in &compared.changes {
         match change {

@@ -41,6 +41,7 @@ pub(crate) use memory::BlockMemory;
 use self::draft::Draft;
 use self::memory::Charge;
 use self::view::View;
+use crate::leg_ids::LegIdSource;
 use crate::session::settings::Saved;
 use crate::session::undecided::Undecided;
 
@@ -72,6 +73,8 @@ pub(crate) struct Block {
     pub(crate) implicit: bool,
     /// Whether a statement has looked at or written data: its modes are fixed from then on.
     pub(crate) queried: bool,
+    /// Where the ids of the legs that it inserts come from.
+    leg_ids: LegIdSource,
     draft: Draft,
     view: View,
     /// What it has read; its isolation says how that is kept, and may be set until then.
@@ -118,6 +121,8 @@ pub(crate) struct Finished {
     pub(crate) first: Positions,
     /// The last state that it has seen.
     pub(crate) base: Snapshot,
+    /// Where the ids of the legs that it inserts come from.
+    pub(crate) leg_ids: LegIdSource,
     /// Whether it is SERIALIZABLE.
     pub(crate) serializable: bool,
     /// Whether rotations that it gives to airplanes may come beside those that others have given them meanwhile. Only where
@@ -133,6 +138,7 @@ impl Block {
             started,
             implicit,
             queried: false,
+            leg_ids: LegIdSource::Generated,
             draft: Draft::default(),
             view: View::default(),
             reads: OnceLock::new(),
@@ -180,6 +186,11 @@ impl Block {
     /// Notes that the events behind so many take changes back.
     pub(crate) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
         self.draft.note_undone(events, changes);
+    }
+
+    /// Records where the ids of the legs that the next statement inserts come from.
+    pub(crate) fn note_leg_ids(&mut self, source: LegIdSource) {
+        self.leg_ids = self.leg_ids.max(source);
     }
 
     /// The changes that it takes back.
@@ -317,6 +328,7 @@ impl Block {
             reads,
             first,
             base,
+            leg_ids: self.leg_ids,
             serializable,
             adds_rotations,
         })

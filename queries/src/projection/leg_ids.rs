@@ -1,0 +1,166 @@
+//! The primary key of `legs`: which ids a write introduces, whether they are taken, and duplicates from older releases.
+//!
+//! An aggregate only knows its own legs. A write that introduces ids locks them across the shards, and then looks them up
+//! here. Releases up to 25ba2c2 did not, so their logs may give one id to several aggregates. The projections show the
+//! newest of those legs and keep the others as [`HiddenLeg`]s.
+
+use std::ops::ControlFlow;
+
+use rotabase_engine::schedule::{AggregateId, Command, Event, LegId, RotationId};
+use uuid::Uuid;
+
+use super::key::{Key, table};
+use super::row::LegRow;
+use super::rows::{Direction, Range, ReadRows, Result};
+use super::snapshot::Snapshot;
+
+/// The first of the rotation ids that stand for key locks. All nodes of a cluster must use the same value.
+const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
+
+/// The number of ids that are looked up in one pass over the store.
+const LOOKUP_BATCH: usize = 1 << 14;
+
+/// The bytes of a leg's key: the table and the id.
+const LEG_KEY_BYTES: usize = 17;
+
+/// Returns the aggregate that stands for a key lock. It never has events.
+pub fn key_lock_aggregate(number: u32) -> AggregateId {
+    AggregateId::Rotation(RotationId(Uuid::from_u128(KEY_LOCK_ROTATIONS + u128::from(number))))
+}
+
+/// The leg ids that one write adds to aggregates and removes from them, in any order.
+#[derive(Clone, Debug, Default)]
+pub struct LegIdChanges {
+    added: Vec<u128>,
+    removed: Vec<u128>,
+}
+
+/// The ids that a write adds without also removing them, in ascending order. A moved leg is not among them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NewLegIds(Vec<u128>);
+
+impl LegIdChanges {
+    /// Records a command of the write.
+    pub fn note_command(&mut self, command: &Command) {
+        if let Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) = command {
+            self.added.push(leg.id.0.as_u128());
+        } else if let Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } = command {
+            self.removed.push(id.0.as_u128());
+        }
+    }
+
+    /// Records an event of the write.
+    pub fn note_event(&mut self, event: &Event) {
+        if let Event::LegAdded(leg) | Event::OpenLegScheduled(leg) = event {
+            self.added.push(leg.id.0.as_u128());
+        } else if let Event::LegRemoved { id } | Event::OpenLegCancelled { id } = event {
+            self.removed.push(id.0.as_u128());
+        }
+    }
+
+    /// The number of additions.
+    pub fn additions(&self) -> usize {
+        self.added.len()
+    }
+
+    /// Returns the ids that the write introduces, or an id that it introduces twice.
+    pub fn into_new_ids(mut self) -> std::result::Result<NewLegIds, LegId> {
+        self.added.sort_unstable();
+        self.removed.sort_unstable();
+        let mut removed = self.removed.into_iter().peekable();
+        self.added.retain(|id| {
+            while removed.next_if(|removed| removed < id).is_some() {}
+            removed.next_if_eq(id).is_none()
+        });
+        match self.added.windows(2).find(|pair| pair[0] == pair[1]) {
+            Some(pair) => Err(leg_id(pair[0])),
+            None => Ok(NewLegIds(self.added)),
+        }
+    }
+}
+
+impl NewLegIds {
+    /// Whether the write introduces no id.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The ids as keys to lock.
+    pub fn keys(&self) -> impl Iterator<Item = u128> {
+        self.0.iter().copied()
+    }
+
+    /// Returns the lowest of the ids that a leg of the snapshot has.
+    pub fn first_taken(&self, snapshot: &Snapshot) -> Result<Option<LegId>> {
+        if snapshot.count(super::Count::Legs)? == 0 {
+            return Ok(None);
+        }
+        for ids in self.0.chunks(LOOKUP_BATCH) {
+            let keys: Vec<Key> = ids.iter().map(|id| Key::leg(leg_id(*id))).collect();
+            let mut taken = None;
+            snapshot.walk(&keys, &mut |at, _| {
+                taken.get_or_insert(leg_id(ids[at]));
+                Ok(())
+            })?;
+            if taken.is_some() {
+                return Ok(taken);
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn leg_id(key: u128) -> LegId {
+    LegId(Uuid::from_u128(key))
+}
+
+/// A leg that queries cannot see, because a newer leg in another aggregate has the same id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HiddenLeg {
+    /// The hidden leg.
+    pub hidden: LegRow,
+    /// The leg that queries show under this id.
+    pub visible: LegRow,
+}
+
+impl Snapshot {
+    /// Returns up to `count_max` hidden legs, ordered by id.
+    pub fn hidden_legs(&self, count_max: usize) -> Result<Vec<HiddenLeg>> {
+        let mut rows = Vec::new();
+        let rivals = Range::prefix(Key::table(table::RIVALS));
+        self.visit(&rivals, Direction::Forward, &mut |key, value| {
+            if rows.len() == count_max {
+                return Ok(ControlFlow::Break(()));
+            }
+            rows.push(LegRow::decode(&key[..LEG_KEY_BYTES], value)?);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        let mut legs = Vec::with_capacity(rows.len());
+        for hidden in rows {
+            legs.extend(self.leg(hidden.leg.id)?.map(|visible| HiddenLeg { hidden, visible }));
+        }
+        Ok(legs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn new_ids(added: &[u128], removed: &[u128]) -> std::result::Result<NewLegIds, LegId> {
+        LegIdChanges { added: added.to_vec(), removed: removed.to_vec() }.into_new_ids()
+    }
+
+    #[test]
+    fn moved_and_deleted_legs_are_not_new() {
+        assert_eq!(new_ids(&[7, 3, 5], &[9, 5, 1]), Ok(NewLegIds(vec![3, 7])));
+        assert_eq!(new_ids(&[5, 5], &[5, 5]), Ok(NewLegIds(Vec::new())));
+    }
+
+    #[test]
+    fn an_id_may_be_added_once_more_than_it_is_removed() {
+        assert_eq!(new_ids(&[5, 5], &[5]), Ok(NewLegIds(vec![5])));
+        assert_eq!(new_ids(&[5, 2, 5], &[]), Err(leg_id(5)));
+        assert_eq!(new_ids(&[5, 5, 5], &[5]), Err(leg_id(5)));
+    }
+}
