@@ -89,11 +89,12 @@ fn add_months(local: i64, months: i32) -> Option<i64> {
 }
 
 fn add_days(local: i64, days: i32) -> Option<i64> {
-    local.checked_add(i64::from(days).checked_mul(DAY)?)
+    // The whole range of timestamps is longer than `i64` microseconds.
+    i64::try_from(i128::from(local) + i128::from(days) * i128::from(DAY)).ok()
 }
 
 /// `timestamp + interval`.
-pub(crate) fn add(timestamp: i64, interval: Interval) -> Result<i64> {
+pub fn add(timestamp: i64, interval: Interval) -> Result<i64> {
     if !is_finite(timestamp) {
         return Ok(timestamp);
     }
@@ -103,7 +104,7 @@ pub(crate) fn add(timestamp: i64, interval: Interval) -> Result<i64> {
 }
 
 /// `timestamptz + interval`.
-pub(crate) fn add_with_zone(timestamp: i64, interval: Interval, zone: &TimeZone) -> Result<i64> {
+pub fn add_with_zone(timestamp: i64, interval: Interval, zone: &TimeZone) -> Result<i64> {
     if !is_finite(timestamp) {
         return Ok(timestamp);
     }
@@ -129,7 +130,7 @@ pub(crate) fn difference(left: i64, right: i64) -> Result<Interval> {
 }
 
 /// `-interval`.
-pub(crate) fn negate(it: Interval) -> Result<Interval> {
+pub fn negate(it: Interval) -> Result<Interval> {
     let parts = (it.months.checked_neg(), it.days.checked_neg(), it.microseconds.checked_neg());
     let (Some(months), Some(days), Some(microseconds)) = parts else {
         return Err(interval::out_of_range());
@@ -299,7 +300,7 @@ pub(crate) fn bin(stride: Interval, timestamp: i64, origin: i64) -> Result<i64> 
         return Err(overflow("stride must be greater than zero"));
     }
     let difference = timestamp.checked_sub(origin).ok_or_else(interval::out_of_range)?;
-    checked(origin.checked_add(difference - difference.rem_euclid(width)))
+    checked(timestamp.checked_sub(difference.rem_euclid(width)))
 }
 
 /// A time or a fraction rounded to so many decimal places of seconds.

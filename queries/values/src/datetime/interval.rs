@@ -27,9 +27,7 @@ struct Sum {
 /// at the beginning that is the only one counts for all fields.
 pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<Interval> {
     let decoded = match split(text).and_then(|parts| {
-        let sum = decode(&parts, fields)?;
-        let one_sign = style == IntervalStyle::SqlStandard && is_signed_once(&parts);
-        Ok(if one_sign { sum.negative() } else { sum })
+        decode(&parts, fields, style == IntervalStyle::SqlStandard && is_signed_once(&parts))
     }) {
         Err(ParseError::Format) => decode_iso(text),
         other => other,
@@ -52,15 +50,6 @@ fn is_signed_once(parts: &[DateField]) -> bool {
 }
 
 impl Sum {
-    /// With all fields below zero, whatever they were.
-    fn negative(self) -> Self {
-        Self {
-            months: -self.months.saturating_abs(),
-            days: -self.days.saturating_abs(),
-            microseconds: -self.microseconds.saturating_abs(),
-        }
-    }
-
     fn microseconds(&mut self, value: i64, fraction: f64, scale: i64) -> Step {
         let whole = value.checked_mul(scale).ok_or(ParseError::Field)?;
         self.microseconds = self.microseconds.checked_add(whole).ok_or(ParseError::Field)?;
@@ -169,8 +158,9 @@ fn bits(unit: Unit, fraction: f64) -> u32 {
     }
 }
 
-/// Decodes the fields from right to left, so that a unit is known before its number.
-fn decode(parts: &[DateField], fields: IntervalFields) -> Step<Sum> {
+/// Decodes the fields from right to left, so that a unit is known before its number. With `all_negative`, the
+/// sign of the first field applies to every field.
+fn decode(parts: &[DateField], fields: IntervalFields, all_negative: bool) -> Step<Sum> {
     let mut sum = Sum::default();
     let mut given = 0;
     let mut ago = false;
@@ -179,7 +169,8 @@ fn decode(parts: &[DateField], fields: IntervalFields) -> Step<Sum> {
         let text = part.text.as_str();
         let found = match part.kind {
             Kind::Time => {
-                sum.microseconds = clock(text, fields)?;
+                let time = clock(text, fields)?;
+                sum.microseconds = if all_negative { -time } else { time };
                 pending = Some(Unit::Day);
                 field::TIME
             }
@@ -192,7 +183,11 @@ fn decode(parts: &[DateField], fields: IntervalFields) -> Step<Sum> {
             Kind::Zone | Kind::Date | Kind::Number => {
                 let unit = pending.unwrap_or(fields.rightmost());
                 let (unit, value, fraction) = number(text, unit)?;
-                sum.add(unit, value, fraction)?;
+                if all_negative && !text.starts_with('-') {
+                    sum.add(unit, -value, -fraction)?;
+                } else {
+                    sum.add(unit, value, fraction)?;
+                }
                 pending = Some(if unit == Unit::Hour { Unit::Day } else { unit });
                 bits(unit, fraction)
             }

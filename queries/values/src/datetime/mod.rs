@@ -18,6 +18,7 @@ pub(crate) mod token;
 mod write;
 pub mod zone;
 
+pub use arithmetic::{add, add_with_zone, negate};
 pub use read::read;
 pub(crate) use read::{DATE_RANGE, TIMESTAMP_RANGE};
 pub use style::{DateForm, DateOrder, DateStyle, IntervalStyle};

@@ -59,6 +59,14 @@ pub(super) fn to_i64(value: f64) -> i64 {
     value as i64
 }
 
+/// Like [`integer`], but a missing number is 0.
+fn integer_or_zero(text: &str) -> Result<Scanned<'_>, ParseError> {
+    match integer(text) {
+        Err(ParseError::Format) => Ok(Scanned { value: 0, rest: text }),
+        other => other,
+    }
+}
+
 /// Seconds east of UTC from `+hh`, `+hhmm`, `+hh:mm`, `+hh:mm:ss`.
 pub(super) fn decode_zone(text: &str) -> Result<i64, ParseError> {
     let negative = match text.as_bytes().first() {
@@ -73,9 +81,9 @@ pub(super) fn decode_zone(text: &str) -> Result<i64, ParseError> {
     let Scanned { value: mut hours, mut rest } = integer(&text[1..]).map_err(overflow)?;
     let (mut minutes, mut seconds) = (0, 0);
     if let Some(after) = rest.strip_prefix(':') {
-        Scanned { value: minutes, rest } = integer(after).map_err(overflow)?;
+        Scanned { value: minutes, rest } = integer_or_zero(after).map_err(overflow)?;
         if let Some(after) = rest.strip_prefix(':') {
-            Scanned { value: seconds, rest } = integer(after).map_err(overflow)?;
+            Scanned { value: seconds, rest } = integer_or_zero(after).map_err(overflow)?;
         }
     } else if rest.is_empty() && text.len() > 3 {
         (hours, minutes) = (hours / 100, hours % 100);

@@ -3,10 +3,16 @@
 use jiff::tz::{AmbiguousOffset, TimeZone};
 
 use super::calendar::{self, UNIX_DAYS};
+use super::error::ParseError;
+use super::number::decode_zone;
 use super::{DAY, SECOND};
+use crate::error::{Result, SqlError, SqlState};
 
 /// The years that the time zone library knows; others are moved by cycles of 400 years into them.
 const YEAR_MAX: i64 = 9_900;
+
+/// How many transitions are searched for an abbreviation in each direction. A daylight saving rule never ends.
+const TRANSITIONS_MAX: usize = 400;
 
 /// 400 years in microseconds.
 const CYCLE: i64 = 146_097 * DAY;
@@ -119,14 +125,44 @@ fn posix_without_rule(name: &str) -> Option<TimeZone> {
     jiff::tz::Offset::from_seconds(sign * seconds).ok().map(TimeZone::fixed)
 }
 
-/// The offset in seconds east that an abbreviation stands for around a local time in a zone.
+/// The offset in seconds east of an ISO 8601 zone such as `+02:00`; none if the text is not numeric. A POSIX zone
+/// with the same spelling has the opposite sign.
+pub(crate) fn iso_offset(text: &str) -> Result<Option<i64>> {
+    let invalid = |message| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
+    if text.starts_with(|it: char| it.is_ascii_digit()) {
+        let message = format!("invalid input syntax for type numeric time zone: \"{text}\"");
+        return Err(invalid(message)
+            .with_hint("Numeric time zones must have \"-\" or \"+\" as first character."));
+    }
+    match decode_zone(text) {
+        Ok(seconds) => Ok(Some(seconds)),
+        Err(ParseError::Displacement) => {
+            Err(invalid(format!("numeric time zone \"{text}\" out of range")))
+        }
+        Err(_) => Ok(None),
+    }
+}
+
+/// Whether a zone has had only one offset.
+pub(crate) fn is_fixed(zone: &TimeZone) -> bool {
+    zone.following(jiff::Timestamp::MIN).next().is_none()
+}
+
+/// The offset in seconds east that an abbreviation stands for at a local time in a zone.
 pub(crate) fn offset_of_abbreviation(zone: &TimeZone, name: &str, local: i64) -> i64 {
-    const HALF_YEAR: i64 = 182 * DAY;
-    let usual = offset_of_local(zone, local);
-    let utc = local.saturating_sub(usual * SECOND);
-    let moments = [utc, utc.saturating_sub(HALF_YEAR), utc.saturating_add(HALF_YEAR)];
-    let found = moments
-        .into_iter()
-        .find(|moment| abbreviation_at(zone, *moment).0.eq_ignore_ascii_case(name));
-    found.map_or(usual, |moment| offset_at(zone, moment))
+    abbreviation_offset_at(zone, name, to_utc(zone, local))
+        .unwrap_or_else(|| offset_of_local(zone, local))
+}
+
+/// The offset of an abbreviation's last use up to a moment, or else of its first use; none if the zone never uses it.
+pub(crate) fn abbreviation_offset_at(zone: &TimeZone, name: &str, utc: i64) -> Option<i64> {
+    let moment = unix(utc);
+    let current = zone.to_offset_info(moment);
+    if current.abbreviation().eq_ignore_ascii_case(name) {
+        return Some(i64::from(current.offset().seconds()));
+    }
+    let before = zone.preceding(moment).take(TRANSITIONS_MAX);
+    let mut transitions = before.chain(zone.following(moment).take(TRANSITIONS_MAX));
+    let found = transitions.find(|it| it.abbreviation().eq_ignore_ascii_case(name))?;
+    Some(i64::from(found.offset().seconds()))
 }

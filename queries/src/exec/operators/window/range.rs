@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
-use jiff::civil::DateTime;
-use jiff::{SignedDuration, Span};
+use jiff::tz::TimeZone;
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::environment::Env;
 use crate::exec::key::compare;
+use crate::types::datetime::{add, add_with_zone, negate};
 use crate::types::{Datum, Interval, Numeric};
 
 /// A distance, not negative.
@@ -21,6 +21,8 @@ pub(super) enum Limit {
     Integer(i128),
     Float(f64),
     Other(Datum),
+    /// An infinite distance back from an infinite key: every value but NaN is within it.
+    Unbounded,
 }
 
 impl<'a> RangeOffset<'a> {
@@ -57,12 +59,20 @@ impl<'a> RangeOffset<'a> {
         if let (Some(key), Some(offset)) = (integer(key), integer(&self.value)) {
             return Ok(Limit::Integer(if up { key + offset } else { key - offset }));
         }
+        if infinity(&self.value).is_some() && infinity(key) == Some(!up) {
+            return Ok(Limit::Unbounded);
+        }
         if let (Some(key), Some(offset)) = (float(key), float(&self.value)) {
             return Ok(Limit::Float(if up { key + offset } else { key - offset }));
         }
         match (key, &*self.value) {
-            (Datum::Date(days), Datum::Interval(offset)) => {
-                let midnight = i64::from(*days).saturating_mul(DAY);
+            (Datum::Date(_), Datum::Interval(offset)) => {
+                let midnight = i64::try_from(position(key)).map_err(|_| {
+                    SqlError::new(
+                        SqlState::DATETIME_FIELD_OVERFLOW,
+                        "date out of range for timestamp",
+                    )
+                })?;
                 Ok(Limit::Integer(i128::from(move_timestamp(midnight, *offset, up, None))))
             }
             (Datum::Timestamp(time), Datum::Interval(offset)) => {
@@ -75,6 +85,11 @@ impl<'a> RangeOffset<'a> {
             (Datum::Time(time), Datum::Interval(offset)) => {
                 let distance = i128::from(offset.microseconds);
                 Ok(Limit::Integer(i128::from(*time) + if up { distance } else { -distance }))
+            }
+            (Datum::TimeTz(time, zone), Datum::Interval(offset)) => {
+                // No two times with zone are three days apart.
+                let distance = offset.microseconds.clamp(-3 * DAY, 3 * DAY);
+                Ok(Limit::Other(Datum::TimeTz(time + if up { distance } else { -distance }, *zone)))
             }
             (Datum::Interval(key), Datum::Interval(offset)) => {
                 Ok(Limit::Other(Datum::Interval(move_interval(*key, *offset, up))))
@@ -98,6 +113,8 @@ impl Limit {
                 compare(&Datum::Float8(*limit), &Datum::Float8(float(other).unwrap_or(f64::NAN)))
             }
             Self::Other(limit) => compare(limit, other),
+            Self::Unbounded if is_nan(other) => Ordering::Less,
+            Self::Unbounded => Ordering::Equal,
         }
     }
 }
@@ -117,6 +134,8 @@ fn integer(value: &Datum) -> Option<i128> {
 /// A key as the number that [`Limit::Integer`] counts in.
 fn position(value: &Datum) -> i128 {
     match value {
+        Datum::Date(i32::MIN) => i128::from(i64::MIN),
+        Datum::Date(i32::MAX) => i128::from(i64::MAX),
         Datum::Date(days) => i128::from(*days) * i128::from(DAY),
         Datum::Time(time) | Datum::Timestamp(time) | Datum::TimestampTz(time) => i128::from(*time),
         other => integer(other).unwrap_or(0),
@@ -131,41 +150,28 @@ fn float(value: &Datum) -> Option<f64> {
     }
 }
 
-/// Moves a timestamp by months and days of the calendar (in a zone, if there is one), then by time. Beyond the
-/// calendar's end it stays at the end: nothing lies behind it.
-fn move_timestamp(time: i64, offset: Interval, up: bool, zone: Option<&jiff::tz::TimeZone>) -> i64 {
-    if time == i64::MIN || time == i64::MAX {
-        return time;
+/// Whether an infinite number is positive; none for any other value.
+fn infinity(value: &Datum) -> Option<bool> {
+    match value {
+        Datum::Numeric(it) if matches!(**it, Numeric::Infinity) => Some(true),
+        Datum::Numeric(it) if matches!(**it, Numeric::NegativeInfinity) => Some(false),
+        other => float(other).filter(|it| it.is_infinite()).map(f64::is_sign_positive),
     }
-    let sign = if up { 1 } else { -1 };
-    let microseconds = offset.microseconds.saturating_mul(sign);
-    if offset.months == 0 && offset.days == 0 {
-        return time.saturating_add(microseconds);
-    }
-    let moved = move_calendar(time, offset, sign, zone);
-    moved.map_or(if up { i64::MAX } else { i64::MIN }, |moved| moved.saturating_add(microseconds))
 }
 
-fn move_calendar(
-    time: i64,
-    offset: Interval,
-    sign: i64,
-    zone: Option<&jiff::tz::TimeZone>,
-) -> Option<i64> {
-    let epoch = DateTime::constant(2000, 1, 1, 0, 0, 0, 0);
-    let span = Span::new()
-        .try_months(i64::from(offset.months) * sign)
-        .and_then(|span| span.try_days(i64::from(offset.days) * sign))
-        .ok()?;
-    let utc = epoch.checked_add(SignedDuration::from_micros(time)).ok()?;
-    let Some(zone) = zone else {
-        let moved = utc.checked_add(span).ok()?;
-        return i64::try_from(moved.duration_since(epoch).as_micros()).ok();
-    };
-    let local = jiff::tz::TimeZone::UTC.to_timestamp(utc).ok()?.to_zoned(zone.clone()).datetime();
-    let moved = zone.to_timestamp(local.checked_add(span).ok()?).ok()?;
-    let moved = jiff::tz::TimeZone::UTC.to_datetime(moved);
-    i64::try_from(moved.duration_since(epoch).as_micros()).ok()
+fn is_nan(value: &Datum) -> bool {
+    matches!(value, Datum::Numeric(it) if matches!(**it, Numeric::NaN))
+        || float(value).is_some_and(f64::is_nan)
+}
+
+/// Moves a timestamp as `+` and `-` do. A result outside the range lies between all finite values and infinity.
+fn move_timestamp(time: i64, offset: Interval, up: bool, zone: Option<&TimeZone>) -> i64 {
+    let offset = if up { Ok(offset) } else { negate(offset) };
+    let moved = offset.and_then(|offset| match zone {
+        Some(zone) => add_with_zone(time, offset, zone),
+        None => add(time, offset),
+    });
+    moved.unwrap_or(if up { i64::MAX - 1 } else { i64::MIN + 1 })
 }
 
 fn move_interval(key: Interval, offset: Interval, up: bool) -> Interval {

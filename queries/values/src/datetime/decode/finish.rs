@@ -99,7 +99,7 @@ impl Decoder<'_> {
                 return Err(ParseError::Format);
             }
             if let Offset::Zone(zone) = &self.offset
-                && zone.to_fixed_offset().is_err()
+                && !zone::is_fixed(zone)
             {
                 return Err(ParseError::Format);
             }

@@ -426,7 +426,7 @@ impl<'a> Decoder<'a> {
             0 if length >= 3 || order == DateOrder::Ymd => field::YEAR,
             0 if order == DateOrder::Dmy => field::DAY,
             0 | field::YEAR | field::DAY => field::MONTH,
-            field::MONTH if text_month && length >= 3 => field::YEAR,
+            field::MONTH if text_month && (length >= 3 || order == DateOrder::Ymd) => field::YEAR,
             field::MONTH => field::DAY,
             it if it == field::YEAR | field::MONTH => {
                 if text_month && length >= 3 && self.two_digits {

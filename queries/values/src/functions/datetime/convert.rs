@@ -5,7 +5,7 @@ use super::session_zone;
 use crate::PgType::{self, Date, Int4, Text, Time, TimeTz, Timestamp, TimestampTz};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{
-    date_to_timestamp, day_of, is_finite, local_to_utc, round_to, utc_to_local,
+    checked, date_to_timestamp, day_of, is_finite, local_to_utc, round_to, utc_to_local,
 };
 use crate::datetime::{DAY, zone};
 use crate::error::{Result, SqlError, SqlState};
@@ -62,6 +62,11 @@ fn today_zone(context: &EvalContext, moment: i64) -> i64 {
     utc_to_local(moment, session_zone(context))
 }
 
+/// The local time of a moment, which can lie outside the range of `timestamp`.
+fn local_timestamp(context: &EvalContext, moment: i64) -> Result<i64> {
+    if is_finite(moment) { checked(Some(today_zone(context, moment))) } else { Ok(moment) }
+}
+
 fn now(context: &EvalContext) -> Datum {
     Datum::TimestampTz(context.transaction_time)
 }
@@ -87,7 +92,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2046, "time", &[TimeTz], Time, |_, a| Ok(Datum::Time(a.time_tz(0)?.0))),
     f(2047, "timetz", &[Time], TimeTz, |c, a| Ok(time_with_zone(c, a.time(0)?))).stable(),
     f(1388, "timetz", &[TimestampTz], TimeTz, |c, a| Ok(time_tz_of(c, a.timestamp_tz(0)?))).stable(),
-    f(2027, "timestamp", &[TimestampTz], Timestamp, |c, a| Ok(Datum::Timestamp(today_zone(c, a.timestamp_tz(0)?)))).stable(),
+    f(2027, "timestamp", &[TimestampTz], Timestamp, |c, a| local_timestamp(c, a.timestamp_tz(0)?).map(Datum::Timestamp)).stable(),
     f(2028, "timestamptz", &[Timestamp], TimestampTz, |c, a| local_to_utc(a.timestamp(0)?, session_zone(c)).map(Datum::TimestampTz)).stable(),
     f(2025, "timestamp", &[Date, Time], Timestamp, |_, a| date_and_time(a.date(0)?, a.time(1)?).map(Datum::Timestamp)),
     f(1370, "interval", &[Time], PgType::Interval, |_, a| Ok(Datum::Interval(Interval { months: 0, days: 0, microseconds: a.time(0)? }))),

@@ -1,10 +1,11 @@
 //! Dates, times and intervals from their parts.
 
 use super::session_zone;
-use super::zone::zone_of;
+use super::zone::{NamedZone, zone_of};
 use crate::PgType::{self, Date, Float8, Int4, Text, Time, Timestamp, TimestampTz};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{checked, local_to_utc};
+use crate::datetime::zone::iso_offset;
 use crate::datetime::{
     DATE_RANGE, DAY, HOUR, MINUTE, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY, calendar, interval,
 };
@@ -86,7 +87,11 @@ fn local(a: &[Datum]) -> Result<i64> {
 
 fn make_timestamptz_at(_: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let local = local(a)?;
-    let zone = zone_of(a.text(6)?)?;
+    let name = a.text(6)?;
+    let zone = match iso_offset(name)? {
+        Some(seconds) => NamedZone::Fixed(seconds),
+        None => zone_of(name)?,
+    };
     Ok(Datum::TimestampTz(checked(Some(zone.to_utc(local)))?))
 }
 

@@ -23,6 +23,8 @@ enum FieldValue {
     Whole(i64),
     /// An integer of so many decimal places.
     Scaled(i64, u32),
+    /// A duration in whole seconds and microseconds. Its total in microseconds may exceed `i64`.
+    Seconds(i64, i64),
     /// A Julian day: the day and the microseconds since its midnight.
     Julian(i64, i64),
     /// Above or below everything.
@@ -36,6 +38,10 @@ impl FieldValue {
         Ok(match self {
             Self::Whole(value) => Datum::from(Numeric::from(value)),
             Self::Scaled(value, scale) => Datum::from(Numeric::new(value, scale)),
+            Self::Seconds(seconds, microseconds) => {
+                let total = i128::from(seconds) * i128::from(SECOND) + i128::from(microseconds);
+                Datum::from(Numeric::new(total, 6))
+            }
             Self::Julian(day, time) => {
                 let fraction = Numeric::from(time).div(&Numeric::from(DAY))?;
                 Datum::from(Numeric::from(day).add(&fraction)?)
@@ -52,6 +58,12 @@ impl FieldValue {
             Self::Whole(value) => Datum::Float8(from_int8(value)),
             Self::Scaled(value, scale) => {
                 Datum::Float8(from_int8(value) / 10_f64.powi(i32::try_from(scale).unwrap_or(0)))
+            }
+            Self::Seconds(seconds, microseconds) => {
+                match seconds.checked_mul(SECOND).and_then(|it| it.checked_add(microseconds)) {
+                    Some(total) => Self::Scaled(total, 6).float(),
+                    None => Datum::Float8(from_int8(seconds) + from_int8(microseconds) / 1e6),
+                }
             }
             Self::Julian(day, time) => {
                 Datum::Float8(from_int8(day) + from_int8(time) / from_int8(DAY))
@@ -152,14 +164,11 @@ fn of_local(unit: Unit, local: i64) -> Option<FieldValue> {
 
 fn timestamp(name: &str, local: i64) -> Result<FieldValue> {
     let (unit, name) = unit_named(name, Timestamp)?;
-    if matches!(unit, Unit::Zone | Unit::ZoneHour | Unit::ZoneMinute) {
-        return Err(unsupported(&name, Timestamp));
-    }
     if !is_finite(local) {
         return Ok(of_infinity(unit, local > 0));
     }
     match unit {
-        Unit::Epoch => Ok(FieldValue::Scaled(local + UNIX_DAYS * DAY, 6)),
+        Unit::Epoch => Ok(FieldValue::Seconds(UNIX_DAYS * 86_400, local)),
         _ => of_local(unit, local).ok_or_else(|| unsupported(&name, Timestamp)),
     }
 }
@@ -171,7 +180,7 @@ fn timestamp_tz(context: &EvalContext, name: &str, moment: i64) -> Result<FieldV
     }
     let offset = zone::offset_at(session_zone(context), moment);
     match unit {
-        Unit::Epoch => Ok(FieldValue::Scaled(moment + UNIX_DAYS * DAY, 6)),
+        Unit::Epoch => Ok(FieldValue::Seconds(UNIX_DAYS * 86_400, moment)),
         _ => of_zone(unit, offset)
             .or_else(|| of_local(unit, moment + offset * SECOND))
             .ok_or_else(|| unsupported(&name, TimestampTz)),
@@ -243,12 +252,9 @@ fn interval(name: &str, it: Interval) -> Result<FieldValue> {
     let year = months / 12;
     Ok(match unit {
         Unit::Epoch => {
-            let days =
+            let seconds =
                 year * YEAR_SECONDS + months % 12 * MONTH_SECONDS + i64::from(it.days) * 86_400;
-            match days.checked_mul(SECOND).and_then(|days| days.checked_add(it.microseconds)) {
-                Some(total) => FieldValue::Scaled(total, 6),
-                None => return Err(crate::datetime::interval::out_of_range()),
-            }
+            FieldValue::Seconds(seconds, it.microseconds)
         }
         Unit::Day => FieldValue::Whole(i64::from(it.days)),
         Unit::Month => FieldValue::Whole(months % 12),

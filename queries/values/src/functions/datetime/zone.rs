@@ -75,9 +75,8 @@ impl NamedZone {
         match self {
             Self::Fixed(seconds) => *seconds,
             Self::Zone(zone) => zone::offset_at(zone, utc),
-            Self::Abbreviation(zone, name) => {
-                zone::offset_of_abbreviation(zone, name, zone::to_local(zone, utc))
-            }
+            Self::Abbreviation(zone, name) => zone::abbreviation_offset_at(zone, name, utc)
+                .unwrap_or_else(|| zone::offset_at(zone, utc)),
         }
     }
 }

@@ -271,10 +271,12 @@ fn field(out: &mut String, parts: &MomentParts<'_>, format: &Format) -> Result<(
             if parts.days.is_none() && month == 0 && parts.year == 0 {
                 return Ok(());
             }
-            let index = if month > 0 {
-                month - 1
-            } else {
-                month.rem_euclid(12) + if month == 0 { 11 } else { -1 }
+            // The negative months of an interval count back from December.
+            let index = match month {
+                1.. => month - 1,
+                0 if parts.year < 0 => 0,
+                0 => 11,
+                _ => 12 + month,
             };
             name(out, indexed(&ROMAN, index), letters, !fill, 4);
         }
