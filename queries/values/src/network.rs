@@ -216,6 +216,9 @@ pub(crate) fn abbreviated(network: Network) -> String {
         (false, 0) => "0".to_owned(),
         (true, 0) => "::".to_owned(),
         (false, _) => dotted(network.address, bits.div_ceil(8)),
+        (true, 113..) if network.words()[..6] == [0, 0, 0, 0, 0, 0xffff] => {
+            format!("::ffff:{}", dotted(network.address & 0xffff_ffff, bits.div_ceil(8) - 12))
+        }
         (true, _) => joined(&network.words()[..bits.div_ceil(16).max(2)], 1),
     };
     format!("{shown}/{bits}")

@@ -202,6 +202,18 @@ fn inverse(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     }
 }
 
+/// Scaled so that the results for 0, 0.5 and 1 are exact.
+fn asin_degrees(a: f64) -> f64 {
+    let size = a.abs();
+    let degrees =
+        if size > 0.5 { 90.0 - acos_degrees(size) } else { size.asin() / 0.5_f64.asin() * 30.0 };
+    degrees.copysign(a)
+}
+
+fn acos_degrees(a: f64) -> f64 {
+    if a > 0.5 { a.acos() / 0.5_f64.acos() * 60.0 } else { 90.0 - asin_degrees(a) }
+}
+
 fn sign(a: f64) -> f64 {
     if a > 0.0 {
         1.0
@@ -360,8 +372,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2736, "cosd", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, cosine))),
     f(2737, "tand", &[Float8], Float8, |_, a| d(of_finite(a.float8(0)?, tangent))),
     f(2738, "cotd", &[Float8], Float8, |_, a| d(of_finite(a.float8(0)?, cotangent))),
-    f(2731, "asind", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, |x| x.asin() / 1_f64.asin() * 90.0))),
-    f(2732, "acosd", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, |x| 90.0 - x.asin() / 1_f64.asin() * 90.0))),
+    f(2731, "asind", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, asin_degrees))),
+    f(2732, "acosd", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, acos_degrees))),
     f(2733, "atand", &[Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.atan() / 1_f64.atan() * 45.0))),
     f(2734, "atan2d", &[Float8, Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.atan2(a.float8(1)?) / 1_f64.atan() * 45.0))),
     f(1608, "degrees", &[Float8], Float8, |_, a| d(div(a.float8(0)?, std::f64::consts::PI / 180.0))),
