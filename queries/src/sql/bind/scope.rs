@@ -56,6 +56,8 @@ pub(crate) struct TableName {
     pub(crate) schema: String,
     pub(crate) name: String,
     pub(crate) aliased: bool,
+    /// The names of its first columns before an alias renamed them. The fields of its whole row keep these names.
+    pub(crate) renamed: Vec<String>,
 }
 
 /// The rows in sight at one level.

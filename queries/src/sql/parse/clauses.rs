@@ -8,6 +8,7 @@
 //! | `GROUP BY DISTINCT a` | `GROUP BY "distinct", a` |
 //! | `GROUP BY ALL a` | `GROUP BY a` |
 //! | `GROUPING SETS (GROUPING SETS (..))` | `GROUPING SETS ("grouping sets"(..))` |
+//! | `GROUPING SETS (())` | `GROUPING SETS (rollup())`, which can be nested |
 //!
 //! The quoted names carry [`MARK`](super::rewrite::MARK). This pass runs before names are classified.
 
@@ -69,6 +70,9 @@ impl Rewriter<'_> {
     fn step(&mut self) -> Result<()> {
         match (self.cursor.peek(), self.cursor.word(), self.cursor.word_nth(1)) {
             (Some(Token::LParen), ..) => {
+                if self.is_empty_set() {
+                    self.push(word("rollup"), self.span());
+                }
                 self.open.push(match self.out.last().and_then(word_of) {
                     Some("as" | "materialized") => Parenthesis::WithQuery,
                     _ => Parenthesis::Other,
@@ -128,6 +132,13 @@ impl Rewriter<'_> {
         }
         self.copy(1);
         Ok(())
+    }
+
+    /// Whether the cursor is at the `()` of a list of grouping sets.
+    fn is_empty_set(&self) -> bool {
+        self.open.last() == Some(&Parenthesis::GroupingSets)
+            && self.cursor.peek_nth(1) == Some(&Token::RParen)
+            && self.out.last().is_some_and(|it| matches!(it.token, Token::LParen | Token::Comma))
     }
 
     fn group_by(&mut self) {

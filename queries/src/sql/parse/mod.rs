@@ -22,6 +22,7 @@ mod setting;
 pub(crate) mod token_cursor;
 mod transaction;
 mod truncate;
+mod unsupported;
 mod view;
 
 use std::sync::Arc;
@@ -56,7 +57,8 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         let range = lexed.positions.byte(first.span.start)..lexed.positions.byte(last.span.end);
         let source =
             Source { text: Arc::clone(&text), range, positions: Arc::clone(&lexed.positions) };
-        let node = parse_statement(TokenCursor::new(tokens, &lexed.positions), &source)?;
+        let node = parse_statement(TokenCursor::new(tokens, &lexed.positions), &source)
+            .map_err(|error| unsupported::reclassify(error, tokens, &lexed.positions))?;
         statements.push(Statement { node, source });
     }
     if statements.is_empty() {

@@ -5,6 +5,8 @@
 //! | `TABLE t` | `SELECT * FROM t` |
 //! | `ROWS FROM (f(..), g(..))` | a function named [`ROWS_FROM`] |
 //! | `TRIM(LEADING FROM x)` | `TRIM(LEADING x)` |
+//! | `TRIM(LEADING x, y)` | `ltrim(x, y)` |
+//! | `BETWEEN ASYMMETRIC`, `LIKE SOME` | `BETWEEN`, `LIKE ANY` |
 //! | `SUBSTRING(x SIMILAR y ESCAPE z)` | `SUBSTRING(x, y, z)` |
 //! | `json_to_record(..) AS (a int)` | `json_to_record(..) AS json_to_record(a int)` |
 //! | `ONLY t` | `t`: there is no inheritance |
@@ -117,7 +119,7 @@ impl Rewriter<'_> {
         Ok(())
     }
 
-    /// How many tokens of a frame's offset that begins with a string are here, if it is more than the string.
+    /// The length of the frame offset that begins with the string here. `sqlparser` would read it as an interval.
     fn frame_offset(&self) -> Option<usize> {
         if !matches!(self.previous(), Some("between" | "and" | "rows" | "range" | "groups")) {
             return None;
@@ -129,7 +131,7 @@ impl Rewriter<'_> {
                 Token::RParen => depth = depth.checked_sub(1)?,
                 Token::Comma | Token::SemiColon if depth == 0 => return None,
                 _ if depth == 0 && matches!(self.word(ahead), Some("preceding" | "following")) => {
-                    return Some(ahead).filter(|length| *length > 1);
+                    return Some(ahead);
                 }
                 _ => {}
             }
@@ -219,6 +221,18 @@ impl Rewriter<'_> {
                 self.out.extend(closed.cloned());
             }
             "only" if !matches!(self.previous(), Some("row" | "rows")) => self.at += 1,
+            "asymmetric" if self.previous() == Some("between") => self.at += 1,
+            "some" if matches!(self.previous(), Some("like" | "ilike")) => {
+                self.push(keyword("any"));
+                self.at += 1;
+            }
+            "trim" if self.is_one_sided_trim_of_list() => {
+                let name = if self.word(2) == Some("leading") { "ltrim" } else { "rtrim" };
+                self.push(marked(name.to_owned()));
+                self.at += 1;
+                self.open();
+                self.at += 1 + usize::from(self.word(1) == Some("from"));
+            }
             "exclude" => self.exclusion(),
             "for" => match self.lock() {
                 Some((strength, words)) => self.locking(strength, words),
@@ -265,6 +279,24 @@ impl Rewriter<'_> {
     /// Whether the word belongs to a `SIMILAR` in the same brackets.
     fn ends_similar(&self) -> bool {
         self.similar.last().is_some_and(|it| Some(*it) == self.closers.last().map(|it| it.0))
+    }
+
+    /// Whether `TRIM(LEADING x, y)` or `TRIM(TRAILING FROM x, y)` begins here. `sqlparser` would trim both sides.
+    fn is_one_sided_trim_of_list(&self) -> bool {
+        if !self.is_paren(1) || !matches!(self.word(2), Some("leading" | "trailing")) {
+            return false;
+        }
+        let mut depth = 0_usize;
+        for token in &self.tokens[self.at + 3..] {
+            match token.token {
+                Token::Comma if depth == 0 => return true,
+                Token::RParen | Token::RBracket if depth == 0 => break,
+                Token::RParen | Token::RBracket => depth -= 1,
+                Token::LParen | Token::LBracket => depth += 1,
+                _ => {}
+            }
+        }
+        false
     }
 
     /// Whether a `FROM` comes where `TRIM` may have left out what it trims.
@@ -327,9 +359,10 @@ impl Rewriter<'_> {
             _ => return self.copy(1),
         };
         let Some(&(open, _)) = self.closers.last() else { return self.copy(1) };
-        let base = match self.out.get(open + 1).and_then(word_of) {
-            Some("partition" | "order" | "rows" | "range" | "groups") | None => None,
-            Some(name) => Some(name.to_owned()),
+        let base = match self.out.get(open + 1).map(|it| (word_of(it), &it.token)) {
+            Some((Some("partition" | "order" | "rows" | "range" | "groups"), _)) => None,
+            Some((_, Token::Word(name))) => Some(name.value.clone()),
+            _ => None,
         };
         let name = format!("{EXCLUDE}{words} {}", base.as_deref().unwrap_or_default());
         let span = self.tokens[self.at].span;

@@ -160,6 +160,10 @@ impl Binder<'_> {
                 name.name
             ));
         }
+        if !within_group.is_empty() && !list.clauses.is_empty() {
+            let message = "cannot use multiple ORDER BY clauses with WITHIN GROUP";
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(name.position));
+        }
         if function.ordered_set && list.duplicate_treatment == Some(DuplicateTreatment::Distinct) {
             return wrong("cannot use DISTINCT with WITHIN GROUP".to_owned());
         }

@@ -8,7 +8,7 @@ use sqlparser::ast::{
 };
 
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::references::{column_at, is_repeatable};
+use crate::plan::references::{column_at, is_repeatable, uses_row};
 use crate::plan::walk::visit;
 use crate::plan::{Call, Expr, SetCall};
 use crate::sql::bind::alike::same_set_call;
@@ -121,6 +121,14 @@ impl Binder<'_> {
                 };
                 self.bind_nullif(left_ast, right_ast)?
             }
+            "values" => {
+                return Err(unsupported("VALUES as a scalar subquery")
+                    .with_hint("Use SELECT.")
+                    .at(name.position));
+            }
+            "normalize" | "xmlconcat" | "xmlparse" => {
+                return Err(unsupported(name.name.to_ascii_uppercase()).at(name.position));
+            }
             "grouping" => {
                 let arguments = plain()?;
                 self.bind_grouping(&arguments, name.position)?
@@ -199,8 +207,14 @@ impl Binder<'_> {
         }
         let uses = self.scopes.level().uses.len();
         let positions = arguments.iter().map(|it| self.text.at_expr(it)).collect();
-        let arguments =
-            arguments.iter().map(|it| self.bind_expr(it)).collect::<Result<Vec<_>>>()?;
+        let (arguments, is_outer) = self.watching_outer(|binder| {
+            arguments.iter().map(|it| binder.bind_expr(it)).collect::<Result<Vec<_>>>()
+        })?;
+        if is_outer && !arguments.iter().any(uses_row) {
+            return Err(unsupported("GROUPING of an outer query's columns")
+                .with_hint("Compute GROUPING in the query that has the GROUP BY.")
+                .at(position));
+        }
         let level = self.scopes.level();
         level.uses.truncate(uses);
         level.groupings.push(Grouping { arguments, positions });

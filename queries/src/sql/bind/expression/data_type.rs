@@ -108,6 +108,11 @@ impl Binder<'_> {
         })?;
         match (ty, modifiers.as_slice()) {
             (_, []) => Ok((ty, NONE)),
+            (PgType::Numeric, [precision, scale @ ..]) if scale.len() <= 1 => {
+                let precision = u64::try_from(*precision).unwrap_or(0);
+                let scale = scale.first().copied().map_or(0, i64::from);
+                Ok((ty, numeric_modifier(ExactNumberInfo::PrecisionAndScale(precision, scale))?))
+            }
             (PgType::Varchar | PgType::Bpchar, [length]) => {
                 Ok((ty, HEADER.saturating_add(*length)))
             }

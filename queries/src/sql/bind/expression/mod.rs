@@ -110,7 +110,7 @@ impl Binder<'_> {
             other => self.bind_expr(other)?,
         };
         for (left_ast, op, right_ast) in chain.into_iter().rev() {
-            let right = self.bind_expr(right_ast)?;
+            let right = self.bind_right_operand(&bound, right_ast)?;
             bound = self.binary(op, bound, left_ast, right, right_ast)?;
         }
         Ok(bound)
@@ -254,6 +254,9 @@ impl Binder<'_> {
                         .cast(bound, target, Some(inner), |binder| binder.text.at_expr(inner));
                 }
                 let bound = self.bind_expr(inner)?;
+                if let Some(table) = self.row_type(data_type) {
+                    return self.cast_to_row_type(bound, table.schema(), inner);
+                }
                 self.cast(bound, target, Some(inner), |binder| {
                     if colons {
                         binder.text.at_operator(inner, &["::"])
@@ -277,6 +280,12 @@ impl Binder<'_> {
                 names.push(next.clone());
                 rest = after;
             }
+        } else if let [AccessExpr::Dot(Ast::Identifier(column)), after @ ..] = rest
+            && let Some(relation) = self.whole_row_name(root)
+        {
+            // `(t).column` is `t.column`.
+            names = vec![relation.clone(), column.clone()];
+            rest = after;
         }
         let mut bound = match names.as_slice() {
             [] | [_] => self.bind_expr(root)?,

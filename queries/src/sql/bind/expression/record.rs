@@ -1,9 +1,13 @@
 //! Records: row constructors, whole-row references, and the fields that a record expression is known to have.
 
+use std::sync::Arc;
+
 use sqlparser::ast::{self, Expr as Ast};
 
+use crate::catalog::Entry;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Call, Expr};
+use crate::relation::{Relation, RelationSchema};
 use crate::sql::bind::binder::Binder;
 use crate::sql::bind::scope::{AGGREGATES, NamedRelation, SETS, WINDOWS};
 use crate::sql::parse::rewrite::{ALL_FIELDS, MARK};
@@ -139,6 +143,66 @@ impl Binder<'_> {
         annotate(&ATTACH_FIELD_NAMES, argument, &fields)
     }
 
+    /// The relation's name, if an expression is nothing but a reference to a whole row.
+    pub(crate) fn whole_row_name<'e>(&self, expr: &'e Ast) -> Option<&'e ast::Ident> {
+        let name = match super::strip(expr) {
+            Ast::Identifier(name) if matches!(self.scopes.find_column(&name.value), Ok(None)) => {
+                name
+            }
+            Ast::CompoundIdentifier(parts) if parts.len() == 2 && is_star(&parts[1]) => &parts[0],
+            _ => return None,
+        };
+        let (_, relation) = self.scopes.find_relation(None, &name.value)?;
+        (!relation.scalar).then_some(name)
+    }
+
+    /// The table whose row type a type name refers to.
+    pub(super) fn row_type(&self, data_type: &ast::DataType) -> Option<Arc<dyn Relation>> {
+        let ast::DataType::Custom(name, _) = data_type else { return None };
+        if !matches!(self.data_type(data_type), Ok((PgType::Record, _))) {
+            return None;
+        }
+        match self.find_entry(name) {
+            Ok(Entry::Relation(relation)) => Some(relation),
+            _ => None,
+        }
+    }
+
+    /// Casts a record to the row type of a table. A row constructor is cast field by field.
+    pub(super) fn cast_to_row_type(
+        &mut self,
+        value: Expr,
+        table: &RelationSchema,
+        origin: &Ast,
+    ) -> Result<Expr> {
+        let at = self.text.at_expr(origin);
+        let fields: RowFields =
+            table.columns.iter().map(|it| plain_field(it.name, it.ty)).collect();
+        let cannot_cast = |detail: &str| {
+            let message = format!("cannot cast type record to {}", table.name);
+            SqlError::new(SqlState::CANNOT_COERCE, message).with_detail(detail).at(at)
+        };
+        let value = match value {
+            Expr::Row(values) if values.len() == table.columns.len() => {
+                let pairs = values.into_iter().zip(table.columns.iter());
+                let cast =
+                    pairs.map(|(value, it)| self.cast(value, (it.ty, -1), Some(origin), |_| at));
+                Expr::Row(cast.collect::<Result<_>>()?)
+            }
+            Expr::Row(values) if values.len() < table.columns.len() => {
+                return Err(cannot_cast("Input has too few columns."));
+            }
+            Expr::Row(_) => return Err(cannot_cast("Input has too many columns.")),
+            other => self.cast(other, (PgType::Record, -1), Some(origin), |_| at)?,
+        };
+        let Some(fields) = fields.merge(self.record_fields(&value)) else {
+            return Err(cannot_cast(
+                "The fields of the input differ from the columns of the table.",
+            ));
+        };
+        declare_fields(value, &fields)
+    }
+
     /// `(record).field`.
     pub(super) fn bind_field(
         &mut self,
@@ -195,8 +259,9 @@ pub(crate) fn whole_row(relation: &NamedRelation) -> Result<Expr> {
         let branches = vec![(is_missing, Expr::Literal(Datum::Null, PgType::Record))];
         row = Expr::Case { branches, otherwise: Box::new(row), ty: PgType::Record };
     }
-    let fields = columns().map(|column| RowField {
-        name: column.name.clone(),
+    let renamed = relation.table.as_ref().map_or(&[][..], |table| &table.renamed);
+    let fields = columns().enumerate().map(|(place, column)| RowField {
+        name: renamed.get(place).unwrap_or(&column.name).clone(),
         ty: column.expr.ty(),
         fields: column.fields.clone(),
     });

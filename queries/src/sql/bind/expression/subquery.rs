@@ -7,7 +7,7 @@ use sqlparser::ast::{self, Expr as Ast};
 use super::record::declare_fields;
 use crate::error::Result;
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode, Subquery, SubqueryKind};
-use crate::sql::bind::binder::{Binder, syntax};
+use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::types::PgType;
 
 impl Binder<'_> {
@@ -27,9 +27,29 @@ impl Binder<'_> {
         Ok(Expr::Subquery(Box::new(Subquery { plan, kind, correlated, ty })))
     }
 
+    /// The right operand of an operator, where a subquery may have as many columns as a row on the left.
+    pub(super) fn bind_right_operand(&mut self, left: &Expr, right: &Ast) -> Result<Expr> {
+        match (left, super::strip(right)) {
+            (Expr::Row(fields), whole @ Ast::Subquery(query)) => {
+                let (plan, correlated) = self.bind_subplan(query)?;
+                if fields.len() > 1 && fields.len() == plan.columns.len() {
+                    return Err(unsupported("a comparison of a row with a subquery")
+                        .with_hint("Use IN, or join with the subquery.")
+                        .at(self.before_query(whole)));
+                }
+                self.scalar_subquery(plan, correlated, whole)
+            }
+            _ => self.bind_expr(right),
+        }
+    }
+
     /// `(SELECT ..)` as a value.
     pub(crate) fn bind_scalar_subquery(&mut self, query: &ast::Query, whole: &Ast) -> Result<Expr> {
         let (plan, correlated) = self.bind_subplan(query)?;
+        self.scalar_subquery(plan, correlated, whole)
+    }
+
+    fn scalar_subquery(&mut self, plan: Plan, correlated: bool, whole: &Ast) -> Result<Expr> {
         let [column] = plan.columns.as_ref() else {
             return Err(syntax("subquery must return only one column").at(self.before_query(whole)));
         };

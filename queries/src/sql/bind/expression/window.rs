@@ -16,7 +16,8 @@ use crate::sql::bind::query::check_ordered;
 use crate::sql::bind::scope::{Clause, SETS, WINDOWS};
 use crate::sql::parse::rewrite::{EXCLUDE, MARK};
 use crate::types::PgType;
-use crate::types::functions::Callee;
+use crate::types::functions::resolve::can_coerce;
+use crate::types::functions::{Callee, CoercionContext};
 
 /// A window with its names looked up.
 #[derive(Clone)]
@@ -273,6 +274,19 @@ impl Binder<'_> {
             }
         };
         let bound = self.in_clause(Clause::WindowFrame, |binder| binder.bind_expr(offset))?;
+        // A RANGE offset is never rounded to the type of the key.
+        let given = bound.ty();
+        if let (FrameUnit::Range, [key]) = (unit, order)
+            && !can_coerce(&[given], &[wanted], CoercionContext::Implicit)
+        {
+            let message = format!(
+                "RANGE with offset PRECEDING/FOLLOWING is not supported for column type {} and offset type {given}",
+                key.expression.ty()
+            );
+            return Err(SqlError::unsupported(message)
+                .with_hint("Cast the offset value to an appropriate type.")
+                .at(self.text.at_expr(offset)));
+        }
         let bound = self.as_wanted(bound, wanted, name, offset)?;
         if uses_row(&bound) {
             let message = format!("argument of {name} must not contain variables");

@@ -127,6 +127,8 @@ enum CteState {
         /// How many of the last columns `*` leaves out.
         unexpanded: usize,
     },
+    /// It follows the query that is being bound in a `WITH RECURSIVE`, and hides tables of its name.
+    Later,
     /// It changes data and returns nothing.
     Silent,
     /// It is being bound, at a place where it must not refer to itself.
@@ -145,7 +147,11 @@ impl Binder<'_> {
     ) -> Result<Vec<(usize, Arc<Plan>)>> {
         let mut plans = Vec::with_capacity(with.cte_tables.len());
         let mut names = BTreeSet::new();
-        for (cte, traversal) in split_clauses(&with.cte_tables) {
+        let queries = split_clauses(&with.cte_tables);
+        for (cte, _) in queries.iter().skip(1).filter(|_| with.recursive) {
+            self.with.show(cte.alias.name.value.clone(), CteState::Later);
+        }
+        for (cte, traversal) in queries {
             let name = &cte.alias.name;
             if !names.insert(&name.value) {
                 let message =
@@ -188,14 +194,14 @@ impl Binder<'_> {
     /// Binds a statement that changes data, over the expressions before it.
     fn bind_writing_cte(&mut self, cte: &Cte, before: &[(usize, Arc<Plan>)]) -> Result<()> {
         let query = &cte.query;
+        let height = self.with.height();
         let own = match &query.with {
             Some(with) => self.bind_with(with, WithPlace::Nested)?,
             None => Vec::new(),
         };
-        let height = self.with.height();
         let ctes: Vec<_> = before.iter().chain(&own).cloned().collect();
         let statement = self.bind_change(&query.body, &ctes)?;
-        self.with.hide_beyond(height - own.len());
+        self.with.hide_beyond(height);
         let number = self.with.take_number();
         let state = match statement.columns() {
             None => CteState::Silent,
@@ -232,7 +238,7 @@ impl Binder<'_> {
 
     /// Binds an expression that may refer to itself.
     fn bind_recursive(&mut self, cte: &Cte, traversal: Traversal<'_>) -> Result<Plan> {
-        let query = &cte.query;
+        let query = unparenthesized(&cte.query);
         let body = match &*query.body {
             SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } => {
                 Some((left, *set_quantifier, right))
@@ -366,6 +372,11 @@ impl Binder<'_> {
                 }
                 Ok(Some((plan, relation)))
             }
+            CteState::Later => {
+                Err(unsupported(format!("a reference to the later WITH query \"{}\"", name.value))
+                    .with_hint("Define each WITH query before the queries that read it.")
+                    .at(at))
+            }
             CteState::Silent => {
                 let message =
                     format!("WITH query \"{}\" does not have a RETURNING clause", name.value);
@@ -382,6 +393,17 @@ impl Binder<'_> {
             }
         }
     }
+}
+
+/// A query without the parentheses that enclose all of it.
+fn unparenthesized(mut query: &ast::Query) -> &ast::Query {
+    while let SetExpr::Query(inner) = &*query.body
+        && query.with.is_none()
+        && check_recursive_tail(query).is_ok()
+    {
+        query = inner;
+    }
+    query
 }
 
 fn check_recursive_tail(query: &ast::Query) -> Result<()> {

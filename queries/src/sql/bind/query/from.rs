@@ -164,7 +164,7 @@ impl Binder<'_> {
                 let (mut names, on) = self.merge(left_names, right_names, kind, &wanted)?;
                 if let Some(alias) = alias {
                     let merged = names.columns[..wanted.len()].to_vec();
-                    let joined = Namespace::of(NamedRelation::of_columns(alias.value, merged));
+                    let joined = Namespace::of(NamedRelation::of_join(alias.value, merged));
                     check_names(&names, &joined)?;
                     names.relations.extend(joined.relations);
                 }
@@ -254,7 +254,7 @@ impl Binder<'_> {
                 let (plan, namespace) = self.bind_joins(table_with_joins)?;
                 let Some(alias) = alias else { return Ok((plan, namespace)) };
                 let mut relation =
-                    NamedRelation::of_columns(alias.name.value.clone(), namespace.columns);
+                    NamedRelation::of_join(alias.name.value.clone(), namespace.columns);
                 self.rename(&mut relation, Some(alias))?;
                 Ok((plan, Namespace { width: namespace.width, ..Namespace::of(relation) }))
             }
@@ -297,6 +297,7 @@ impl Binder<'_> {
                     schema: view.schema.clone(),
                     name: view.name.clone(),
                     aliased: false,
+                    renamed: Vec::new(),
                 });
                 self.finish(plan, named, alias)
             }
@@ -419,6 +420,8 @@ impl Binder<'_> {
         relation.name.clone_from(&alias.name.value);
         if let Some(table) = &mut relation.table {
             table.aliased = true;
+            let renamed = relation.columns.iter().take(alias.columns.len());
+            table.renamed = renamed.map(|column| column.name.clone()).collect();
         }
         let (available, given) = (relation.columns.len(), alias.columns.len());
         if given > available {
@@ -473,7 +476,12 @@ impl NamedRelation {
         let (schema_name, name) = (schema.schema.to_owned(), schema.name.to_owned());
         Self {
             name: name.clone(),
-            table: Some(TableName { schema: schema_name, name, aliased: false }),
+            table: Some(TableName {
+                schema: schema_name,
+                name,
+                aliased: false,
+                renamed: Vec::new(),
+            }),
             columns: columns.collect(),
             relation: Some(Arc::clone(relation)),
             scalar: false,

@@ -13,7 +13,7 @@ use super::check_ordered;
 use super::select::{each_window, set_type};
 use super::target::{Target, check_count};
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::references::{column_at, set_column};
+use crate::plan::references::{self, column_at, set_column};
 use crate::plan::walk::descend;
 use crate::plan::{
     AggregateCall, Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, WindowCall,
@@ -322,7 +322,13 @@ pub(crate) fn aggregated(
     windows: &mut [WindowCall],
     sets: &mut [SetCall],
 ) -> Result<Plan> {
+    let ordered = regroup.aggregates.iter().filter(|call| call.function.ordered_set);
+    let direct: Vec<Expr> = ordered.flat_map(|call| call.arguments.clone()).collect();
+    regroup.uses.extend(direct.iter().flat_map(references::columns).map(|column| (column, None)));
     regroup.add_dependent();
+    for argument in direct {
+        regroup.check_direct_argument(argument)?;
+    }
     for (number, target) in targets.iter_mut().enumerate() {
         if let Some(place) = regroup.groups.of_target(number) {
             target.expr = Expr::Column(place, target.expr.ty());
@@ -385,6 +391,24 @@ impl Regroup<'_> {
                 self.groups.sets.iter_mut().for_each(|set| set.push(place));
             }
         }
+    }
+
+    /// A direct argument of an ordered-set aggregate has one value per group. The executor takes it from an input
+    /// row, so it must not depend on a key that some grouping set replaces by null.
+    fn check_direct_argument(&self, mut argument: Expr) -> Result<()> {
+        self.apply(&self.uses, |visit| descend(&mut argument, 0, visit)).map_err(|error| {
+            error.with_detail(
+                "Direct arguments of an ordered-set aggregate must use only grouped columns.",
+            )
+        })?;
+        let in_every_set = |key: &usize| self.groups.sets.iter().all(|set| set.contains(key));
+        if references::columns(&argument).iter().all(in_every_set) {
+            return Ok(());
+        }
+        Err(SqlError::unsupported(
+            "direct arguments of an ordered-set aggregate must use only columns of every grouping set",
+        )
+        .with_hint("Compute each grouping set in its own query, and combine them with UNION ALL."))
     }
 
     /// Rewrites the expressions that `walk` visits.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::from::FromItem;
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode};
-use crate::sql::bind::scope::NamedRelation;
+use crate::sql::bind::scope::{NamedColumn, NamedRelation};
 use crate::types::{Datum, PgType};
 
 /// Gives each relation of the side a column that is null only where the join has no row of the relation.
@@ -34,6 +34,14 @@ pub(super) fn mark_presence((plan, mut names): FromItem) -> FromItem {
     };
     expressions.push(Expr::Literal(Datum::Bool(true), PgType::Bool));
     (Plan { node: PlanNode::Project { input, expressions }, columns }, names)
+}
+
+impl NamedRelation {
+    /// The alias of a join. As in PostgreSQL 15, its whole row is never null, even where an outer join has no row.
+    pub(super) fn of_join(name: String, columns: Vec<NamedColumn>) -> Self {
+        let presence = Some(Expr::Literal(Datum::Bool(true), PgType::Bool));
+        Self { presence, ..Self::of_columns(name, columns) }
+    }
 }
 
 fn not_null_column(relation: &NamedRelation) -> Option<Expr> {

@@ -141,6 +141,11 @@ impl Binder<'_> {
         arguments: &[FunctionArg],
         definition: &[Defined],
     ) -> Result<Item> {
+        if !name.quoted && matches!(name.name, "coalesce" | "greatest" | "least" | "nullif") {
+            return Err(unsupported(format!("{} in FROM", name.name.to_ascii_uppercase()))
+                .with_hint("Call it in a subquery.")
+                .at(name.position));
+        }
         let level = Level::new(Namespace::default(), Clause::FromFunction);
         let bind = |binder: &mut Self| {
             let arguments = binder.bind_argument_list(arguments, name)?;
@@ -177,10 +182,16 @@ impl Binder<'_> {
         }
         match resolved.callee {
             Callee::Set(function) if returns_record => {
+                let mut arguments = self.convert_arguments(resolved, arguments)?;
+                // Without a definition list, the fields of a record argument are the columns.
+                let fields = self.common_fields(&arguments, 0).list().into_iter();
+                let implied: Vec<Defined> = fields
+                    .map(|it| Defined { name: it.name, ty: it.ty, typmod: -1, position: None })
+                    .collect();
+                let definition = if definition.is_empty() { &implied } else { definition };
                 if definition.is_empty() {
                     return Err(definition_required(name));
                 }
-                let mut arguments = self.convert_arguments(resolved, arguments)?;
                 arguments.extend(definition_literals(definition));
                 let columns = definition.iter().map(|it| (it.name.clone(), it.ty)).collect();
                 Ok(Item::Set(SetCall { function, arguments, columns }))

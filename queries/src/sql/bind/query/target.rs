@@ -132,6 +132,9 @@ impl Binder<'_> {
             }
             Ast::CompoundFieldAccess { root, access_chain } => match access_chain.as_slice() {
                 [path @ .., ast::AccessExpr::Dot(Ast::Identifier(star))] if is_star(star) => {
+                    if let ([], Some(relation)) = (path, self.whole_row_name(root)) {
+                        return self.expand_relation(&[relation.clone(), star.clone()]).map(Some);
+                    }
                     let record = self.bind_access(root, path)?;
                     self.expand_record(&record, self.text.at_ident(star)).map(Some)
                 }

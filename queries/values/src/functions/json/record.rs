@@ -38,6 +38,10 @@ fn definition(a: &[Datum]) -> Result<(&[Datum], Vec<Column>)> {
     let [before @ .., Datum::Array(names), Datum::Array(types), Datum::Array(typmods)] = a else {
         return Err(SqlError::internal("a record was asked for without its columns"));
     };
+    if matches!(before.first(), Some(Datum::Record(_))) {
+        return Err(SqlError::unsupported("populating a record that is not null is not supported")
+            .with_hint("Pass a null record, and apply defaults with COALESCE."));
+    }
     let both = types.elements.iter().zip(&typmods.elements);
     let columns = names.elements.iter().zip(both).map(|(name, (ty, typmod))| {
         let (Datum::Text(name), Datum::Oid(ty), Datum::Int4(typmod)) = (name, ty, typmod) else {
