@@ -46,7 +46,9 @@ fn kept_in(table: u8) -> Kept {
         | table::AIRPORT_HISTORY
         | table::AIRPLANE_HISTORY
         | table::ROTATION_HISTORY
-        | table::FILING_HISTORY => Kept::AsTheyCome,
+        | table::FILING_HISTORY
+        | table::FORMER_DESIGNATORS
+        | table::PAST_ASSIGNMENTS => Kept::AsTheyCome,
         _ => Kept::Ordered,
     }
 }

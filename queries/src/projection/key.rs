@@ -37,6 +37,8 @@
 //! | `33` airplane violations | rotation, registration, first leg of another rotation or zeros | first leg |
 //! | `34` steps of airplanes | registration | keys of the rows in `30`, `31` and `33` that its rotations give, each behind its length |
 //! | `40` to `44` history of legs, airports, airplanes, rotations, filings | the id, timestamp, shard, position of an event | —; in rotations' histories for their legs, how many events of these follow each other, `u32` |
+//! | `45` former designators | designator, leg whose claim with that designator has ended | — |
+//! | `46` past assignments | rotation, registration of an airplane that was ever assigned to it | — |
 //! | `50` changes | timestamp, shard, log index of an entry | the large transaction that all of it belongs to |
 //! | `51` transactions that `50` does not tell | id | timestamp; of a large one, what it has touched, and its metadata |
 //! | `52` undone transactions | id, timestamp and id of the one that took it back | — |
@@ -106,6 +108,8 @@ pub(crate) mod table {
     pub(crate) const AIRPLANE_HISTORY: u8 = 0x42;
     pub(crate) const ROTATION_HISTORY: u8 = 0x43;
     pub(crate) const FILING_HISTORY: u8 = 0x44;
+    pub(crate) const FORMER_DESIGNATORS: u8 = 0x45;
+    pub(crate) const PAST_ASSIGNMENTS: u8 = 0x46;
     pub(crate) const CHANGES: u8 = 0x50;
     pub(crate) const TRANSACTIONS: u8 = 0x51;
     pub(crate) const UNDONE: u8 = 0x52;
@@ -376,6 +380,16 @@ impl Key {
 
     pub(crate) fn designator_violation(designator: &FlightDesignator, leg: LegId) -> Self {
         Self::designator_violations(designator).uuid(leg.0)
+    }
+
+    /// The prefix of the legs that were removed or redesignated while they had a designator.
+    pub(crate) fn former_holders(designator: &FlightDesignator) -> Self {
+        Self::table(table::FORMER_DESIGNATORS).designated(designator)
+    }
+
+    /// The prefix of the airplanes that were ever assigned to a rotation.
+    pub(crate) fn past_assignments(rotation: RotationId) -> Self {
+        Self::table(table::PAST_ASSIGNMENTS).uuid(rotation.0)
     }
 }
 

@@ -29,7 +29,7 @@ use super::zone_table::{ZoneTable, Zones, read_zones};
 
 /// The version of the rows: what the fold makes of events, and their bytes. Rows of another version are not
 /// read; they are folded anew beside them.
-pub const PROJECTION_VERSION: u32 = 8;
+pub const PROJECTION_VERSION: u32 = 9;
 
 const FAMILY: &str = "rows";
 

@@ -40,11 +40,13 @@ impl<R: Rows> Fold<R> {
     pub(super) fn amend(&mut self, owner: LegOwner, leg: &Leg) -> Result<()> {
         let Some(shown) = self.leg(leg.id)? else { return Ok(()) };
         if shown.owner == owner {
+            self.index_former_designator(&shown.leg, Some(leg));
             return self.replace(&shown, &LegRow { leg: *leg, ..shown });
         }
         if shown.rivals > 0
             && let Some(rival) = self.rival(leg.id, owner)?
         {
+            self.index_former_designator(&rival.leg, Some(leg));
             self.put_rival(&LegRow { leg: *leg, ..rival });
         }
         Ok(())
@@ -54,18 +56,30 @@ impl<R: Rows> Fold<R> {
     pub(super) fn release(&mut self, owner: LegOwner, id: LegId) -> Result<()> {
         let Some(shown) = self.leg(id)? else { return Ok(()) };
         if shown.owner != owner {
-            if shown.rivals > 0 && self.rival(id, owner)?.is_some() {
+            if shown.rivals > 0
+                && let Some(rival) = self.rival(id, owner)?
+            {
+                self.index_former_designator(&rival.leg, None);
                 self.rows.delete(Key::rival(id, owner));
                 self.put_leg(&LegRow { rivals: shown.rivals - 1, ..shown });
             }
             return Ok(());
         }
+        self.index_former_designator(&shown.leg, None);
         let Some(rival) = self.newest_rival(&shown)? else {
             self.rows.delete(Key::leg(id));
             return self.hide(&shown);
         };
         self.rows.delete(Key::rival(id, rival.owner));
         self.replace(&shown, &LegRow { rivals: shown.rivals - 1, ..rival })
+    }
+
+    /// Indexes the designator that a claim loses. A move to another aggregate counts too, because the row must not depend
+    /// on the order in which the two aggregates are folded.
+    fn index_former_designator(&mut self, before: &Leg, after: Option<&Leg>) {
+        if after.is_none_or(|after| after.designator != before.designator) {
+            self.rows.put(Key::former_holders(&before.designator).uuid(before.id.0), &[]);
+        }
     }
 
     pub(super) fn leg(&self, id: LegId) -> Result<Option<LegRow>> {

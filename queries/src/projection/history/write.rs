@@ -9,7 +9,7 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{AggregateId, Event, RotationId};
 
-use super::super::key::{Key, table};
+use super::super::key::{Key, REGISTRATION_BYTES, table};
 use super::super::row::{Fields, corrupted};
 use super::super::rows::{Direction, Range, ReadRows, Result, Rows};
 use super::row::{EventPlace, of_legs};
@@ -60,6 +60,12 @@ impl Historian {
         rows.put(place.key(subject), &[]);
         if let (AggregateId::Rotation(rotation), Subject::Leg(_)) = (aggregate, subject) {
             self.note_leg(rows, *rotation, place);
+        }
+        if let (Subject::Airplane(registration), Event::RotationAssigned { rotation, .. }) =
+            (subject, event)
+        {
+            let key = Key::past_assignments(*rotation);
+            rows.put(key.code(registration.as_str(), REGISTRATION_BYTES), &[]);
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use super::super::super::rows::{ReadRows, Result};
 use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::LegEvent;
-use super::designators::Sharer;
+use super::designators::{DesignatorLegKey, Sharer, former_holder_key};
 use super::rotations::LegMove;
 use super::standing::{Standing, Standings, TOUCHED_TOGETHER, by_subject, touch};
 
@@ -53,6 +53,8 @@ pub(super) struct Follows {
     pub(super) departures: Vec<(DepartureKey, bool)>,
     pub(super) sharers: Vec<Sharer>,
     pub(super) places: Vec<LegMove>,
+    /// Rows of the index of former designators. A key may occur more than once.
+    pub(super) former_holders: Vec<DesignatorLegKey>,
 }
 
 /// Everyone who holds a leg: the newest claim is shown.
@@ -75,6 +77,12 @@ impl Claims {
             Event::LegRemoved { .. } | Event::OpenLegCancelled { .. } => self.release(owner),
             _ => {}
         }
+    }
+
+    /// Returns the leg of `owner`'s claim if `event` ends the claim or changes its designator.
+    fn losing_designator(&self, owner: LegOwner, event: &Event) -> Option<&Leg> {
+        let held = &self.shown.iter().chain(&self.rivals).find(|claim| claim.owner == owner)?.leg;
+        event.leg().is_none_or(|leg| leg.designator != held.designator).then_some(held)
     }
 
     fn claim(&mut self, claim: LegRow) {
@@ -179,6 +187,8 @@ impl Claimed {
                 let (entry, ordinal) = event.place();
                 let LegEvent { owner, timestamp, event } =
                     LegEvent::read(&entries[entry], ordinal)?;
+                let former = after.losing_designator(owner, &event).map(former_holder_key);
+                claimed.follows.former_holders.extend(former);
                 after.apply(owner, timestamp, &event);
             }
             claimed.change(leg, &before, &after);
@@ -253,7 +263,8 @@ impl Follows {
         Self {
             departures: Vec::with_capacity(all.clone().map(|it| it.departures.len()).sum()),
             sharers: Vec::with_capacity(all.clone().map(|it| it.sharers.len()).sum()),
-            places: Vec::with_capacity(all.map(|it| it.places.len()).sum()),
+            places: Vec::with_capacity(all.clone().map(|it| it.places.len()).sum()),
+            former_holders: Vec::with_capacity(all.map(|it| it.former_holders.len()).sum()),
         }
     }
 
@@ -261,6 +272,7 @@ impl Follows {
         self.departures.append(&mut other.departures);
         self.sharers.append(&mut other.sharers);
         self.places.append(&mut other.places);
+        self.former_holders.append(&mut other.former_holders);
     }
 
     /// A leg is shown otherwise.

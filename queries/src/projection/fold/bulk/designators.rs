@@ -18,6 +18,9 @@ use super::rotations::sort_moves;
 /// The key of a designator.
 type DesignatorKey = [u8; DESIGNATOR_BYTES + 1];
 
+/// A key that consists of a designator and a leg.
+pub(super) type DesignatorLegKey = [u8; DESIGNATOR_BYTES + 17];
+
 /// The changes that a thread folds at a time.
 const SHARERS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 15 };
 
@@ -52,7 +55,7 @@ impl Sharer {
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// Folds what follows from the rows of legs.
     pub(super) fn follow(&mut self, follows: Follows) -> Result<()> {
-        let Follows { departures, mut sharers, mut places } = follows;
+        let Follows { departures, mut sharers, mut places, former_holders } = follows;
         let crew = threads_for(departures.len().max(places.len()));
         let sorted: Vec<Work<'_, Option<SortedChanges>>> = vec![
             Box::new(|| {
@@ -66,6 +69,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
                 None
             }),
             Box::new(|| Some(run_of_keys(departures))),
+            Box::new(|| Some(run_of_former_holders(former_holders))),
         ];
         for run in crew.each(sorted, |work| work()).into_iter().flatten() {
             self.rows.batch.push_run(run);
@@ -188,11 +192,28 @@ fn sharing_of(
 }
 
 /// The key that [`Key::designator_violation`] makes.
-fn violation_key(designator: &DesignatorKey, leg: LegId) -> [u8; DESIGNATOR_BYTES + 17] {
+fn violation_key(designator: &DesignatorKey, leg: LegId) -> DesignatorLegKey {
     let mut key = [table::DESIGNATOR; DESIGNATOR_BYTES + 17];
     key[1..=DESIGNATOR_BYTES].copy_from_slice(&designator[1..]);
     key[DESIGNATOR_BYTES + 1..].copy_from_slice(leg.0.as_bytes());
     key
+}
+
+/// The key of a leg below [`Key::former_holders`].
+pub(super) fn former_holder_key(leg: &Leg) -> DesignatorLegKey {
+    let mut key = violation_key(&Sharer::of(leg, false).key, leg.id);
+    key[0] = table::FORMER_DESIGNATORS;
+    key
+}
+
+fn run_of_former_holders(mut keys: Vec<DesignatorLegKey>) -> SortedChanges {
+    keys.sort_unstable_by_key(in_order);
+    keys.dedup();
+    let mut run = SortedChanges::with_room(keys.len(), size_of_val(keys.as_slice()));
+    for key in &keys {
+        run.put(key, &[]);
+    }
+    run
 }
 
 /// Rows that are nothing but their keys.
