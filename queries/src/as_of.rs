@@ -13,7 +13,7 @@ use rotabase_engine::env::{LOGICAL_BITS, Timestamp};
 
 use crate::column::ColumnSource;
 use crate::error::{Result, SqlError, SqlState};
-use crate::exec::{ExecContext, evaluate};
+use crate::exec::{ExecContext, Reservation, evaluate};
 use crate::optimize::relations_read;
 use crate::plan::Plan;
 use crate::relation::{Access, Relation, RelationSchema, RowScan};
@@ -100,6 +100,20 @@ impl Relation for AsOf {
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         self.relation.scan(&self.then(context)?, access, columns)
+    }
+
+    fn scan_within(
+        &self,
+        context: &ExecContext,
+        access: &Access,
+        columns: &[usize],
+        reserve: &dyn Fn() -> Reservation,
+    ) -> Result<Box<dyn RowScan>> {
+        self.relation.scan_within(&self.then(context)?, access, columns, reserve)
+    }
+
+    fn is_expensive(&self) -> bool {
+        self.relation.is_expensive()
     }
 
     fn columns(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::column::ColumnSource;
 use crate::error::{Result, SqlError};
-use crate::exec::ExecContext;
+use crate::exec::{ExecContext, Reservation};
 use crate::instant::Instant;
 use crate::types::{Datum, PgType};
 
@@ -226,6 +226,23 @@ pub trait Relation: Debug + Send + Sync {
         access: &Access,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>>;
+
+    /// Like [`Relation::scan`]. A relation that computes its rows in memory charges that memory to the statement's budget,
+    /// of which `reserve` returns a share.
+    fn scan_within(
+        &self,
+        context: &ExecContext,
+        access: &Access,
+        columns: &[usize],
+        _reserve: &dyn Fn() -> Reservation,
+    ) -> Result<Box<dyn RowScan>> {
+        self.scan(context, access, columns)
+    }
+
+    /// Whether even the first row of an index scan can take long to compute. Such a scan needs a thread that may block.
+    fn is_expensive(&self) -> bool {
+        false
+    }
 
     /// Whether values for so many columns of an index, from its first on, are the key of one row at most, which
     /// [`Relation::find`] reads.

@@ -75,7 +75,7 @@ impl Drop for DiskShare {
 
 /// A share of the budget, given back when dropped.
 #[derive(Debug)]
-pub(crate) struct Reservation {
+pub struct Reservation {
     budget: Arc<Budget>,
     bytes: usize,
 }
@@ -84,6 +84,16 @@ impl Reservation {
     /// An empty share.
     pub(crate) fn new(budget: &Arc<Budget>) -> Self {
         Self { budget: Arc::clone(budget), bytes: 0 }
+    }
+
+    /// Another empty share of the same budget.
+    pub(crate) fn sibling(&self) -> Self {
+        Self::new(&self.budget)
+    }
+
+    /// The size of the whole budget, in bytes.
+    pub(crate) fn budget_bytes(&self) -> usize {
+        self.budget.max
     }
 
     /// Takes more, or fails with 53200.

@@ -51,6 +51,8 @@ pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
 pub use evaluator::{Evaluator, evaluate};
 pub use judge::{Judged, touched};
+pub(crate) use memory::Budget;
+pub use memory::Reservation;
 pub use nesting::EXEC_STACK_BYTES;
 pub use reads::{
     AggregateKind, CONDITIONS_MAX, Part, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::fold::designators::Sharing;
 use super::key::{Key, table};
-use super::row::{Fields, LegRow, corrupted};
+use super::row::{Fields, corrupted};
 use super::rows::{self, Range, ReadRows};
 use super::snapshot::Snapshot;
 use super::violation::{
@@ -37,6 +37,48 @@ pub(crate) enum Finding {
     Airplane(AirplaneViolation),
 }
 
+/// The legs that share a designator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SharedDesignator {
+    /// Their number, at least two.
+    pub(crate) legs: u64,
+    /// The two with the lowest ids.
+    pub(crate) first_two: [LegId; 2],
+}
+
+/// The state of the schedule in which a violation exists, as far as its row shows that state.
+pub(crate) trait FindingContext {
+    /// The designator and the rotation of a leg of the violation.
+    fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)>;
+
+    /// The airplane of a rotation that has the lowest registration.
+    fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>>;
+
+    /// The legs that have a designator, if there are several.
+    fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>>;
+}
+
+impl FindingContext for Snapshot {
+    fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)> {
+        let row = self.leg(leg)?.ok_or_else(|| corrupted("a violation names no leg"))?;
+        Ok((row.leg.designator, row.rotation()))
+    }
+
+    fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
+        self.first_airplane_of(rotation)
+    }
+
+    fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>> {
+        let Some(Sharing::Many(legs)) = self.get(&Key::designator(designator), Sharing::decode)?
+        else {
+            return Ok(None);
+        };
+        let mut range = Range::prefix(Key::designator_violations(designator));
+        let first = self.chunk(&mut range, 2, |key, _| Ok(LegId(Fields(&key[16..]).uuid()?)))?;
+        Ok(first.try_into().ok().map(|first_two| SharedDesignator { legs, first_two }))
+    }
+}
+
 impl Finding {
     /// The columns of its row.
     pub(crate) const COLUMNS: [&str; 6] =
@@ -56,10 +98,10 @@ impl Finding {
     }
 
     /// Its row as JSON, by the names of the columns.
-    pub(crate) fn json(&self, snapshot: &Snapshot) -> rows::Result<String> {
+    pub(crate) fn json(&self, context: &impl FindingContext) -> rows::Result<String> {
         let mut json = String::from("{");
         for (at, column) in Self::COLUMNS.iter().enumerate() {
-            let value = match self.value(at, snapshot)? {
+            let value = match self.value(at, context)? {
                 Datum::Uuid(uuid) => Value::String(uuid.to_string()),
                 Datum::Text(text) => Value::String(text.to_string()),
                 _ => Value::Null,
@@ -86,7 +128,11 @@ impl Finding {
     }
 
     /// The value of a column of its row.
-    pub(crate) fn value(&self, column: usize, snapshot: &Snapshot) -> rows::Result<Datum> {
+    pub(crate) fn value(
+        &self,
+        column: usize,
+        context: &impl FindingContext,
+    ) -> rows::Result<Datum> {
         Ok(match column {
             0 => Datum::text(match self {
                 Self::Continuity(_) => "continuity",
@@ -94,34 +140,37 @@ impl Finding {
                 Self::Designator(_) => "designator",
                 Self::Airplane(_) => "airplane",
             }),
-            1 => self.rotation(snapshot)?.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
+            1 => self.rotation(context)?.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
             2 => Datum::Uuid(self.leg().0),
-            3 => self.other_leg(snapshot)?.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
-            4 => Datum::text(self.detail(snapshot)?),
-            5 => self.registration(snapshot)?.map_or(Datum::Null, |it| Datum::text(it.as_str())),
+            3 => self.other_leg(context)?.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
+            4 => Datum::text(self.detail(context)?),
+            5 => self.registration(context)?.map_or(Datum::Null, |it| Datum::text(it.as_str())),
             _ => return Err(corrupted("a violation has no such column")),
         })
     }
 
-    pub(crate) fn rotation(&self, snapshot: &Snapshot) -> rows::Result<Option<RotationId>> {
+    pub(crate) fn rotation(
+        &self,
+        context: &impl FindingContext,
+    ) -> rows::Result<Option<RotationId>> {
         match self {
             Self::Continuity(violation) => Ok(Some(violation.rotation)),
             Self::GroundTime(violation) => Ok(Some(violation.rotation)),
-            Self::Designator(violation) => Ok(leg(snapshot, violation.leg)?.rotation()),
+            Self::Designator(violation) => Ok(context.placement(violation.leg)?.1),
             Self::Airplane(violation) => Ok(Some(violation.rotation)),
         }
     }
 
     /// The airplane that it is about: between two of its rotations, or flying the rotation.
-    fn registration(&self, snapshot: &Snapshot) -> rows::Result<Option<Registration>> {
+    fn registration(&self, context: &impl FindingContext) -> rows::Result<Option<Registration>> {
         let stored = match self {
             Self::Continuity(violation) => violation.registration,
             Self::GroundTime(violation) => return Ok(violation.registration),
             Self::Designator(_) => None,
             Self::Airplane(violation) => Some(violation.registration),
         };
-        match (stored, self.rotation(snapshot)?) {
-            (None, Some(rotation)) => snapshot.first_airplane_of(rotation),
+        match (stored, self.rotation(context)?) {
+            (None, Some(rotation)) => context.first_airplane(rotation),
             _ => Ok(stored),
         }
     }
@@ -136,27 +185,23 @@ impl Finding {
     }
 
     /// The next leg; of a designator, the first other leg that has it; of an airplane, the first leg of another rotation.
-    fn other_leg(&self, snapshot: &Snapshot) -> rows::Result<Option<LegId>> {
+    fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
         match self {
             Self::Continuity(violation) => Ok(Some(violation.next_leg)),
             Self::GroundTime(violation) => Ok(Some(violation.next_leg)),
             Self::Airplane(violation) => Ok(violation.other_leg),
             Self::Designator(violation) => {
-                let mut range = Range::prefix(Key::designator_violations(&violation.designator));
-                let first = snapshot
-                    .chunk(&mut range, 2, |key, _| Ok(LegId(Fields(&key[16..]).uuid()?)))?;
-                let other = first.into_iter().find(|leg| *leg != violation.leg);
-                let other = other.ok_or_else(|| corrupted("a designator is shared by one leg"))?;
-                Ok(Some(other))
+                let first_two = shared(context, &violation.designator)?.first_two;
+                Ok(first_two.into_iter().find(|leg| *leg != violation.leg))
             }
         }
     }
 
-    pub(crate) fn detail(&self, snapshot: &Snapshot) -> rows::Result<String> {
+    pub(crate) fn detail(&self, context: &impl FindingContext) -> rows::Result<String> {
         Ok(match self {
             Self::Continuity(violation) => {
                 let (leg, next) =
-                    (named(snapshot, violation.leg)?, named(snapshot, violation.next_leg)?);
+                    (named(context, violation.leg)?, named(context, violation.next_leg)?);
                 let ContinuityViolation { arrival_airport, next_departure_airport, .. } = violation;
                 format!(
                     "{leg} arrives at {arrival_airport}, but the next, {next}, departs from {next_departure_airport}"
@@ -164,7 +209,7 @@ impl Finding {
             }
             Self::GroundTime(violation) => {
                 let (leg, next) =
-                    (named(snapshot, violation.leg)?, named(snapshot, violation.next_leg)?);
+                    (named(context, violation.leg)?, named(context, violation.next_leg)?);
                 let GroundTimeViolation { airport, registration, required, required_by, .. } =
                     violation;
                 let (days, rest) = days_and_rest(violation.ground_time_microseconds);
@@ -180,11 +225,7 @@ impl Finding {
                 )
             }
             Self::Designator(violation) => {
-                let sharing =
-                    snapshot.get(&Key::designator(&violation.designator), Sharing::decode)?;
-                let Some(Sharing::Many(legs)) = sharing else {
-                    return Err(corrupted("a designator is shared by one leg"));
-                };
+                let legs = shared(context, &violation.designator)?.legs;
                 format!(
                     "{legs} legs share the flight designator {} of {}",
                     violation.designator, violation.designator.day_of_origin
@@ -192,16 +233,16 @@ impl Finding {
             }
             Self::Airplane(violation) => {
                 let AirplaneViolation { rotation, registration, leg, other_leg } = violation;
-                let leg = named(snapshot, *leg)?;
+                let leg = named(context, *leg)?;
                 match other_leg {
                     Some(other) => {
-                        let other = named(snapshot, *other)?;
+                        let other = named(context, *other)?;
                         format!(
                             "airplane {registration} is to fly two rotations at once: one begins with {leg}, the other with {other}"
                         )
                     }
                     None => {
-                        let first = snapshot.first_airplane_of(*rotation)?;
+                        let first = context.first_airplane(*rotation)?;
                         let first = first.ok_or_else(|| corrupted("no airplane has a rotation"))?;
                         format!(
                             "airplane {registration} is to fly the rotation that begins with {leg}, but so is airplane {first}"
@@ -213,12 +254,15 @@ impl Finding {
     }
 }
 
-fn leg(snapshot: &Snapshot, id: LegId) -> rows::Result<LegRow> {
-    snapshot.leg(id)?.ok_or_else(|| corrupted("a violation names no leg"))
+fn shared(
+    context: &impl FindingContext,
+    designator: &FlightDesignator,
+) -> rows::Result<SharedDesignator> {
+    context.shared(designator)?.ok_or_else(|| corrupted("a designator is shared by one leg"))
 }
 
 /// A leg as a detail names it.
-fn named(snapshot: &Snapshot, id: LegId) -> rows::Result<String> {
-    let designator = leg(snapshot, id)?.leg.designator;
+fn named(context: &impl FindingContext, id: LegId) -> rows::Result<String> {
+    let (designator, _) = context.placement(id)?;
     Ok(format!("leg {designator} of {}", designator.day_of_origin))
 }

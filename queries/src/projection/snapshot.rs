@@ -79,16 +79,21 @@ impl Snapshot {
         }))
     }
 
-    /// A part of a schedule by itself, in memory.
-    pub(crate) fn of_part(
-        fill: impl FnOnce(&mut Fold<Overlay<Base>>) -> Result<()>,
-    ) -> Result<Self> {
-        let mut fold = Fold::new(Overlay::new(Base::Nothing));
-        fill(&mut fold)?;
-        fold.settle()?;
-        let mut state = Shown::clone(&Self::empty().0);
-        state.pending = fold.rows.pending;
-        Ok(Self(Arc::new(state)))
+    /// This state without the uncommitted events of an open transaction.
+    pub(crate) fn committed(&self) -> Self {
+        // Above a past state, the pending rows undo later changes.
+        if self.0.pending.is_empty() || self.0.as_of.is_some() {
+            return self.clone();
+        }
+        let Shown { base, positions, newest, feed, .. } = &*self.0;
+        Self(Arc::new(Shown {
+            base: base.clone(),
+            pending: Pending::default(),
+            positions: positions.clone(),
+            newest: *newest,
+            as_of: None,
+            feed: feed.clone(),
+        }))
     }
 
     /// This state with events on top of it that are not in the feed yet, as a transaction sees what it has done

@@ -5,7 +5,6 @@
 //! read as of an instant, and wants the privileges of a table.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::{Arc, LazyLock};
 
 use rotabase_engine::env::Timestamp;
@@ -15,16 +14,16 @@ use rotabase_engine::schedule::{Leg, LegId, RotationId, leg_of_event};
 use super::history::leg_jsonb;
 use super::schedule_violations::findings_of;
 use crate::error::{Result, SqlError};
-use crate::exec::{Cancel, ExecContext};
-use crate::projection::finding::Finding;
+use crate::exec::{Budget, Cancel, ExecContext, Reservation};
+use crate::projection::finding::{Finding, FindingContext};
 use crate::projection::history::read::{records, states};
-use crate::projection::history::state::{Then, newest};
+use crate::projection::history::state::{Then, newest, until};
 use crate::projection::history::{Record, Row, Subject, between};
 use crate::projection::key::{Key, table};
 use crate::projection::row::corrupted;
-use crate::projection::rows::{Direction, Range, ReadRows};
+use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
-use crate::projection::verdict::{Effects, Identity, causes};
+use crate::projection::verdict::{Causes, Effect, Effects, Limits};
 use crate::relation::{Access, Column, Index, Relation, RelationSchema, RowScan};
 use crate::types::Datum;
 use crate::types::PgType::{self, Jsonb, Text, TimestampTz, Uuid};
@@ -33,9 +32,6 @@ use crate::types::functions::{FunctionTable, SetFunction};
 
 /// The legs that are compared at a time.
 const LEGS_TOGETHER: usize = 4096;
-
-/// The violations without a rotation whose causes are looked for at a time.
-const OPEN_TOGETHER: usize = 256;
 
 /// These functions, as calls find them.
 pub(crate) static FUNCTIONS: FunctionTable =
@@ -87,7 +83,7 @@ fn only_in_from() -> Result<Rows> {
 }
 
 /// Gives the rows for an argument, or for none.
-type Read = fn(&ExecContext, Option<&Datum>) -> Result<Rows>;
+type Read = fn(&ExecContext, Option<&Datum>, Limits) -> Result<Rows>;
 
 /// The relation that a function reads, if it is one of these.
 pub(crate) fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
@@ -138,11 +134,27 @@ impl Relation for FunctionRelation {
         access: &Access,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
+        let reserve = || Reservation::new(&Budget::new(context.resources.memory_bytes_max));
+        self.scan_within(context, access, columns, &reserve)
+    }
+
+    fn scan_within(
+        &self,
+        context: &ExecContext,
+        access: &Access,
+        columns: &[usize],
+        reserve: &dyn Fn() -> Reservation,
+    ) -> Result<Box<dyn RowScan>> {
         let argument = match access {
             Access::Full => None,
             Access::Index { prefix, .. } => prefix.first(),
         };
-        Ok(Box::new(Scan { rows: (self.read)(context, argument)?, columns: columns.to_vec() }))
+        let rows = (self.read)(context, argument, Limits::new(&context.eval.cancel, reserve()))?;
+        Ok(Box::new(Scan { rows, columns: columns.to_vec() }))
+    }
+
+    fn is_expensive(&self) -> bool {
+        true
     }
 
     fn count(&self, _: &ExecContext) -> Result<Option<u64>> {
@@ -176,73 +188,88 @@ impl RowScan for Scan {
     }
 }
 
-/// The row of a violation in `schedule_violations`.
-fn violation(finding: &Finding, snapshot: &Snapshot) -> Result<Vec<Datum>> {
-    let columns = 0..Finding::COLUMNS.len();
-    Ok(columns.map(|column| finding.value(column, snapshot)).collect::<Result<_, _>>()?)
+/// The rows of the batches that `next` returns until it returns `None`.
+fn batches(mut next: impl FnMut() -> Result<Option<Rows>> + Send + 'static) -> Rows {
+    let failed = |error| -> Rows { Box::new(std::iter::once(Err(error))) };
+    Box::new(std::iter::from_fn(move || next().unwrap_or_else(|it| Some(failed(it)))).flatten())
 }
 
-fn effects(context: &ExecContext, id: Option<&Datum>) -> Result<Rows> {
+/// The row of a violation in `schedule_violations`.
+fn violation(finding: &Finding, context: &impl FindingContext) -> rows::Result<Vec<Datum>> {
+    (0..Finding::COLUMNS.len()).map(|column| finding.value(column, context)).collect()
+}
+
+fn effects(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<Rows> {
     let Some(Datum::Uuid(id)) = id else { return Ok(Box::new(std::iter::empty())) };
     let Some(change) = context.snapshot.change(*id)? else {
         return Ok(Box::new(std::iter::empty()));
     };
-    let Effects { ended, before, appeared, after } =
-        Effects::of(&context.snapshot, &change, &context.eval.cancel)?;
-    let row = |effect: &'static str, finding: &Finding, snapshot: &Snapshot| {
-        let mut row = vec![Datum::text(effect)];
-        row.extend(violation(finding, snapshot)?);
-        Ok(row)
-    };
-    let appeared = appeared.into_iter().map(move |it| row("appeared", &it, &after));
-    Ok(Box::new(appeared.chain(ended.into_iter().map(move |it| row("ended", &it, &before)))))
+    let mut effects = Effects::of(&context.snapshot, &change, &limits)?;
+    let size = effects.batch_size();
+    let starts = Effect::BOTH
+        .map(|effect| (0..effects.count(effect)).step_by(size).map(move |start| (effect, start)));
+    let mut starts = starts.into_iter().flatten();
+    Ok(batches(move || {
+        let Some((effect, start)) = starts.next() else { return Ok(None) };
+        let rows = effects.describe(effect, (start, size), |finding, context| {
+            let mut row = vec![Datum::text(effect.name())];
+            row.extend(violation(finding, context)?);
+            Ok(row)
+        })?;
+        Ok(Some(Box::new(rows.into_iter().map(Ok))))
+    }))
 }
 
-fn causes_of(context: &ExecContext, rotation: Option<&Datum>) -> Result<Rows> {
-    let snapshot = &context.snapshot;
-    let groups = match rotation {
-        Some(Datum::Uuid(id)) => vec![findings_of(snapshot, RotationId(*id))?],
-        Some(_) => Vec::new(),
-        None => all_findings(snapshot, &context.eval.cancel)?,
-    };
-    let (snapshot, cancel) = (snapshot.clone(), context.eval.cancel.clone());
-    let rows_of = move |findings: Vec<Finding>| {
-        let rows = with_causes(&snapshot, &findings, &cancel);
-        rows.map_or_else(|error| vec![Err(error)], |rows| rows.into_iter().map(Ok).collect())
-    };
-    Ok(Box::new(groups.into_iter().flat_map(rows_of)))
-}
-
-/// All violations: those of each rotation together, then those of open legs.
-fn all_findings(snapshot: &Snapshot, cancel: &Cancel) -> Result<Vec<Vec<Finding>>> {
-    let mut rotations: Vec<(Option<RotationId>, Finding)> = Vec::new();
-    let all =
-        Range { from: Key::table(table::CONTINUITY), to: Key::table(table::AIRPLANE).successor() };
-    snapshot.visit(&all, Direction::Forward, &mut |key, value| {
-        let finding = Finding::decode(key, value)?;
-        rotations.push((finding.rotation(snapshot)?, finding));
-        Ok(ControlFlow::Continue(()))
-    })?;
-    cancel.check()?;
-    rotations.sort_by_key(|(rotation, _)| (rotation.is_none(), *rotation));
-    let mut groups: Vec<Vec<Finding>> = Vec::new();
-    for of_one in rotations.chunk_by(|one, other| one.0 == other.0) {
-        let together = if of_one[0].0.is_some() { of_one.len() } else { OPEN_TOGETHER };
-        let of_one: Vec<Finding> = of_one.iter().map(|(_, finding)| *finding).collect();
-        groups.extend(of_one.chunks(together).map(<[Finding]>::to_vec));
+fn causes_of(context: &ExecContext, rotation: Option<&Datum>, limits: Limits) -> Result<Rows> {
+    let snapshot = context.snapshot.clone();
+    let size = Causes::batch_size(&limits);
+    match rotation {
+        Some(Datum::Uuid(id)) => {
+            let mut findings = findings_of(&snapshot, RotationId(*id))?.into_iter();
+            Ok(batches(move || {
+                with_causes(&snapshot, findings.by_ref().take(size).collect(), &limits)
+            }))
+        }
+        Some(_) => Ok(Box::new(std::iter::empty())),
+        None => {
+            let to = Key::table(table::AIRPLANE).successor();
+            let mut left = Range { from: Key::table(table::CONTINUITY), to };
+            Ok(batches(move || {
+                let findings = snapshot.chunk(&mut left, size, Finding::decode)?;
+                with_causes(&snapshot, by_rotation(&snapshot, findings, &limits)?, &limits)
+            }))
+        }
     }
-    Ok(groups)
 }
 
+/// Orders violations by rotation, with those of open legs last.
+fn by_rotation(
+    snapshot: &Snapshot,
+    findings: Vec<Finding>,
+    limits: &Limits,
+) -> Result<Vec<Finding>> {
+    let mut keyed = Vec::with_capacity(findings.len());
+    for finding in findings {
+        limits.check()?;
+        keyed.push((finding.rotation(snapshot)?, finding));
+    }
+    keyed.sort_by_key(|(rotation, _)| (rotation.is_none(), *rotation));
+    Ok(keyed.into_iter().map(|(_, finding)| finding).collect())
+}
+
+/// The rows of a batch of violations with their causes; `None` for an empty batch.
 fn with_causes(
     snapshot: &Snapshot,
-    findings: &[Finding],
-    cancel: &Cancel,
-) -> Result<Vec<Vec<Datum>>> {
-    let causes = causes(snapshot, findings, cancel)?;
-    let row = |finding: &Finding| {
-        let mut row = violation(finding, snapshot)?;
-        match causes.get(&Identity::of(finding)) {
+    findings: Vec<Finding>,
+    limits: &Limits,
+) -> Result<Option<Rows>> {
+    if findings.is_empty() {
+        return Ok(None);
+    }
+    let (causes, snapshot) = (Causes::of(snapshot, &findings, limits)?, snapshot.clone());
+    Ok(Some(Box::new(findings.into_iter().map(move |finding| {
+        let mut row = violation(&finding, &snapshot)?;
+        match causes.get(&finding) {
             Some(change) => row.extend([
                 Datum::Uuid(change.id),
                 Datum::TimestampTz(change.timestamp.microseconds()),
@@ -252,44 +279,52 @@ fn with_causes(
             None => row.extend([Datum::Null, Datum::Null, Datum::Null, Datum::Null]),
         }
         Ok(row)
-    };
-    findings.iter().map(row).collect()
+    }))))
 }
 
-fn since(context: &ExecContext, instant: Option<&Datum>) -> Result<Rows> {
+fn since(context: &ExecContext, instant: Option<&Datum>, limits: Limits) -> Result<Rows> {
     let Some(Datum::TimestampTz(instant)) = instant else {
         return Ok(Box::new(std::iter::empty()));
     };
     let (snapshot, cancel) = (context.snapshot.clone(), context.eval.cancel.clone());
     let next = Timestamp::from_microseconds(instant.saturating_add(1));
     let at = Timestamp(next.0.saturating_sub(1));
-    let legs: Vec<LegId> = legs_since(&snapshot, next, &cancel)?.into_iter().collect();
-    let chunks = legs.len().div_ceil(LEGS_TOGETHER);
-    let rows_of = move |chunk: usize| {
-        let last = ((chunk + 1) * LEGS_TOGETHER).min(legs.len());
-        let rows = differences(&snapshot, &legs[chunk * LEGS_TOGETHER..last], at, &cancel);
-        rows.map_or_else(|error| vec![Err(error)], |rows| rows.into_iter().map(Ok).collect())
-    };
-    Ok(Box::new((0..chunks).flat_map(rows_of)))
+    let mut memory = limits.reservation();
+    let mut legs = legs_since(&snapshot, next, &cancel, &mut memory)?.into_iter();
+    Ok(batches(move || {
+        let batch: Vec<LegId> = legs.by_ref().take(LEGS_TOGETHER).collect();
+        if batch.is_empty() {
+            memory.clear();
+            return Ok(None);
+        }
+        let rows = differences(&snapshot, &batch, at, &cancel)?;
+        Ok(Some(Box::new(rows.into_iter().map(Ok))))
+    }))
 }
 
-/// The legs that something has happened to from an instant on.
-fn legs_since(snapshot: &Snapshot, from: Timestamp, cancel: &Cancel) -> Result<BTreeSet<LegId>> {
+/// The legs that have events from a timestamp on. The set is charged to `memory`.
+fn legs_since(
+    snapshot: &Snapshot,
+    from: Timestamp,
+    cancel: &Cancel,
+    memory: &mut Reservation,
+) -> Result<BTreeSet<LegId>> {
     let mut legs = BTreeSet::new();
     let Some(feed) = snapshot.feed() else { return Ok(legs) };
-    let until = snapshot.as_of().map(|as_of| Timestamp(as_of.0.saturating_add(1)));
-    let mut left = between(from, until);
+    let end = snapshot.as_of().map(|as_of| Timestamp(as_of.0.saturating_add(1)));
+    let mut left = between(from, end);
     while !left.is_empty() {
-        cancel.check()?;
         let places = snapshot.chunk(&mut left, LEGS_TOGETHER, |key, _| {
             let shard = u16::from_be_bytes([key[9], key[10]]);
             let index: [u8; 8] = key[11..].try_into().map_err(|_| corrupted("not a place"))?;
             Ok((ShardId(shard), LogIndex(u64::from_be_bytes(index))))
         })?;
         for (shard, index) in places {
+            cancel.check()?;
             let committed = feed.entry(shard, index)?.ok_or_else(|| corrupted("no such entry"))?;
-            let events = committed.entry.events.iter();
+            let (events, known) = (committed.entry.events.iter(), legs.len());
             legs.extend(events.filter_map(|it| leg_of_event(it.kind, it.payload)));
+            memory.grow((legs.len() - known) * 2 * size_of::<LegId>())?;
         }
     }
     Ok(legs)
@@ -319,7 +354,7 @@ fn differences(
         if but_for_revisions(was) == but_for_revisions(is) {
             continue;
         }
-        let history = Range::prefix(Subject::Leg(*id).key());
+        let history = until(Subject::Leg(*id), snapshot.as_of().unwrap_or(Timestamp(u64::MAX)));
         last.extend(snapshot.first(&history, Direction::Backward, Row::decode)?);
         found.push(Difference { id: *id, was, is });
     }

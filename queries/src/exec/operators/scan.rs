@@ -149,13 +149,13 @@ impl Source {
 
     /// Starts reading one part. Rows come in [`Source::read_width`] columns.
     pub(crate) fn open(&self, access: &Access, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
-        let context = &env.statement.context;
+        let (context, reserve) = (&env.statement.context, || env.statement.reservation());
         let Some((tracked, reads)) = self.tracking(env) else {
-            return self.relation.scan(context, access, &self.columns);
+            return self.relation.scan_within(context, access, &self.columns, &reserve);
         };
         tracked.note_access(access, &context.snapshot, reads)?;
         let columns: Vec<usize> = self.columns.iter().chain(tracked.columns()).copied().collect();
-        self.relation.scan(context, access, &columns)
+        self.relation.scan_within(context, access, &columns, &reserve)
     }
 
     /// The transaction that notes each row, if it does.
@@ -255,8 +255,9 @@ impl Source {
         if let Some(count) = self.relation.count(&env.statement.context)? {
             return Ok(i64::try_from(count).unwrap_or(i64::MAX));
         }
-        let context = &env.statement.context;
-        let mut scan = self.relation.scan(context, &Access::Full, &self.columns)?;
+        let (context, reserve) = (&env.statement.context, || env.statement.reservation());
+        let mut scan =
+            self.relation.scan_within(context, &Access::Full, &self.columns, &reserve)?;
         let mut rows = 0;
         let mut values = Vec::new();
         loop {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::{CommittedEntry, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
@@ -17,6 +18,9 @@ use super::transactions::{
     Countings, EARLY, LATE, Touched, TransactionRow, count, made_at, undone,
 };
 
+/// The log positions of one change that are read at a time.
+const PLACES_TOGETHER: usize = 1024;
+
 /// A change: all that one statement or one block has stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
@@ -28,9 +32,18 @@ pub struct Change {
     pub metadata: Metadata,
 }
 
+impl Change {
+    /// The approximate size of the change in memory.
+    pub(crate) fn bytes(&self) -> usize {
+        let Metadata { user, application, correlation, note, undoes, .. } = &self.metadata;
+        let texts = [user, application].into_iter().chain(correlation).chain(note);
+        size_of::<Self>() + texts.map(String::len).sum::<usize>() + size_of_val(&**undoes)
+    }
+}
+
 /// Where an entry stands, by its timestamp.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+struct Place {
     timestamp: Timestamp,
     shard: ShardId,
     index: LogIndex,
@@ -39,7 +52,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    pub(crate) fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
+    fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
         let mut fields = Fields(&key[1..]);
         Ok(Self {
             timestamp: Timestamp(fields.uint8()?),
@@ -50,7 +63,7 @@ impl Place {
     }
 
     /// Reads the entry.
-    pub(crate) fn read(&self, feed: &dyn Feed) -> Result<CommittedEntry> {
+    fn read(&self, feed: &dyn Feed) -> Result<CommittedEntry> {
         let entry = feed.entry(self.shard, self.index)?;
         entry.ok_or_else(|| corrupted("changes name an entry that is not in the log"))
     }
@@ -85,6 +98,15 @@ impl Snapshot {
         Ok(found.map(|(timestamp, metadata)| Change { id, timestamp, metadata }))
     }
 
+    /// The change with an id whose timestamp is known.
+    pub(crate) fn change_at(&self, id: Uuid, timestamp: Timestamp) -> Result<Option<Change>> {
+        let found = match TransactionRow::read(self, id)?.and_then(|row| row.large) {
+            Some((_, metadata)) => Some((timestamp, metadata)),
+            None => self.find_change(id, between(timestamp, Some(Timestamp(timestamp.0 + 1))))?,
+        };
+        Ok(found.map(|(timestamp, metadata)| Change { id, timestamp, metadata }))
+    }
+
     fn find_change(&self, id: Uuid, range: Range) -> Result<Option<(Timestamp, Metadata)>> {
         let Some(feed) = self.feed() else { return Ok(None) };
         let mut found = None;
@@ -108,19 +130,27 @@ impl Snapshot {
         change: &Change,
         visit: &mut dyn FnMut(&CommittedEntry) -> Result<()>,
     ) -> Result<()> {
+        self.try_visit_change(change, visit)
+    }
+
+    /// Like [`Snapshot::visit_change`], for a visitor with its own error type.
+    pub(crate) fn try_visit_change<E: From<StoreError>>(
+        &self,
+        change: &Change,
+        visit: &mut dyn FnMut(&CommittedEntry) -> Result<(), E>,
+    ) -> Result<(), E> {
         let Some(feed) = self.feed() else { return Ok(()) };
-        let at = between(change.timestamp, Some(Timestamp(change.timestamp.0 + 1)));
-        self.visit(&at, Direction::Forward, &mut |key, value| {
-            let place = Place::decode(key, value)?;
-            if place.of.is_none_or(|of| of == change.id) {
+        let mut left = between(change.timestamp, Some(Timestamp(change.timestamp.0 + 1)));
+        while !left.is_empty() {
+            let places = self.chunk(&mut left, PLACES_TOGETHER, Place::decode)?;
+            for place in places.iter().filter(|it| it.of.is_none_or(|of| of == change.id)) {
                 let committed = place.read(&**feed)?;
-                let mut metadata = committed.entry.metadata.iter();
-                if metadata.any(|it| it.transaction == Some(change.id)) {
+                if committed.entry.metadata.iter().any(|it| it.transaction == Some(change.id)) {
                     visit(&committed)?;
                 }
             }
-            Ok(ControlFlow::Continue(()))
-        })
+        }
+        Ok(())
     }
 
     /// The changes of the entries that come next within a range, which shrinks to what is left, each with what it has
@@ -186,11 +216,15 @@ impl Snapshot {
         Ok(known.remove(&id).flatten())
     }
 
-    /// The changes that have ever taken another one back, the newest first.
+    /// The changes that have undone a change up to the snapshot's point in time, the newest first.
     fn undoing(&self, id: Uuid) -> Result<Vec<Uuid>> {
         let mut undoing = Vec::new();
         self.visit(&Range::prefix(undone(id)), Direction::Backward, &mut |key, _| {
-            undoing.push(Fields(&key[1 + 16 + 8..]).uuid()?);
+            let mut fields = Fields(&key[1 + 16..]);
+            let timestamp = Timestamp(fields.uint8()?);
+            if self.as_of().is_none_or(|as_of| timestamp <= as_of) {
+                undoing.push(fields.uuid()?);
+            }
             Ok(ControlFlow::Continue(()))
         })?;
         Ok(undoing)

@@ -25,7 +25,7 @@ mod verify;
 mod write;
 
 pub use change::Change;
-pub(crate) use change::{Place, between};
+pub(crate) use change::between;
 pub(crate) use read::Record;
 pub(crate) use row::{EventPlace, Row, of_legs};
 pub(crate) use subject::Subject;

@@ -82,16 +82,6 @@ pub(crate) fn states(
     at: Timestamp,
     stopped: &dyn Fn() -> bool,
 ) -> Result<Option<BTreeMap<Subject, Then>>> {
-    states_within(rows, feed, subjects.map(|subject| (subject, until(subject, at))), stopped)
-}
-
-/// What each of some subjects was at the end of a part of its history, which begins with it.
-pub(crate) fn states_within(
-    rows: &impl ReadRows,
-    feed: &dyn Feed,
-    histories: impl Iterator<Item = (Subject, Range)>,
-    stopped: &dyn Fn() -> bool,
-) -> Result<Option<BTreeMap<Subject, Then>>> {
     let mut states = BTreeMap::new();
     let mut gathered: Vec<Row> = Vec::new();
     let apply = |states: &mut BTreeMap<Subject, Then>, gathered: &mut Vec<Row>| {
@@ -103,7 +93,8 @@ pub(crate) fn states_within(
         gathered.clear();
         Ok::<_, StoreError>(())
     };
-    for (subject, mut range) in histories {
+    for subject in subjects {
+        let mut range = until(subject, at);
         states.insert(subject, Then::unknown(subject));
         if matches!(subject, Subject::Rotation(_)) {
             gathered.append(&mut own_rows(rows, &range)?);

@@ -57,7 +57,7 @@ impl Then {
                 change_airplane(airplane, *registration, record);
             }
             Self::Rotation(rotation) => change_rotation(rotation, record),
-            Self::Leg(claims) => claim(claims, record),
+            Self::Leg(claims) => claim(claims, &record.aggregate, record.timestamp, &record.event),
             Self::Filing(filing) => {
                 if let Event::FlightFiled(filed) = &record.event {
                     *filing = filed.clone();
@@ -68,11 +68,16 @@ impl Then {
 }
 
 /// Applies an event to the claims to its leg.
-pub(crate) fn claim(claims: &mut Claims, record: &Record) {
-    let Some(owner) = owner(&record.aggregate) else { return };
-    match &record.event {
+pub(crate) fn claim(
+    claims: &mut Claims,
+    aggregate: &AggregateId,
+    timestamp: Timestamp,
+    event: &Event,
+) {
+    let Some(owner) = owner(aggregate) else { return };
+    match event {
         Event::LegAdded(leg) | Event::OpenLegScheduled(leg) => {
-            claims.insert(owner, (record.timestamp, **leg));
+            claims.insert(owner, (timestamp, **leg));
         }
         Event::LegRescheduled(leg)
         | Event::OpenLegRescheduled(leg)

@@ -1,0 +1,130 @@
+//! The violations that a change introduced and ended, and their rows.
+
+use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationId};
+
+use super::super::finding::{Finding, FindingContext, SharedDesignator};
+use super::super::history::Change;
+use super::super::row::corrupted;
+use super::super::rows;
+use super::super::snapshot::Snapshot;
+use super::designators::DesignatorDifferences;
+use super::fleet::Fleet;
+use super::identity::Identity;
+use super::limits::Limits;
+use super::scene::{LEG_BYTES, LegSides, Scene};
+use super::sides::{Side, Sides};
+use super::turns;
+use crate::error::Result;
+use crate::exec::Reservation;
+
+/// The direction in which a change affected a violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Appeared,
+    Ended,
+}
+
+impl Effect {
+    /// In the order of the output.
+    pub(crate) const BOTH: [Self; 2] = [Self::Appeared, Self::Ended];
+
+    /// The value of the column `effect`.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Appeared => "appeared",
+            Self::Ended => "ended",
+        }
+    }
+
+    /// The side on which the violation exists.
+    fn side(self) -> Side {
+        match self {
+            Self::Appeared => Side::After,
+            Self::Ended => Side::Before,
+        }
+    }
+}
+
+/// The difference between the violations immediately before and immediately after a change.
+#[derive(Debug)]
+pub(crate) struct Effects {
+    scene: Scene,
+    fleet: Fleet,
+    turns: Sides<Vec<Finding>>,
+    designators: DesignatorDifferences,
+    _memory: Reservation,
+}
+
+impl Effects {
+    /// Computes the effects of a change. Fails with 54000 if the change has too many events.
+    pub(crate) fn of(snapshot: &Snapshot, change: &Change, limits: &Limits) -> Result<Self> {
+        let scene = Scene::of(snapshot, change, limits)?;
+        let (mut fleet, mut memory) = (Fleet::new(limits), limits.reservation());
+        let turns = turns::differences(&scene, &mut fleet, &mut memory)?;
+        let designators = DesignatorDifferences::of(&scene, &mut memory)?;
+        Ok(Self { scene, fleet, turns, designators, _memory: memory })
+    }
+
+    /// The number of violations that appeared, or ended.
+    pub(crate) fn count(&self, effect: Effect) -> usize {
+        self.turns[effect.side()].len() + self.designators.violations[effect.side()].len()
+    }
+
+    /// The number of violations to describe at a time.
+    pub(crate) fn batch_size(&self) -> usize {
+        self.scene.batch_size() / 4
+    }
+
+    /// Calls `describe` for up to `count` violations from number `start` on, with the state in which they exist.
+    pub(crate) fn describe<T>(
+        &mut self,
+        effect: Effect,
+        (start, count): (usize, usize),
+        describe: impl Fn(&Finding, &SideContext<'_>) -> rows::Result<T>,
+    ) -> Result<Vec<T>> {
+        let (side, histories) = (effect.side(), &self.scene.histories);
+        // The kinds are in the order of their tables: continuity, ground time, designator, airplane.
+        let turns = &self.turns[side];
+        let (pairs, airplanes) =
+            turns.split_at(turns.partition_point(|it| !matches!(it, Finding::Airplane(_))));
+        let all = pairs.iter().copied().chain(self.designators.findings(side));
+        let findings: Vec<Finding> =
+            all.chain(airplanes.iter().copied()).skip(start).take(count).collect();
+        let mut ids: Vec<LegId> = findings.iter().flat_map(|it| Identity::of(it).legs()).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let mut memory = histories.limits.reservation();
+        memory.grow(ids.len() * LEG_BYTES)?;
+        let states = self.scene.legs(&ids)?;
+        self.fleet.load_rotations(histories, states.iter().filter_map(|it| it[side]?.rotation))?;
+        let context = SideContext { effects: self, side, ids, states };
+        Ok(findings.iter().map(|it| describe(it, &context)).collect::<rows::Result<_>>()?)
+    }
+}
+
+/// The state on one side of a change, for the legs of a batch of violations.
+pub(crate) struct SideContext<'a> {
+    effects: &'a Effects,
+    side: Side,
+    /// Sorted.
+    ids: Vec<LegId>,
+    states: Vec<LegSides>,
+}
+
+impl FindingContext for SideContext<'_> {
+    fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)> {
+        let state = self.ids.binary_search(&leg).ok().and_then(|at| self.states[at][self.side]);
+        let state = state.ok_or_else(|| corrupted("a violation names no leg"))?;
+        Ok((state.designator, state.rotation))
+    }
+
+    fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
+        let Effects { fleet, scene, .. } = self.effects;
+        let assigned = fleet.assigned(rotation, &mut scene.probe(self.side));
+        Ok(assigned.first().map(|(registration, _)| *registration))
+    }
+
+    fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>> {
+        Ok(self.effects.designators.shared(self.side, designator))
+    }
+}

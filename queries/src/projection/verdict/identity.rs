@@ -1,0 +1,35 @@
+//! The identity of a violation across changes.
+
+use rotabase_engine::schedule::{FlightDesignator, LegId};
+
+use super::super::finding::Finding;
+
+/// A violation stays the same while its kind and legs do, regardless of its minutes, rotation or airplane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Identity {
+    Continuity(LegId, LegId),
+    GroundTime(LegId, LegId),
+    Designator(FlightDesignator, LegId),
+    Airplane(LegId, Option<LegId>),
+}
+
+impl Identity {
+    pub(super) fn of(finding: &Finding) -> Self {
+        match finding {
+            Finding::Continuity(it) => Self::Continuity(it.leg, it.next_leg),
+            Finding::GroundTime(it) => Self::GroundTime(it.leg, it.next_leg),
+            Finding::Designator(it) => Self::Designator(it.designator, it.leg),
+            Finding::Airplane(it) => Self::Airplane(it.leg, it.other_leg),
+        }
+    }
+
+    /// The one or two legs of the violation.
+    pub(super) fn legs(self) -> impl Iterator<Item = LegId> {
+        let (leg, other) = match self {
+            Self::Continuity(leg, next) | Self::GroundTime(leg, next) => (leg, Some(next)),
+            Self::Designator(_, leg) => (leg, None),
+            Self::Airplane(leg, other) => (leg, other),
+        };
+        std::iter::once(leg).chain(other)
+    }
+}

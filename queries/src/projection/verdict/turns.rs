@@ -1,0 +1,301 @@
+//! The effect of a change on continuity, ground time and airplane violations.
+//!
+//! A *turn* is a pair of consecutive legs in a rotation. A *step* leads from one rotation of an airplane to its next.
+//! Both sides of the change are checked for every rotation and airplane that the change can affect, and then compared.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{AirportCode, LegId, Registration, RotationId, UtcTime};
+
+use super::super::finding::Finding;
+use super::super::flown::{Ends, FlownRotation, check_rotations};
+use super::super::history::Subject;
+use super::super::key::{Key, table};
+use super::super::row::{Fields, RotationLeg};
+use super::super::rows::{Range, ReadRows};
+use super::super::violation::{
+    AirplaneViolation, ContinuityViolation, check_continuity, check_ground_time,
+};
+use super::airports::Airports;
+use super::fleet::Fleet;
+use super::identity::Identity;
+use super::limits::{PeakReservation, map_entry_bytes};
+use super::scene::{Scene, ends_of};
+use super::sides::{Side, Sides};
+use crate::error::Result;
+use crate::exec::Reservation;
+
+/// The memory that checking the steps of an airplane needs for each of its rotations.
+const STEP_BYTES: usize = size_of::<(FlownRotation, Ends, [Key; 4])>();
+
+/// The memory of a rotation's entry in [`Comparison::ends`].
+const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
+
+/// The departures whose legs are read at a time.
+const DEPARTURES_TOGETHER: usize = 1024;
+
+/// Returns the violations that exist on only one side, ordered by kind, rotation and departure.
+pub(super) fn differences(
+    scene: &Scene,
+    fleet: &mut Fleet,
+    memory: &mut Reservation,
+) -> Result<Sides<Vec<Finding>>> {
+    let limits = &scene.histories.limits;
+    let mut comparison = Comparison {
+        scene,
+        fleet,
+        airports: Airports::new(limits),
+        found: Sides::default(),
+        found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, Found>()),
+        airplanes: scene.touched.airplanes.clone(),
+        ends: BTreeMap::new(),
+        memory: limits.reservation(),
+    };
+    let rotations = comparison.affected_rotations()?;
+    comparison.fleet.load_rotations(&scene.histories, rotations.iter().copied())?;
+    scene.rotations(rotations.into_iter(), &mut |id, legs| comparison.check_rotation(id, legs))?;
+    comparison.check_steps()?;
+    let mut differences: Sides<Vec<Finding>> = Sides::default();
+    for side in Side::BOTH {
+        let (own, other) = (&comparison.found[side], &comparison.found[side.other()]);
+        let only = own.iter().filter(|(identity, _)| !other.contains_key(identity));
+        let mut only: Vec<&Found> = only.map(|(_, found)| found).collect();
+        memory.grow(only.len() * size_of::<Finding>())?;
+        only.sort_by_key(|found| found.order());
+        differences[side] = only.into_iter().map(|found| found.finding).collect();
+        limits.check()?;
+    }
+    Ok(differences)
+}
+
+/// A violation with the departure of its first leg.
+#[derive(Clone, Copy, Debug)]
+struct Found {
+    finding: Finding,
+    departure: UtcTime,
+}
+
+impl Found {
+    fn order(&self) -> (u8, Option<RotationId>, UtcTime) {
+        let (kind, rotation) = match self.finding {
+            Finding::Continuity(it) => (table::CONTINUITY, Some(it.rotation)),
+            Finding::GroundTime(it) => (table::GROUND_TIME, Some(it.rotation)),
+            Finding::Designator(_) => (table::DESIGNATOR, None),
+            Finding::Airplane(it) => (table::AIRPLANE, Some(it.rotation)),
+        };
+        (kind, rotation, self.departure)
+    }
+}
+
+struct Comparison<'a> {
+    scene: &'a Scene,
+    fleet: &'a mut Fleet,
+    airports: Airports,
+    found: Sides<BTreeMap<Identity, Found>>,
+    found_memory: PeakReservation,
+    /// The airplanes whose steps the change can affect.
+    airplanes: BTreeSet<Registration>,
+    /// The first and last legs of rotations that have an airplane.
+    ends: BTreeMap<RotationId, Sides<Option<Ends>>>,
+    memory: Reservation,
+}
+
+/// A set of rotations whose memory is reserved.
+struct RotationSet<'a> {
+    ids: BTreeSet<RotationId>,
+    memory: &'a mut Reservation,
+}
+
+impl RotationSet<'_> {
+    fn insert(&mut self, rotation: RotationId) -> Result<()> {
+        if self.ids.insert(rotation) {
+            self.memory.grow(map_entry_bytes::<RotationId, ()>())?;
+        }
+        Ok(())
+    }
+}
+
+impl Comparison<'_> {
+    /// The rotations whose turns or number of airplanes the change can affect.
+    fn affected_rotations(&mut self) -> Result<BTreeSet<RotationId>> {
+        let (scene, histories) = (self.scene, &self.scene.histories);
+        let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
+        for leg in scene.touched_states.iter().filter(|leg| leg.differ()) {
+            let mut own = Side::BOTH.into_iter().filter_map(|side| leg[side]?.rotation);
+            own.try_for_each(|rotation| rotations.insert(rotation))?;
+        }
+        self.fleet.load_airplanes(histories, scene.touched.airplanes.iter().copied())?;
+        for registration in &scene.touched.airplanes {
+            let airplane = self.fleet.airplane(*registration);
+            let minimum = Sides::from_fn(|side| scene.probe(side).read(Some(&airplane.minimum)));
+            for (rotation, timeline) in &airplane.assignments {
+                let assigned = Sides::from_fn(|side| scene.probe(side).read(Some(timeline)));
+                if assigned.differ() || (assigned.after && minimum.differ()) {
+                    rotations.insert(*rotation)?;
+                }
+            }
+        }
+        let mut airports = scene.touched.airports.clone();
+        self.airports.load(histories, airports.iter().copied())?;
+        airports.retain(|code| {
+            Sides::from_fn(|side| self.airports.minimum(*code, &mut scene.probe(side))).differ()
+        });
+        if !airports.is_empty() {
+            add_rotations_at(scene, &airports, &mut rotations)?;
+            // No index finds the steps at an airport.
+            histories.subjects(table::AIRPLANE_HISTORY, |subject| {
+                if let Subject::Airplane(registration) = subject {
+                    self.airplanes.insert(registration);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(rotations.ids)
+    }
+
+    /// Checks the turns of a rotation, and whether it has several airplanes.
+    fn check_rotation(&mut self, id: RotationId, legs: &Sides<Vec<RotationLeg>>) -> Result<()> {
+        let (scene, ends) = (self.scene, ends_of(legs));
+        let arrivals = legs.before.iter().chain(&legs.after).map(|leg| leg.arrival_airport);
+        self.airports.load(&scene.histories, arrivals)?;
+        for side in Side::BOTH {
+            let assigned = self.fleet.assigned(id, &mut scene.probe(side));
+            if ends.differ() {
+                self.airplanes.extend(assigned.iter().map(|(registration, _)| *registration));
+            }
+            if !assigned.is_empty() && self.ends.insert(id, ends).is_none() {
+                self.memory.grow(ENDS_BYTES)?;
+            }
+            if let (Some(first), Some(&(registration, _))) = (legs[side].first(), assigned.get(1)) {
+                let (leg, other_leg) = (first.id, None);
+                let shared = AirplaneViolation { rotation: id, registration, leg, other_leg };
+                self.add_unique(side, Finding::Airplane(shared), first)?;
+            }
+            for (leg, next) in legs[side].iter().zip(legs[side].iter().skip(1)) {
+                scene.histories.limits.check()?;
+                if let Some(violation) = check_continuity(leg, next) {
+                    self.add_unique(side, Finding::Continuity(violation), leg)?;
+                }
+                let airport = self.airports.minimum(leg.arrival_airport, &mut scene.probe(side));
+                let check = |airplane| check_ground_time(leg, next, Some(airport), airplane);
+                let violation = assigned.iter().find_map(|airplane| check(Some(*airplane)));
+                if let Some(violation) = violation.or_else(|| check(None)) {
+                    self.add_unique(side, Finding::GroundTime(violation), leg)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a violation that can occur only once on its side, so it cancels out against the other side at once.
+    fn add_unique(&mut self, side: Side, finding: Finding, leg: &RotationLeg) -> Result<()> {
+        if self.found[side.other()].remove(&Identity::of(&finding)).is_some() {
+            return Ok(());
+        }
+        self.add(side, Found { finding, departure: leg.departure })
+    }
+
+    fn add(&mut self, side: Side, found: Found) -> Result<()> {
+        self.found[side].entry(Identity::of(&found.finding)).or_insert(found);
+        self.found_memory.cover(self.found.before.len() + self.found.after.len())
+    }
+
+    /// Checks the steps of the affected airplanes, and of the airplanes that share a rotation with one of them: those
+    /// can have the same violation on both sides.
+    fn check_steps(&mut self) -> Result<()> {
+        let (scene, histories) = (self.scene, &self.scene.histories);
+        let mut airplanes = std::mem::take(&mut self.airplanes);
+        self.fleet.load_airplanes(histories, airplanes.iter().copied())?;
+        let rotations = self.rotations_of(&airplanes)?;
+        self.fleet.load_rotations(histories, rotations.iter().copied())?;
+        for rotation in rotations {
+            histories.limits.check()?;
+            let assigned = self.fleet.assigned(rotation, &mut scene.probe(Side::Before));
+            airplanes.extend(assigned.into_iter().map(|(registration, _)| registration));
+        }
+        let mut missing = self.rotations_of(&airplanes)?;
+        missing.retain(|rotation| !self.ends.contains_key(rotation));
+        self.memory.grow(missing.len() * ENDS_BYTES)?;
+        scene.ends(missing.into_iter(), &mut |id, ends| {
+            self.ends.insert(id, ends);
+        })?;
+        let ends = self.ends.values().flat_map(|ends| ends.before.iter().chain(&ends.after));
+        self.airports.load(histories, ends.map(|ends| ends.last.arrival_airport))?;
+        for registration in airplanes {
+            for side in Side::BOTH {
+                histories.limits.check()?;
+                self.check_airplane(registration, side)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The rotations of loaded airplanes on either side.
+    fn rotations_of(&mut self, airplanes: &BTreeSet<Registration>) -> Result<BTreeSet<RotationId>> {
+        let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
+        for registration in airplanes {
+            self.scene.histories.limits.check()?;
+            for side in Side::BOTH {
+                let mut flown =
+                    self.fleet.airplane(*registration).rotations(self.scene.probe(side));
+                flown.try_for_each(|rotation| rotations.insert(rotation))?;
+            }
+        }
+        Ok(rotations.ids)
+    }
+
+    fn check_airplane(&mut self, registration: Registration, side: Side) -> Result<()> {
+        let (airplane, mut probe) = (self.fleet.airplane(registration), self.scene.probe(side));
+        let flown = airplane.rotations(probe).map(|rotation| {
+            let ends = self.ends.get(&rotation).and_then(|ends| ends[side]);
+            // `check_rotation` reports rotations that have several airplanes.
+            FlownRotation { registration, rotation, ends, is_taken: false }
+        });
+        let flown: Vec<FlownRotation> = flown.collect();
+        let mut memory = self.scene.histories.limits.reservation();
+        memory.grow(flown.len() * STEP_BYTES)?;
+        let minimum = probe.read(Some(&airplane.minimum));
+        let mut airport = |code| Ok(Some(self.airports.minimum(code, &mut probe)));
+        for (key, value) in check_rotations(registration, minimum, flown, &mut airport)? {
+            let finding = Finding::decode(&key, &value)?;
+            let departure = match finding {
+                Finding::Continuity(_) | Finding::GroundTime(_) => Fields(&key[17..]).int8()?,
+                Finding::Designator(_) | Finding::Airplane(_) => 0,
+            };
+            self.add(side, Found { finding, departure: UtcTime(departure) })?;
+        }
+        Ok(())
+    }
+}
+
+/// Adds the rotations that may have had a turn at one of the airports when the change happened.
+fn add_rotations_at(
+    scene: &Scene,
+    airports: &BTreeSet<AirportCode>,
+    rotations: &mut RotationSet<'_>,
+) -> Result<()> {
+    let histories = &scene.histories;
+    // The second leg of a turn departs from the airport, or else the turn is a continuity violation.
+    for airport in airports {
+        let decode = |key: &[u8], _: &[u8]| Ok(LegId(Fields(&key[1 + 3 + 8..]).uuid()?));
+        let mut departures = Range::prefix(Key::departures_from(*airport));
+        while !departures.is_empty() {
+            histories.limits.check()?;
+            let ids = histories.snapshot.chunk(&mut departures, DEPARTURES_TOGETHER, decode)?;
+            let legs = histories.snapshot.legs(&ids)?.into_iter().flatten();
+            legs.filter_map(|row| row.rotation()).try_for_each(|it| rotations.insert(it))?;
+        }
+    }
+    let continuity = Range::prefix(Key::table(table::CONTINUITY));
+    histories.scan(continuity, ContinuityViolation::decode, |violation| {
+        if airports.contains(&violation.arrival_airport) {
+            rotations.insert(violation.rotation)?;
+        }
+        Ok(())
+    })?;
+    // The current rows do not show the turns that a changed rotation had.
+    histories.subjects(table::ROTATION_HISTORY, |subject| match subject {
+        Subject::Rotation(id) if !histories.is_current(subject)? => rotations.insert(id),
+        _ => Ok(()),
+    })
+}
