@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Resources;
@@ -44,8 +45,8 @@ pub(crate) struct Access {
     pub(crate) parts: StatementParts,
     /// Where `EXPLAIN ANALYZE` wants to find what the plan of the running change has done.
     pub(crate) measuring: Option<Measuring>,
-    /// The change whose effects are still to be told.
-    pub(super) stored: Option<Uuid>,
+    /// The id and the timestamp of the change whose verdict is still to be reported.
+    pub(super) stored: Option<(Uuid, Timestamp)>,
 }
 
 /// A place for what a plan has done.
@@ -70,13 +71,16 @@ impl Access {
     /// Notes that something was stored, or that there was nothing to store.
     pub(crate) fn note_stored(&mut self, outcome: &Outcome) {
         self.visibility.note_written(&outcome.positions);
-        if self.settings.wants_verdict() && outcome.emitted.iter().any(|events| *events > 0) {
-            self.stored = Some(outcome.transaction);
+        // The outcome of a `Write` has no event counts, so only the log shows whether it stored a change.
+        let emitted = &outcome.emitted;
+        if self.settings.wants_verdict() && (emitted.is_empty() || emitted.iter().any(|it| *it > 0))
+        {
+            self.stored = Some((outcome.transaction, outcome.timestamp));
         }
     }
 
     /// The last change that was stored and not told of yet, if the session wants to be told.
-    pub(crate) fn take_stored(&mut self) -> Option<Uuid> {
+    pub(crate) fn take_stored(&mut self) -> Option<(Uuid, Timestamp)> {
         self.stored.take()
     }
 

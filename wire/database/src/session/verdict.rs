@@ -1,5 +1,6 @@
 //! `rotabase.verdict`: what a change did to the schedule's validity, told with the statement that has stored it.
 
+use rotabase_engine::env::Timestamp;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use uuid::Uuid;
@@ -7,7 +8,8 @@ use uuid::Uuid;
 use super::access::Access;
 use super::api::Severity;
 use super::client::Session;
-use super::read::blocking;
+use super::read::{blocking, permit};
+use crate::database::Consistency;
 use crate::roles::Privilege;
 
 /// The violations that are named.
@@ -25,15 +27,28 @@ impl Session {
     }
 }
 
-async fn verdict(session: &mut Session, change: Uuid) -> Result<()> {
+async fn verdict(session: &mut Session, (change, timestamp): (Uuid, Timestamp)) -> Result<()> {
     // The notice contains rows of `violations_of_change`, so it requires the same privilege.
     session.access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
     let statement = session.running.begin(session.access.settings.statement_timeout());
-    let Access { visibility, database, notices, .. } = &mut session.access;
-    visibility.wait_for(&visibility.written().clone(), &statement).await?;
-    let (snapshot, cancel) = (database.shared().projections.snapshot(), statement.cancel());
-    let verdict = blocking(move || snapshot.verdict(change, NAMED_MAX, &cancel)).await;
-    let verdict = verdict.map_err(|error| statement.explain(error))?;
+    let Access { visibility, database, notices, settings, resources, .. } = &mut session.access;
+    let mut needed = visibility.written().clone();
+    if database.node().shards() > 1 && settings.consistency() != Consistency::Eventual {
+        // Earlier changes in other shards belong to the state before this change, and may still be in flight.
+        needed.merge(&statement.wait(database.instant_barrier(timestamp)).await??);
+    }
+    visibility.wait_for(&needed, &statement).await?;
+    let shared = database.shared();
+    let permit = permit(&shared.queries, &statement).await?;
+    let (snapshot, cancel) = (shared.projections.snapshot(), statement.cancel());
+    let bytes_max = resources.memory_bytes_max;
+    let verdict = blocking(move || {
+        let _permit = permit;
+        snapshot.verdict_within(change, NAMED_MAX, &cancel, bytes_max)
+    });
+    let Some(verdict) = verdict.await.map_err(|error| statement.explain(error))? else {
+        return Ok(());
+    };
     let of = |number: usize| if number == 1 { "violation" } else { "violations" };
     let (appeared, ended) = (verdict.appeared, verdict.ended);
     let message = format!("{appeared} {} appeared, {ended} ended", of(appeared));

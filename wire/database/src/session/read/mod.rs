@@ -8,7 +8,7 @@ mod query;
 mod row_locks;
 mod snapshot;
 
-pub(crate) use blocking::blocking;
+pub(crate) use blocking::{blocking, permit};
 pub(crate) use cursor::declare_cursor;
 pub(crate) use past::{check_present, look_back};
 pub(crate) use query::{Stream, collect, query};
