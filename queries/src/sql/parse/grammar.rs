@@ -35,7 +35,10 @@ pub(crate) fn check(
                 }
             }
         }
-        before = Some(&token.token);
+        // No operand follows the `UPDATE` of a locking clause.
+        let locks =
+            word == Some("update") && matches!(before.and_then(word_of), Some("for" | "key"));
+        before = Some(&token.token).filter(|_| !locks);
     }
     Ok(())
 }

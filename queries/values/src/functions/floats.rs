@@ -214,6 +214,11 @@ fn acos_degrees(a: f64) -> f64 {
     if a > 0.5 { a.acos() / 0.5_f64.acos() * 60.0 } else { 90.0 - asin_degrees(a) }
 }
 
+/// `asinh` or `acosh`. The standard library overflows for large arguments, where both equal `ln(2 * a)`.
+fn hyperbolic_inverse(a: f64, of: fn(f64) -> f64) -> f64 {
+    if a.abs() > 1e150 { (a.abs().ln() + std::f64::consts::LN_2).copysign(a) } else { of(a) }
+}
+
 fn sign(a: f64) -> f64 {
     if a > 0.0 {
         1.0
@@ -365,8 +370,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2462, "sinh", &[Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.sinh()))),
     f(2463, "cosh", &[Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.cosh()))),
     f(2464, "tanh", &[Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.tanh()))),
-    f(2465, "asinh", &[Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.asinh()))),
-    f(2466, "acosh", &[Float8], Float8, |_, a| if a.float8(0)? < 1.0 { Err(range("input is out of range")) } else { Ok(Datum::Float8(a.float8(0)?.acosh())) }),
+    f(2465, "asinh", &[Float8], Float8, |_, a| Ok(Datum::Float8(hyperbolic_inverse(a.float8(0)?, f64::asinh)))),
+    f(2466, "acosh", &[Float8], Float8, |_, a| if a.float8(0)? < 1.0 { Err(range("input is out of range")) } else { Ok(Datum::Float8(hyperbolic_inverse(a.float8(0)?, f64::acosh))) }),
     f(2467, "atanh", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, f64::atanh))),
     f(2735, "sind", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, sine))),
     f(2736, "cosd", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, cosine))),

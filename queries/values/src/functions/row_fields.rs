@@ -28,11 +28,23 @@ pub fn carries_field_names(function: &ScalarFunction) -> bool {
     [&DECLARE_FIELDS, &ATTACH_FIELD_NAMES].into_iter().any(|it| std::ptr::eq(function, it))
 }
 
-/// The fields of a record, or of the records in an array. The default value means that they are unknown.
-///
-/// Each entry holds a field's type and a pair of the field's name and its own fields. Clones share all entries.
+/// The most fields that a named record may have, nested fields included. Each level of subqueries can double them.
+pub const FIELDS_MAX: usize = 16_384;
+
+/// The fields of a record, or of the records in an array.
 #[derive(Clone, Debug, Default)]
-pub struct RowFields(Option<Arc<[TypedValue]>>);
+pub enum RowFields {
+    /// Nothing is known, as of a null constant or a parameter.
+    #[default]
+    Unknown,
+    /// Each entry holds a field's type and a pair of the field's name and its own fields. The type is `any` if it
+    /// differs between rows.
+    Known(Arc<[TypedValue]>),
+    /// The fields differ between rows, and none has a name of its own.
+    MixedAnonymous,
+    /// The field names differ between rows.
+    MixedNames,
+}
 
 /// One field of [`RowFields`].
 #[derive(Clone, Debug)]
@@ -51,14 +63,14 @@ impl FromIterator<RowField> for RowFields {
             let pair = [(PgType::Text, Datum::text(name)), (PgType::Record, fields.to_datum())];
             (ty, Datum::Record(pair.into()))
         };
-        Self(Some(fields.into_iter().map(entry).collect()))
+        Self::Known(fields.into_iter().map(entry).collect())
     }
 }
 
 impl RowFields {
     /// Whether the fields are known. A record can be known to have no fields.
     pub fn is_known(&self) -> bool {
-        self.0.is_some()
+        matches!(self, Self::Known(_))
     }
 
     /// The fields in order; none if they are unknown.
@@ -71,44 +83,95 @@ impl RowFields {
         self.entries().iter().map(field).collect()
     }
 
-    /// The fields of a value that comes from one of two sources: the names of the first source with known fields.
-    /// `None` if the sources have different field types.
-    pub fn merge(self, other: Self) -> Option<Self> {
-        let (Some(left), Some(right)) = (&self.0, &other.0) else {
-            return Some(Self(self.0.or(other.0)));
-        };
-        left.iter().map(|it| it.0).eq(right.iter().map(|it| it.0)).then_some(self)
+    /// Whether the fields are known and each has the same type in every row.
+    pub fn has_fixed_types(&self) -> bool {
+        self.is_known() && self.entries().iter().all(|(ty, _)| *ty != PgType::Any)
     }
 
-    /// Whether there are at most `limit` fields, nested ones included. Visits no more than that many.
-    pub fn is_within(&self, limit: usize) -> bool {
-        let (mut count, mut pending) = (0, vec![self.clone()]);
-        while let Some(next) = pending.pop() {
-            count += next.entries().len();
-            if count > limit {
+    /// The fields of a value that comes from either of two sources.
+    #[must_use]
+    pub fn merge(self, other: Self) -> Self {
+        match [self, other] {
+            // The caller rejects oversized fields wherever it uses them.
+            [large, _] | [_, large] if !large.is_within_limit() => large,
+            [left, right] => left.merge_bounded(right),
+        }
+    }
+
+    fn merge_bounded(self, other: Self) -> Self {
+        let names = |fields: &Self| fields.list().into_iter().map(|field| field.name);
+        match [self, other] {
+            [Self::Unknown, only] | [only, Self::Unknown] => only,
+            [left @ Self::Known(_), right @ Self::Known(_)] if names(&left).eq(names(&right)) => {
+                let field = |(left, right): (RowField, RowField)| RowField {
+                    name: left.name,
+                    ty: if left.ty == right.ty { left.ty } else { PgType::Any },
+                    fields: left.fields.merge_bounded(right.fields),
+                };
+                left.list().into_iter().zip(right.list()).map(field).collect()
+            }
+            [left, right] if left.is_anonymous() && right.is_anonymous() => Self::MixedAnonymous,
+            _ => Self::MixedNames,
+        }
+    }
+
+    /// Whether all fields, nested ones included, have the default names `f1`, `f2` and so on.
+    fn is_anonymous(&self) -> bool {
+        let is_default = |(place, (_, entry)): (usize, &TypedValue)| {
+            name_of(entry) == default_name(place) && nested(entry).is_anonymous()
+        };
+        !matches!(self, Self::MixedNames) && self.entries().iter().enumerate().all(is_default)
+    }
+
+    /// Whether the names of these or of nested fields differ between rows. The fields must be within the limit.
+    pub fn has_mixed_names(&self) -> bool {
+        matches!(self, Self::MixedNames)
+            || self.entries().iter().any(|(_, entry)| nested(entry).has_mixed_names())
+    }
+
+    /// Whether there are at most [`FIELDS_MAX`] fields. Visits no more than that many.
+    pub fn is_within_limit(&self) -> bool {
+        let (mut count, mut pending) = (0, Vec::new());
+        let mut next = Some(self.clone());
+        while let Some(fields) = next {
+            count += fields.entries().len();
+            if count > FIELDS_MAX {
                 return false;
             }
-            pending.extend(next.entries().iter().map(|it| nested(&it.1)).filter(Self::is_known));
+            pending.extend(fields.entries().iter().map(|it| nested(&it.1)).filter(Self::is_known));
+            next = pending.pop();
         }
         true
     }
 
     /// The fields as a constant of a plan.
     pub fn to_datum(&self) -> Datum {
-        self.0.clone().map_or(Datum::Null, Datum::Record)
+        match self {
+            Self::Unknown => Datum::Null,
+            Self::Known(entries) => Datum::Record(Arc::clone(entries)),
+            Self::MixedAnonymous => Datum::Bool(false),
+            Self::MixedNames => Datum::Bool(true),
+        }
     }
 
     /// The inverse of [`Self::to_datum`].
     pub fn from_datum(value: &Datum) -> Self {
         match value {
-            Datum::Record(entries) => Self(Some(Arc::clone(entries))),
-            _ => Self(None),
+            Datum::Record(entries) => Self::Known(Arc::clone(entries)),
+            Datum::Bool(false) => Self::MixedAnonymous,
+            Datum::Bool(true) => Self::MixedNames,
+            _ => Self::Unknown,
         }
     }
 
     fn entries(&self) -> &[TypedValue] {
-        self.0.as_deref().unwrap_or_default()
+        if let Self::Known(entries) = self { entries } else { &[] }
     }
+}
+
+/// The name of an unnamed field at an offset.
+pub fn default_name(place: usize) -> String {
+    format!("f{}", place + 1)
 }
 
 fn name_of(entry: &Datum) -> &str {
@@ -146,6 +209,6 @@ pub(crate) fn keyed_fields(record: &[TypedValue]) -> impl Iterator<Item = (Strin
     };
     values.iter().enumerate().map(move |(place, value)| match names.get(place) {
         Some((_, entry)) => (name_of(entry).to_owned(), value),
-        None => (format!("f{}", place + 1), value),
+        None => (default_name(place), value),
     })
 }

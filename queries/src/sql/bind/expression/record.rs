@@ -13,12 +13,11 @@ use crate::sql::bind::scope::{AGGREGATES, NamedRelation, SETS, WINDOWS};
 use crate::sql::parse::rewrite::{ALL_FIELDS, MARK};
 use crate::types::functions::ScalarFunction;
 use crate::types::functions::row_fields::{
-    ATTACH_FIELD_NAMES, DECLARE_FIELDS, RowField, RowFields, carries_field_names,
+    ATTACH_FIELD_NAMES, DECLARE_FIELDS, FIELDS_MAX, RowField, RowFields, carries_field_names,
+    default_name,
 };
 use crate::types::{Datum, PgType};
 
-/// The most fields that a named record may have, nested fields included. Each level of subqueries can double them.
-const FIELDS_MAX: usize = 16_384;
 /// The most fields of a row constructor, as in PostgreSQL.
 const ROW_ENTRIES_MAX: usize = 1664;
 
@@ -73,7 +72,7 @@ impl Binder<'_> {
             Expr::Outer { depth, column, .. } => self.column_fields(*column, base + depth),
             Expr::Row(values) => {
                 let field = |(place, value): (usize, &Expr)| RowField {
-                    name: format!("f{}", place + 1),
+                    name: default_name(place),
                     ty: value.ty(),
                     fields: self.fields_at(value, base),
                 };
@@ -87,6 +86,7 @@ impl Binder<'_> {
                 [_, Expr::Literal(fields, _)] if carries_field_names(call.function) => {
                     RowFields::from_datum(fields)
                 }
+                [array, _] if call.function.name == "array_remove" => self.fields_at(array, base),
                 arguments => self.common_fields(arguments, base),
             },
             Expr::Case { branches, otherwise, .. } => {
@@ -109,8 +109,8 @@ impl Binder<'_> {
         inputs: impl IntoIterator<Item = &'e Expr>,
         base: usize,
     ) -> RowFields {
-        let mut each = inputs.into_iter().map(|input| self.fields_at(input, base));
-        each.try_fold(RowFields::default(), RowFields::merge).unwrap_or_default()
+        let each = inputs.into_iter().map(|input| self.fields_at(input, base));
+        each.fold(RowFields::Unknown, RowFields::merge)
     }
 
     fn column_fields(&self, column: usize, depth: usize) -> RowFields {
@@ -140,7 +140,13 @@ impl Binder<'_> {
             return Ok(argument);
         }
         let fields = self.record_fields(&argument);
-        annotate(&ATTACH_FIELD_NAMES, argument, &fields)
+        let named = annotate(&ATTACH_FIELD_NAMES, argument, &fields)?;
+        if fields.has_mixed_names() {
+            let message = format!("{function} of rows with differing field names is not supported");
+            return Err(SqlError::unsupported(message)
+                .with_hint("Convert each kind of row to JSON before combining them."));
+        }
+        Ok(named)
     }
 
     /// The relation's name, if an expression is nothing but a reference to a whole row.
@@ -195,11 +201,13 @@ impl Binder<'_> {
             Expr::Row(_) => return Err(cannot_cast("Input has too many columns.")),
             other => self.cast(other, (PgType::Record, -1), Some(origin), |_| at)?,
         };
-        let Some(fields) = fields.merge(self.record_fields(&value)) else {
+        let given = self.record_fields(&value);
+        let types = given.list().into_iter().map(|field| field.ty);
+        if !matches!(given, RowFields::Unknown) && !types.eq(table.columns.iter().map(|it| it.ty)) {
             return Err(cannot_cast(
                 "The fields of the input differ from the columns of the table.",
             ));
-        };
+        }
         declare_fields(value, &fields)
     }
 
@@ -225,7 +233,8 @@ impl Binder<'_> {
             return Err(error(SqlState::WRONG_OBJECT_TYPE, message));
         }
         let fields = self.record_fields(&record).list();
-        let mut found = fields.iter().enumerate().filter(|(_, it)| it.name == *name);
+        let mut found =
+            fields.iter().enumerate().filter(|(_, it)| it.name == *name && it.ty != PgType::Any);
         match (found.next(), found.next()) {
             (Some((field, it)), None) => {
                 Ok(Expr::Field { record: Box::new(record), field, ty: it.ty })
@@ -293,10 +302,10 @@ fn has_fields(ty: PgType) -> bool {
 }
 
 fn annotate(function: &'static ScalarFunction, value: Expr, fields: &RowFields) -> Result<Expr> {
-    if !fields.is_known() {
+    if matches!(fields, RowFields::Unknown) {
         return Ok(value);
     }
-    if !fields.is_within(FIELDS_MAX) {
+    if !fields.is_within_limit() {
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "record has too many fields")
             .with_detail(format!("A record may have {FIELDS_MAX} fields, nested ones included."))
             .with_hint("Select individual columns instead of whole rows."));

@@ -293,6 +293,10 @@ impl Binder<'_> {
             );
             return Err(SqlError::unsupported(message));
         }
+        let own_columns = fields.len() - unexpanded;
+        for (known, other) in fields[..own_columns].iter_mut().zip(&self.last_columns.fields) {
+            *known = std::mem::take(known).merge(other.clone());
+        }
         let step_plan = self.match_step(cte, step_plan, &start_plan, &positions)?;
         let step_plan = self.track_step(&tracking, step_plan)?;
         self.last_columns = QueryColumns { fields, positions };

@@ -14,7 +14,7 @@ use super::select::{each_window, set_type};
 use super::target::{Target, check_count};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::{self, column_at, set_column};
-use crate::plan::walk::descend;
+use crate::plan::walk::{descend, visit};
 use crate::plan::{
     AggregateCall, Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, WindowCall,
 };
@@ -220,14 +220,7 @@ impl Binder<'_> {
             self.decided(bound, Some(item))?
         };
         let at = self.text.at_expr(item);
-        if has_placeholder(&bound, WINDOWS..SETS) {
-            let message = "window functions are not allowed in GROUP BY";
-            return Err(SqlError::new(SqlState::WINDOWING_ERROR, message).at(at));
-        }
-        if has_placeholder(&bound, AGGREGATES..WINDOWS) {
-            let message = "aggregate functions are not allowed in GROUP BY";
-            return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(at));
-        }
+        check_group_calls(&bound, &self.scopes.level().sets).map_err(|error| error.at(at))?;
         check_ordered(bound.ty(), "equality").map_err(|error| error.at(at))?;
         let target = target.or_else(|| targets.iter().position(|it| same(&it.expr, &bound)));
         let known = match target {
@@ -306,6 +299,29 @@ pub(crate) fn spread(
     each_window(windows, &mut follow);
     *sets = kept;
     Ok(Plan::new(PlanNode::ProjectSet { input: Box::new(plan), items }, columns))
+}
+
+/// Rejects aggregates and window calls in a group expression, and in the arguments of its set-returning calls.
+fn check_group_calls(key: &Expr, sets: &[SetCall]) -> Result<()> {
+    let (mut pending, mut seen) = (vec![key], BTreeSet::new());
+    while let Some(expr) = pending.pop() {
+        if has_placeholder(expr, WINDOWS..SETS) {
+            let message = "window functions are not allowed in GROUP BY";
+            return Err(SqlError::new(SqlState::WINDOWING_ERROR, message));
+        }
+        let mut has_grouping = false;
+        visit(expr, 0, &mut |it, level| {
+            has_grouping |= level == 0 && matches!(it, Expr::Grouping(_))
+        });
+        if has_grouping || has_placeholder(expr, AGGREGATES..WINDOWS) {
+            let message = "aggregate functions are not allowed in GROUP BY";
+            return Err(SqlError::new(SqlState::GROUPING_ERROR, message));
+        }
+        let calls = references::columns(expr).split_off(&SETS);
+        let unseen = calls.into_iter().filter(|call| seen.insert(*call));
+        pending.extend(unseen.flat_map(|call| &sets[call - SETS].arguments));
+    }
+    Ok(())
 }
 
 fn too_many_sets() -> SqlError {

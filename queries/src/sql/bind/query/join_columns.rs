@@ -5,6 +5,7 @@ use sqlparser::ast;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Expr, JoinKind};
 use crate::sql::bind::binder::Binder;
+use crate::sql::bind::expression::record::declare_fields;
 use crate::sql::bind::scope::{NamedColumn, Namespace};
 use crate::types::functions::common_type;
 
@@ -69,7 +70,8 @@ impl Binder<'_> {
                     self.coerce(left.expr.clone(), ty, None)?,
                     self.coerce(right.expr.clone(), ty, None)?,
                 ];
-                Expr::Coalesce(inputs, ty)
+                let fields = left.fields.clone().merge(right.fields.clone());
+                declare_fields(Expr::Coalesce(inputs, ty), &fields)?
             }
             JoinKind::Right => self.coerce(right.expr.clone(), ty, None)?,
             JoinKind::Inner if !left_fits && types[1] == ty => right.expr.clone(),

@@ -34,8 +34,6 @@ impl Binder<'_> {
         let first = self.bind_branch(leftmost)?;
         let mut first_columns = std::mem::take(&mut self.last_columns);
         let mut columns: Vec<OutputColumn> = first.columns.to_vec();
-        // A column becomes `None` once two branches have records of different field types in it.
-        let mut fields: Vec<_> = first_columns.fields.drain(..).map(Some).collect();
         let mut run = Run { branches: vec![first], kind: SetOperationKind::Union, all: true };
         for (place, (kind, all, right)) in chain.into_iter().rev().enumerate() {
             let right = self.bind_branch(right)?;
@@ -45,8 +43,8 @@ impl Binder<'_> {
             }
             (run.kind, run.all) = (kind, all);
             self.unify_columns(&mut columns, &right, kind)?;
-            for (known, other) in fields.iter_mut().zip(&self.last_columns.fields) {
-                *known = known.take().and_then(|it| it.merge(other.clone()));
+            for (known, other) in first_columns.fields.iter_mut().zip(&self.last_columns.fields) {
+                *known = std::mem::take(known).merge(other.clone());
             }
             if !all {
                 for column in &columns {
@@ -56,7 +54,6 @@ impl Binder<'_> {
             run.branches.push(right);
         }
         let plan = self.combine(run, &columns)?;
-        first_columns.fields.extend(fields.into_iter().map(Option::unwrap_or_default));
         self.last_columns = first_columns;
         Ok(plan)
     }

@@ -184,7 +184,9 @@ impl Binder<'_> {
             Callee::Set(function) if returns_record => {
                 let mut arguments = self.convert_arguments(resolved, arguments)?;
                 // Without a definition list, the fields of a record argument are the columns.
-                let fields = self.common_fields(&arguments, 0).list().into_iter();
+                let fields =
+                    Some(self.common_fields(&arguments, 0)).filter(RowFields::has_fixed_types);
+                let fields = fields.unwrap_or_default().list().into_iter();
                 let implied: Vec<Defined> = fields
                     .map(|it| Defined { name: it.name, ty: it.ty, typmod: -1, position: None })
                     .collect();
@@ -344,7 +346,7 @@ fn record_columns(
     definition: &[Defined],
 ) -> Result<Vec<RowField>> {
     let list = fields.list();
-    match (fields.is_known(), definition.is_empty()) {
+    match (fields.has_fixed_types(), definition.is_empty()) {
         (true, true) => return Ok(list),
         (false, true) => return Err(definition_required(name)),
         (false, false) => {

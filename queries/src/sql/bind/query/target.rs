@@ -6,7 +6,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Expr, OutputColumn};
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::sql::bind::expression::data_type::type_column_name;
-use crate::sql::bind::expression::record::is_star;
+use crate::sql::bind::expression::record::{is_star, unannotated};
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::scope::NamedColumn;
 use crate::sql::parse::rewrite::{MARK, NOTHING};
@@ -60,7 +60,7 @@ impl Binder<'_> {
                     if ident.quote_style == Some(MARK) && ident.value == NOTHING => {}
                 SelectItem::UnnamedExpr(expr) => match self.expand_star(expr)? {
                     Some(expanded) => targets.extend(expanded),
-                    None => targets.push(self.bind_target(expr, column_name(expr))?),
+                    None => targets.push(self.bind_unnamed_target(expr)?),
                 },
                 SelectItem::ExprWithAlias { expr, alias } => match self.expand_star(expr)? {
                     Some(expanded) => targets.extend(expanded),
@@ -78,6 +78,18 @@ impl Binder<'_> {
             check_count(targets.len())?;
         }
         Ok(targets)
+    }
+
+    /// Binds an expression without an alias. A subquery passes on the name of its column, which may come from `*`.
+    fn bind_unnamed_target(&mut self, ast: &Ast) -> Result<Target> {
+        let mut target = self.bind_target(ast, column_name(ast))?;
+        if let (Ast::Subquery(_), Expr::Subquery(subquery)) =
+            (strip(ast), unannotated(&target.expr))
+            && let Some(column) = subquery.plan.columns.first()
+        {
+            target.name = column.name.clone();
+        }
+        Ok(target)
     }
 
     /// Binds one expression of the list.
@@ -165,7 +177,7 @@ impl Binder<'_> {
     /// `(record).*`.
     fn expand_record(&self, record: &Expr, position: Option<usize>) -> Result<Vec<Target>> {
         let fields = self.record_fields(record);
-        if record.ty() != PgType::Record || !fields.is_known() {
+        if record.ty() != PgType::Record || !fields.has_fixed_types() {
             let message = match record.ty() {
                 PgType::Record => "record type has not been registered".to_owned(),
                 other => format!("type {other} is not composite"),

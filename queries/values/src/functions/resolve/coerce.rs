@@ -63,7 +63,8 @@ fn pathway(from: PgType, to: PgType, context: CoercionContext) -> Option<Pathway
     }
     let to_string = context >= CoercionContext::Assignment && to.category() == b'S';
     let from_string = context >= CoercionContext::Explicit && from.category() == b'S';
-    let pseudo = |ty: PgType| ty.row().kind == b'p' && ty != PgType::Record;
+    let pseudo =
+        |ty: PgType| ty.row().kind == b'p' && !matches!(ty, PgType::Record | PgType::RecordArray);
     ((to_string && !pseudo(from)) || (from_string && !pseudo(to))).then_some(Pathway::ThroughText)
 }
 
