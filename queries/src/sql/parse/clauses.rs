@@ -23,15 +23,15 @@ use super::rewrite::marked;
 use super::token_cursor::TokenCursor;
 use crate::error::Result;
 
-/// The query name that stands for `SEARCH BREADTH FIRST`.
+/// The query name that represents `SEARCH BREADTH FIRST`.
 pub(crate) const BREADTH_FIRST: &str = "breadth first";
-/// The query name that stands for `SEARCH DEPTH FIRST`.
+/// The query name that represents `SEARCH DEPTH FIRST`.
 const DEPTH_FIRST: &str = "depth first";
-/// The query name that stands for `CYCLE`.
+/// The query name that represents `CYCLE`.
 pub(crate) const CYCLE: &str = "cycle";
 /// The first item of a `GROUP BY DISTINCT`.
 pub(crate) const DISTINCT_SETS: &str = "distinct";
-/// The function that stands for a nested `GROUPING SETS`.
+/// The function that represents a nested `GROUPING SETS`.
 pub(crate) const NESTED_SETS: &str = "grouping sets";
 
 /// The construct that an open parenthesis belongs to.

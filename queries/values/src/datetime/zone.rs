@@ -148,7 +148,7 @@ pub(crate) fn is_fixed(zone: &TimeZone) -> bool {
     zone.following(jiff::Timestamp::MIN).next().is_none()
 }
 
-/// The offset in seconds east that an abbreviation stands for at a local time in a zone.
+/// The offset in seconds east of an abbreviation at a local time in a zone.
 pub(crate) fn offset_of_abbreviation(zone: &TimeZone, name: &str, local: i64) -> i64 {
     abbreviation_offset_at(zone, name, to_utc(zone, local))
         .unwrap_or_else(|| offset_of_local(zone, local))
