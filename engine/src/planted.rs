@@ -69,11 +69,23 @@ pub enum Bug {
     CommittedWhenGiven,
     /// A statement of a series does not wait until those before it are with the log's writer.
     SeriesOvertakes,
+    /// A leader decides commands for rows that another transaction has locked.
+    RowLocksIgnored,
+    /// A transaction does not lock its rows again after a leader change.
+    RowLocksNotRetaken,
+    /// Transactions that wait for each other's row locks wait forever.
+    DeadlockUndetected,
+    /// The deletion of a rotation misses concurrent assignments of it.
+    CascadeSkipped,
+    /// A write looks its keys up without the queue and without fences.
+    KeyLocksSkipped,
+    /// A write relies on the queue for its keys, which a leader change loses.
+    KeyFencesSkipped,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 36] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -104,6 +116,12 @@ impl Bug {
         Self::StaleTaken,
         Self::CommittedWhenGiven,
         Self::SeriesOvertakes,
+        Self::RowLocksIgnored,
+        Self::RowLocksNotRetaken,
+        Self::DeadlockUndetected,
+        Self::CascadeSkipped,
+        Self::KeyLocksSkipped,
+        Self::KeyFencesSkipped,
     ];
 }
 

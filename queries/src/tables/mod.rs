@@ -20,6 +20,7 @@ mod history_walk;
 pub mod legs;
 mod local_time;
 pub mod order;
+pub mod references;
 pub mod rotations;
 mod schedule_violations;
 mod stored;

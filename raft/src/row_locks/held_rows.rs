@@ -14,6 +14,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 use uuid::Uuid;
 
@@ -86,7 +87,7 @@ impl<D: Domain> Node<D> {
         }
         let asked = elsewhere.values().map(RemoteLeader::waits::<D>);
         join_all(asked).await.into_iter().for_each(note);
-        is_youngest_of_circle(&waits, transaction)
+        is_youngest_of_circle(&waits, transaction) && !planted::has(Bug::DeadlockUndetected)
     }
 }
 
@@ -164,7 +165,9 @@ impl<D: Domain> HeldRows<D> {
             }
         }
         holder.record(shard, &leader, rows);
-        if !std::mem::replace(&mut self.follows_leaders, true) {
+        if !std::mem::replace(&mut self.follows_leaders, true)
+            && !planted::has(Bug::RowLocksNotRetaken)
+        {
             crate::runtime::spawn(follow_leaders(Arc::downgrade(&self.holder)));
         }
         Ok(())

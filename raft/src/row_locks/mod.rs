@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::planted::{self, Bug};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
@@ -172,7 +173,7 @@ impl<D: Domain> RowLocks<D> {
 
     /// Whether another transaction has locked a row that a request changes.
     pub(crate) fn hinder(&self, transaction: Uuid, requests: &[Request<D>]) -> bool {
-        if self.held.load(Ordering::Acquire) == 0 {
+        if self.held.load(Ordering::Acquire) == 0 || planted::has(Bug::RowLocksIgnored) {
             return false;
         }
         let table = self.table.lock();

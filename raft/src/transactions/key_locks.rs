@@ -26,6 +26,7 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{Position, Positions, ShardId};
 use uuid::Uuid;
 
@@ -84,11 +85,15 @@ impl<D: Domain> Write<D> {
     /// Any other write that has locked one of the keys and commits before this one is covered by the returned positions.
     /// The caller must read up to them, and drop this write if a key exists there.
     pub async fn lock_keys(&mut self, locks: KeyLocks<D>) -> Result<Positions, WriteError<D>> {
+        if planted::has(Bug::KeyLocksSkipped) {
+            return self.fence_and_probe(&[]).await;
+        }
         // The queue has its own write id. A write that holds aggregates may overtake waiters, which would starve bulk loads.
         let mut queue = self.node().begin(Metadata::default());
         queue.reserve_only(QUEUE_SHARD, locks.queue).await?;
         self.keep_until_ended(queue);
-        let fenced = tokio::time::timeout(FENCE_TIMEOUT, self.fence_and_probe(&locks.fences)).await;
+        let fences = if planted::has(Bug::KeyFencesSkipped) { &[][..] } else { &locks.fences };
+        let fenced = tokio::time::timeout(FENCE_TIMEOUT, self.fence_and_probe(fences)).await;
         fenced.unwrap_or(Err(WriteError::Unavailable { shard: QUEUE_SHARD }))
     }
 

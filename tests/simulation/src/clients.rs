@@ -8,7 +8,7 @@ use futures::FutureExt as _;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
-use rotabase_engine::schedule::{AggregateId, Schedule};
+use rotabase_engine::schedule::{AggregateId, AirportCode, Schedule};
 use rotabase_raft::type_config::MachineId;
 use rotabase_raft::{Outcome, Request, WriteError};
 use tokio::sync::oneshot;
@@ -37,7 +37,7 @@ pub(crate) struct World {
     pub(crate) is_lone: bool,
     pub(crate) machines: Mutex<Vec<Arc<Machine>>>,
     pub(crate) workload: Workload,
-    pub(crate) history: History,
+    pub(crate) history: Arc<History>,
     /// What may be taken back.
     pub(crate) undoable: Undoable,
     /// What transactions have read and written.
@@ -146,9 +146,14 @@ impl World {
         Some(answer)
     }
 
-    /// Has a process add one to what all clients count up, and notes what comes of it.
-    pub(crate) async fn count(&self, random: &SeededRandom, process: &Process) -> Answer {
-        let (transaction, counter) = (random.uuid(), self.workload.counter);
+    /// Increments a counter on a process, and records the result.
+    pub(crate) async fn count(
+        &self,
+        random: &SeededRandom,
+        process: &Process,
+        counter: AirportCode,
+    ) -> Answer {
+        let transaction = random.uuid();
         let aggregates = vec![encoded(&AggregateId::Airport(counter))];
         let began = self.tasks.elapsed();
         let adding = add_one(process.clone(), counter, transaction);
@@ -199,7 +204,8 @@ impl World {
         }
     }
 
-    fn heard(
+    /// Records a statement in the history. A missing answer is an unknown outcome.
+    pub(crate) fn heard(
         &self,
         (transaction, aggregates, events): (Uuid, Vec<Vec<u8>>, Option<usize>),
         began: Duration,
@@ -331,7 +337,7 @@ async fn ask_on(world: &World, random: &SeededRandom) {
             let answer = if random.chance(500) {
                 world.transact(random, &process).await
             } else {
-                world.count(random, &process).await
+                world.count(random, &process, world.workload.counter).await
             };
             if let Answer::Stored { positions, .. } = answer {
                 written.merge(&positions);

@@ -43,16 +43,25 @@ struct Step {
 
 impl Step {
     fn request(&self) -> Result<Request<Schedule>, Answer> {
-        let refused = |why: String| Answer::Refused(why);
-        let (seen, id) = (self.process.projections.snapshot(), AggregateId::Airport(self.counter));
-        let row = seen.airport(self.counter).map_err(|error| refused(error.to_string()))?;
-        let version = seen.version(&id).map_err(|error| refused(error.to_string()))?;
-        let Some(row) = row else { return Err(refused("it is not shown yet".to_owned())) };
-        let (_, _, now) = row.minimum_ground_time.parts();
-        let next = MinimumGroundTime::new(0, 0, now + 1).expect("not negative");
-        let command = Command::ChangeAirportMinimumGroundTime(next);
-        Ok(Request::new(id, command).expecting(Some(version)))
+        increment(&self.process.projections.snapshot(), self.counter)
     }
+}
+
+/// Returns the request that increments a counter, provided that it still has the version of the snapshot.
+pub(crate) fn increment(
+    seen: &Snapshot,
+    counter: AirportCode,
+) -> Result<Request<Schedule>, Answer> {
+    let id = AggregateId::Airport(counter);
+    let row = seen.airport(counter).map_err(|error| Answer::Refused(error.to_string()))?;
+    let version = seen.version(&id).map_err(|error| Answer::Refused(error.to_string()))?;
+    let Some(row) = row else {
+        return Err(Answer::Refused("the counter is not visible yet".to_owned()));
+    };
+    let (_, _, now) = row.minimum_ground_time.parts();
+    let next = MinimumGroundTime::new(0, 0, now + 1).expect("not negative");
+    let command = Command::ChangeAirportMinimumGroundTime(next);
+    Ok(Request::new(id, command).expecting(Some(version)))
 }
 
 impl Computed<Schedule> for Step {

@@ -17,10 +17,12 @@
 //!    the answers between them.
 //! 2. Clients ask while a few kinds of faults come and go, which the seed has chosen of all ([`faults`]), and while members
 //!    come and go and shards move, if those are among them ([`operator`]).
+//!    With [`Options::contention`], most clients compete for keys, references and row locks ([`contention`]).
 //! 3. The faults end. All machines come back, agree, have ended all transactions, and serve.
 //! 4. What clients heard is compared with what happened ([`history`]), and machines with each other ([`oracles`]).
 
 mod clients;
+mod contention;
 mod copies;
 mod counting;
 mod faults;
@@ -50,6 +52,7 @@ use rotabase_raft::net::Members;
 use rotabase_raft::simulated::SimulatedNetwork;
 use rotabase_raft::type_config::MachineId;
 
+pub use contention::CONTENTION_BUGS;
 pub use faults::Fault;
 pub use random::SeededRandom;
 pub use rotabase_engine::planted::Bug;
@@ -58,7 +61,7 @@ use clients::{World, client};
 use copies::Copies;
 use faults::{FaultInjector, restart_failed};
 use following::{Shown, feed_replica, subscriber};
-use history::{Answer, History};
+use history::Answer;
 use machine::{Machine, Role, Site};
 use network_conditions::Conditions;
 use operator::Operator;
@@ -82,6 +85,9 @@ const REPLICAS: u32 = 2;
 /// The clients.
 const CLIENTS: usize = 5;
 
+/// How many of the clients run the contention workloads, if [`Options::contention`] is set.
+const CONTENDERS: usize = 4;
+
 /// How long it may take until everybody agrees once nothing goes wrong any more.
 const CONVERGENCE: Duration = Duration::from_secs(60);
 
@@ -94,6 +100,8 @@ pub struct Options {
     pub steps: u32,
     /// A bug that is to be found.
     pub planted: Option<Bug>,
+    /// Whether clients compete for unique keys, references and row locks.
+    pub contention: bool,
     /// Whether to say what has happened.
     pub notes: bool,
 }
@@ -107,7 +115,7 @@ impl Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { seed: 0, steps: STEPS_DEFAULT, planted: None, notes: false }
+        Self { seed: 0, steps: STEPS_DEFAULT, planted: None, contention: false, notes: false }
     }
 }
 
@@ -240,7 +248,7 @@ impl Simulation {
             is_lone,
             machines: Mutex::new(machines),
             workload: Workload::new(),
-            history: History::default(),
+            history: Arc::default(),
             undoable: Undoable::default(),
             transactions: Transactions::default(),
             stop: AtomicBool::new(false),
@@ -299,7 +307,8 @@ impl Simulation {
             return false;
         }
         let until = self.tasks.elapsed() + CONVERGENCE;
-        for statement in self.world.workload.foundation() {
+        let contested = self.options.contention.then(contention::foundation);
+        for statement in self.world.workload.foundation().into_iter().chain(contested) {
             self.serve(statement, until).await;
         }
         !self.world.history.has_wrong()
@@ -310,9 +319,13 @@ impl Simulation {
         let (world, conditions) = (Arc::clone(&self.world), Arc::clone(&self.conditions));
         let task = copies::copier(world, conditions, Arc::clone(&self.copies), self.random.split());
         self.tasks.start(None, Box::pin(task));
-        for _ in 0..CLIENTS {
-            let task = client(Arc::clone(&self.world), self.random.split());
-            self.tasks.start(None, Box::pin(task));
+        for number in 0..CLIENTS {
+            let (world, random) = (Arc::clone(&self.world), self.random.split());
+            if self.options.contention && number < CONTENDERS {
+                self.tasks.start(None, Box::pin(contention::client(world, random)));
+            } else {
+                self.tasks.start(None, Box::pin(client(world, random)));
+            }
         }
         for shown in &self.shown {
             let (world, conditions) = (Arc::clone(&self.world), Arc::clone(&self.conditions));
@@ -341,12 +354,14 @@ impl Simulation {
         for statement in self.world.workload.everything() {
             self.serve(statement, until).await;
         }
-        while let Some(apart) = self.apart(damaged) {
-            if self.tasks.elapsed() > until {
-                self.world.history.wrong(format!("they do not agree: {apart}"));
+        if !self.converge(damaged, until).await {
+            return;
+        }
+        if self.options.contention && damaged.is_none() {
+            contention::check_deadlock_detection(&self.world, &self.random).await;
+            if !self.converge(damaged, self.tasks.elapsed() + CONVERGENCE).await {
                 return;
             }
-            tokio::time::sleep(Duration::from_millis(50)).await;
         }
         if let Some(damaged) = damaged {
             self.start_anew(damaged).await;
@@ -355,6 +370,18 @@ impl Simulation {
         if damaged.is_none() && !self.world.history.has_wrong() {
             copies::check(&self.world, &self.copies, &self.site, &self.random).await;
         }
+    }
+
+    /// Waits until all nodes agree. Returns false, and reports the difference, if they still disagree at `until`.
+    async fn converge(&self, damaged: Option<MachineId>, until: Duration) -> bool {
+        while let Some(apart) = self.apart(damaged) {
+            if self.tasks.elapsed() > until {
+                self.world.history.wrong(format!("the nodes do not agree: {apart}"));
+                return false;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        true
     }
 
     /// What keeps everybody from agreeing, if anything does.

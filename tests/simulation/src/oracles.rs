@@ -17,6 +17,7 @@ use rotabase_raft::cluster::control::ClusterState;
 use rotabase_raft::type_config::MachineId;
 
 use crate::clients::World;
+use crate::contention;
 use crate::counting::lost;
 use crate::following::Shown;
 use crate::history::happened;
@@ -150,6 +151,7 @@ fn check_alone(world: &World, process: &Process) {
     if let Some(lost) = lost(&process.projections.snapshot(), world.workload.counter) {
         history.wrong(format!("machine {id}: {lost}"));
     }
+    contention::check(world, process);
     let lists = &world.workload.lists;
     if let Err(why) = world.transactions.check(lists, &process.projections.snapshot()) {
         history.wrong(format!("machine {id}, transactions: {why}"));

@@ -235,7 +235,8 @@ impl Workload {
         if statement.is_empty() { self.rename_group(random) } else { statement }
     }
 
-    fn leg(&self, random: &SeededRandom) -> Leg {
+    /// Returns a new leg with a random id.
+    pub(crate) fn leg(&self, random: &SeededRandom) -> Leg {
         let number = FlightNumber::new(400 + i64::try_from(random.below(4)).expect("small"))
             .expect("a number");
         let flight =

@@ -2,10 +2,13 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use rotabase_simulation::{Bug, Fault, Options, Report, run};
+use rotabase_simulation::{Bug, CONTENTION_BUGS, Fault, Options, Report, run};
 
 /// The seeds that are run each time.
 const SEEDS: u64 = 200;
+
+/// The seeds that also run with the contention workloads.
+const CONTENTION_SEEDS: u64 = 56;
 
 /// Does work for many on all processors.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
@@ -28,21 +31,31 @@ fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<
     done.into_iter().map(|(_, output)| output).collect()
 }
 
-/// Runs many seeds.
-fn run_all(seeds: std::ops::Range<u64>) -> Vec<(u64, Report)> {
-    let seeds: Vec<u64> = seeds.collect();
-    for_all(&seeds, |seed| (*seed, run(Options { seed: *seed, ..Options::default() })))
-}
-
-#[test]
-fn whatever_goes_wrong_nothing_is_lost_and_everybody_agrees() {
-    let reports = run_all(0..SEEDS);
+/// Runs the first `count` seeds, and asserts that no oracle fails.
+fn run_all(count: u64, contention: bool) -> Vec<(u64, Report)> {
+    let seeds: Vec<u64> = (0..count).collect();
+    let options = |seed| Options { seed, contention, ..Options::default() };
+    let reports = for_all(&seeds, |seed| (*seed, run(options(*seed))));
     let wrong: Vec<String> = reports
         .iter()
         .filter(|(_, report)| !report.wrong.is_empty())
         .map(|(seed, report)| format!("seed {seed}: {report}"))
         .collect();
-    assert!(wrong.is_empty(), "{} seeds of {SEEDS}:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(wrong.is_empty(), "{} seeds of {count}:\n{}", wrong.len(), wrong.join("\n"));
+    reports
+}
+
+/// Replay a failure with `cargo simulate --seed N --contention yes`.
+#[test]
+fn keys_references_and_row_locks_hold_under_faults() {
+    let reports = run_all(CONTENTION_SEEDS, true);
+    let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
+    assert!(stored > 3000, "only {stored} statements were stored");
+}
+
+#[test]
+fn whatever_goes_wrong_nothing_is_lost_and_everybody_agrees() {
+    let reports = run_all(SEEDS, false);
     for fault in Fault::ALL {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times > 0, "{fault:?} never came");
@@ -59,6 +72,8 @@ fn a_seed_is_the_same_history_each_time() {
         let options = Options { seed, ..Options::default() };
         assert_eq!(run(options), run(options), "seed {seed}");
     }
+    let contended = Options { seed: 1, contention: true, ..Options::default() };
+    assert_eq!(run(contended), run(contended), "seed 1 with contention");
     let other = run(Options { seed: 2, ..Options::default() });
     assert_ne!(run(Options { seed: 1, ..Options::default() }).trace, other.trace);
 }
@@ -92,13 +107,21 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::StaleTaken, 22),
     (Bug::CommittedWhenGiven, 8),
     (Bug::SeriesOvertakes, 67),
+    (Bug::RowLocksIgnored, 7),
+    (Bug::RowLocksNotRetaken, 4),
+    (Bug::DeadlockUndetected, 7),
+    (Bug::CascadeSkipped, 7),
+    (Bug::KeyLocksSkipped, 7),
+    (Bug::KeyFencesSkipped, 0),
 ];
 
 #[test]
 fn bugs_that_are_planted_are_found() {
     let found = for_all(PLANTED, |(bug, hint)| {
         let finds = |seed: &u64| {
-            let options = Options { seed: *seed, planted: Some(*bug), ..Options::default() };
+            let contention = CONTENTION_BUGS.contains(bug);
+            let options =
+                Options { seed: *seed, planted: Some(*bug), contention, ..Options::default() };
             !run(options).wrong.is_empty()
         };
         std::iter::once(*hint).chain(0..SEEDS).find(finds)

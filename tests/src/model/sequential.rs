@@ -18,7 +18,7 @@ async fn run_steps(harness: &mut Harness, random: &SplitMix, steps: u32) -> Resu
     for step in 0..steps {
         let statement = Generator { random, model: &harness.model, step }.statement();
         harness.execute(&statement, random.chance(500)).await?;
-        // Reading every table changes what a transaction tracks, so most statements run without it.
+        // A transaction tracks its reads, so a comparison after every statement would hide faults in that tracking.
         if random.chance(350) {
             harness.compare().await?;
         }

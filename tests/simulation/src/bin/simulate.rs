@@ -1,22 +1,29 @@
 //! Runs simulations: `simulate --seed N` one, step by step the same each time; `simulate --seeds A..B` many. With
 //! `--planted NAME`, or `all`, says which seed finds that bug first; with `--notes yes` says what happens, and when.
+//! `--contention yes` makes clients compete for unique keys, references and row locks.
 
 use std::process::ExitCode;
 
-use rotabase_simulation::{Bug, Options, Report, STEPS_DEFAULT, run};
+use rotabase_simulation::{Bug, CONTENTION_BUGS, Options, Report, STEPS_DEFAULT, run};
 
-const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes]";
+const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--contention yes]";
 
 struct Arguments {
     seeds: std::ops::Range<u64>,
     steps: u32,
     planted: Vec<Bug>,
+    contention: bool,
     notes: bool,
 }
 
 fn arguments() -> Option<Arguments> {
-    let mut arguments =
-        Arguments { seeds: 0..1, steps: STEPS_DEFAULT, planted: Vec::new(), notes: false };
+    let mut arguments = Arguments {
+        seeds: 0..1,
+        steps: STEPS_DEFAULT,
+        planted: Vec::new(),
+        contention: false,
+        notes: false,
+    };
     let mut given = std::env::args().skip(1);
     while let Some(name) = given.next() {
         let value = given.next()?;
@@ -34,6 +41,7 @@ fn arguments() -> Option<Arguments> {
                 tracing_subscriber::fmt().with_env_filter(filter).without_time().init();
             }
             "--notes" => arguments.notes = value == "yes",
+            "--contention" => arguments.contention = value == "yes",
             "--steps" => arguments.steps = value.parse().ok()?,
             "--planted" if value == "all" => arguments.planted = Bug::ALL.to_vec(),
             "--planted" => {
@@ -48,14 +56,14 @@ fn arguments() -> Option<Arguments> {
 
 #[expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
-    let Some(Arguments { seeds, steps, planted, notes }) = arguments() else {
+    let Some(Arguments { seeds, steps, planted, contention, notes }) = arguments() else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
     let mut code = ExitCode::SUCCESS;
     if planted.is_empty() {
         for seed in seeds {
-            let options = Options { seed, steps, planted: None, notes };
+            let options = Options { seed, steps, planted: None, contention, notes };
             let what = if options.is_lone() { "a lone node" } else { "a cluster" };
             let report = run(options);
             println!("seed {seed}, {what}: {report}");
@@ -66,7 +74,8 @@ fn main() -> ExitCode {
         return code;
     }
     for bug in planted {
-        let options = |seed| Options { seed, steps, planted: Some(bug), notes };
+        let contention = contention || CONTENTION_BUGS.contains(&bug);
+        let options = |seed| Options { seed, steps, planted: Some(bug), contention, notes };
         let found = seeds.clone().find_map(|seed| {
             Some((seed, run(options(seed))))
                 .filter(|(_, report): &(_, Report)| !report.wrong.is_empty())

@@ -1,0 +1,120 @@
+//! Clients that compete for unique keys, references and row locks.
+//!
+//! Sessions are not part of the simulation. Each workload therefore makes the calls that a session makes to the `raft` and
+//! `queries` crates, in the same order, and pauses between them so that faults can hit every step.
+
+mod keys;
+mod references;
+mod row_locks;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rotabase_engine::planted::Bug;
+use rotabase_engine::position::Positions;
+use rotabase_engine::schedule::Schedule;
+use rotabase_raft::{Outcome, WriteError};
+use uuid::Uuid;
+
+use crate::clients::{DEADLINE, World, failed};
+use crate::history::Answer;
+use crate::machine::{Process, Role, wait_for};
+use crate::random::SeededRandom;
+
+pub(crate) use row_locks::{check_deadlock_detection, foundation};
+
+/// The planted bugs that only these workloads can find.
+pub const CONTENTION_BUGS: [Bug; 6] = [
+    Bug::RowLocksIgnored,
+    Bug::RowLocksNotRetaken,
+    Bug::DeadlockUndetected,
+    Bug::CascadeSkipped,
+    Bug::KeyLocksSkipped,
+    Bug::KeyFencesSkipped,
+];
+
+/// Runs one race after another until the simulation stops its clients.
+pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
+    world.clients.fetch_add(1, Ordering::Relaxed);
+    while !world.stop.load(Ordering::Relaxed) {
+        tokio::time::sleep(random.milliseconds(1, 120)).await;
+        let contender = Contender { world: &world, random: &random };
+        match random.below(3) {
+            0 => keys::race(contender).await,
+            1 => references::race(contender).await,
+            _ => row_locks::race(contender).await,
+        }
+    }
+    world.clients.fetch_sub(1, Ordering::Relaxed);
+}
+
+/// Checks the final rows of one node.
+pub(crate) fn check(world: &World, process: &Process) {
+    let snapshot = process.projections.snapshot();
+    for check in [keys::check, references::check, row_locks::check] {
+        if let Err(failure) = check(&snapshot) {
+            world.history.wrong(format!("node {}: {failure}", process.life.machine));
+        }
+    }
+}
+
+/// A client's access to the cluster.
+#[derive(Clone, Copy)]
+struct Contender<'a> {
+    world: &'a World,
+    random: &'a SeededRandom,
+}
+
+/// The result of a write. The error is the answer for the history.
+type Written = Result<Outcome, Answer>;
+
+impl Contender<'_> {
+    /// Runs one write on a random member after a short delay, and records it in the history. Returns whether it was
+    /// acknowledged.
+    async fn write<F>(self, work: impl FnOnce(Process, Uuid) -> F) -> bool
+    where
+        F: Future<Output = Written> + Send + 'static,
+    {
+        tokio::time::sleep(self.random.milliseconds(0, 15)).await;
+        let processes = self.world.processes(Role::Member);
+        if processes.is_empty() {
+            return false;
+        }
+        let (process, transaction) = (self.random.pick(&processes), self.random.uuid());
+        let began = self.world.tasks.elapsed();
+        let written = self.world.ask(process, work(process.clone(), transaction)).await;
+        let stored = |Outcome { versions, emitted, positions, .. }| Answer::Stored {
+            versions,
+            emitted: emitted.iter().sum(),
+            positions,
+        };
+        let answer = written.map(|written| written.map_or_else(|answer| answer, stored));
+        let answer = self.world.heard((transaction, Vec::new(), None), began, answer);
+        matches!(answer, Answer::Stored { .. })
+    }
+
+    /// The time that a write waits before its commit. A long pause lets a leader change happen in between.
+    fn pause(self) -> Duration {
+        self.random.milliseconds(0, if self.random.chance(250) { 600 } else { 20 })
+    }
+}
+
+fn write_failed(error: WriteError<Schedule>) -> Answer {
+    failed(&error)
+}
+
+fn refused(cause: impl ToString) -> Answer {
+    Answer::Refused(cause.to_string())
+}
+
+/// Waits until the node's projections cover `positions`.
+async fn catch_up(process: &Process, positions: &Positions) -> Result<(), Answer> {
+    let reached = wait_for(process, positions, DEADLINE).await;
+    reached.then_some(()).ok_or_else(|| refused("the projections are behind"))
+}
+
+/// Waits until the node's projections cover all commands that any leader has decided.
+async fn read_newest(process: &Process) -> Result<(), Answer> {
+    catch_up(process, &process.node.settled_barrier(DEADLINE).await.map_err(refused)?).await
+}
