@@ -3,13 +3,16 @@
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 
-use super::record::{RECORD_BYTES_MAX, Record};
+use super::record::{RECORD_BYTES_MAX, Record, record_too_long};
 
 /// The eleven bytes that a file begins with.
 pub(crate) const SIGNATURE: &[u8; 11] = b"PGCOPY\n\xff\r\n\0";
 
 /// What a record begins with: the number of its fields, or -1 for the trailer.
 const COUNT_BYTES: usize = 2;
+
+/// The longest field that PostgreSQL writes. A greater length indicates corrupt input, not a long record.
+const FIELD_BYTES_MAX: usize = 0x3fff_ffff;
 
 /// Cuts a binary stream into records.
 #[derive(Debug, Default)]
@@ -42,12 +45,6 @@ impl BinaryRecords {
             at += read;
         }
         self.buffer.drain(..at);
-        if self.buffer.len() > RECORD_BYTES_MAX {
-            return Err(SqlError::new(
-                SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("a record is longer than {RECORD_BYTES_MAX} bytes"),
-            ));
-        }
         Ok(())
     }
 
@@ -149,8 +146,11 @@ impl BinaryRecords {
                 continue;
             }
             let length = usize::try_from(length).map_err(|_| bad("invalid field size"))?;
-            if length > RECORD_BYTES_MAX {
+            if length > FIELD_BYTES_MAX {
                 return Err(bad("invalid field size"));
+            }
+            if offset + length > RECORD_BYTES_MAX {
+                return Err(record_too_long());
             }
             let Some(bytes) = rest.get(offset..offset + length) else { return Ok(None) };
             self.record.extend(bytes);

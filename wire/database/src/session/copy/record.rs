@@ -6,6 +6,14 @@ use rotabase_queries::sql::{CopyFormat, CopyOptions};
 /// The longest record that COPY takes; longer ones are refused rather than gathered.
 pub(crate) const RECORD_BYTES_MAX: usize = 16 << 20;
 
+/// The error for a record of more than [`RECORD_BYTES_MAX`] bytes.
+pub(crate) fn record_too_long() -> SqlError {
+    let message = format!("a record is longer than {RECORD_BYTES_MAX} bytes");
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+        .with_detail("COPY holds each record in memory while it reads it.")
+        .with_hint("Check the format, the line ends and the quotes of the file.")
+}
+
 /// One record, its fields unescaped. Reused from record to record.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Record {
@@ -171,13 +179,13 @@ impl Records {
         mut bytes: &[u8],
         take: &mut dyn FnMut(&Record) -> Result<()>,
     ) -> Result<()> {
-        while !bytes.is_empty() {
+        while !bytes.is_empty() && self.state != RecordState::End {
             // Most bytes are ordinary: they are copied in one go up to the next that means something.
             if self.state == RecordState::Field {
                 let run = self.ordinary_run(bytes);
+                self.count(run)?;
                 self.record.extend(&bytes[..run]);
                 self.raw.extend_from_slice(&bytes[..run]);
-                self.record_bytes += run;
                 bytes = &bytes[run..];
                 if bytes.is_empty() {
                     break;
@@ -185,11 +193,7 @@ impl Records {
             }
             let byte = bytes[0];
             bytes = &bytes[1..];
-            self.record_bytes += 1;
-            if self.record_bytes > RECORD_BYTES_MAX {
-                let message = format!("a record is longer than {RECORD_BYTES_MAX} bytes");
-                return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
-            }
+            self.count(1)?;
             if self.format.csv { self.csv_byte(byte, take)? } else { self.text_byte(byte, take)? }
         }
         Ok(())
@@ -217,6 +221,12 @@ impl Records {
     /// The line that is being read, from 1.
     pub(crate) fn line(&self) -> u64 {
         self.line
+    }
+
+    /// Counts bytes of the current record before they are stored.
+    fn count(&mut self, bytes: usize) -> Result<()> {
+        self.record_bytes += bytes;
+        if self.record_bytes > RECORD_BYTES_MAX { Err(record_too_long()) } else { Ok(()) }
     }
 
     fn ordinary_run(&self, bytes: &[u8]) -> usize {
