@@ -17,6 +17,7 @@
 //! No sockets, no Raft, no clock and no random source. It knows the feed as a trait of the engine.
 
 pub mod as_of;
+pub mod budget;
 pub mod catalog;
 pub mod column;
 pub mod exec;

@@ -11,7 +11,11 @@ use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, subquery, 
 use crate::exec::key::Direction;
 use crate::exec::nesting::NESTING_MAX;
 use crate::exec::operators::{BoxOperator, Shared, cte, measure};
-use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references};
+use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size};
+
+/// The most plan nodes that one statement compiles for columnar execution. Each operator that may run by columns compiles
+/// its inputs again, which is quadratic for a long chain of joins.
+const COLUMNAR_NODES_MAX: usize = 2_000_000;
 
 /// Makes the operator of a plan, whichever it is.
 pub(crate) type Build = for<'b> fn(&mut Builder<'b>, &Plan) -> Result<BoxOperator>;
@@ -27,6 +31,7 @@ pub(crate) struct Builder<'b> {
     /// How many rows enclose the plan being built.
     level: usize,
     depth: usize,
+    columnar_nodes: usize,
 }
 
 /// A common table expression that scans may refer to.
@@ -44,7 +49,16 @@ impl<'b> Builder<'b> {
         analysis: Option<&'b mut Analysis>,
     ) -> Self {
         let (ctes, shared) = (Vec::new(), BTreeMap::new());
-        Self { statement: Arc::clone(statement), build, analysis, ctes, shared, level: 0, depth: 0 }
+        Self {
+            statement: Arc::clone(statement),
+            build,
+            analysis,
+            ctes,
+            shared,
+            level: 0,
+            depth: 0,
+            columnar_nodes: 0,
+        }
     }
 
     /// The statement.
@@ -54,6 +68,7 @@ impl<'b> Builder<'b> {
 
     /// Builds the operator of a plan.
     pub(crate) fn operator(&mut self, plan: &Plan) -> Result<BoxOperator> {
+        self.statement.context.eval.cancel.check()?;
         self.depth += 1;
         if self.depth > NESTING_MAX {
             return Err(too_complex());
@@ -64,6 +79,14 @@ impl<'b> Builder<'b> {
             Some(analysis) => Box::new(measure::Measure::new(operator, analysis.counters(plan))),
             None => operator,
         })
+    }
+
+    /// Whether one more plan node may be compiled for columnar execution; counts it if so.
+    pub(crate) fn allows_columnar(&mut self, plan: &Plan) -> bool {
+        if self.columnar_nodes <= COLUMNAR_NODES_MAX {
+            self.columnar_nodes += size::of_node(&plan.node) + plan.columns.len();
+        }
+        self.columnar_nodes <= COLUMNAR_NODES_MAX
     }
 
     /// The counters of a plan that another operator does the work of, if they are asked for.

@@ -13,7 +13,7 @@ use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
 use crate::exec::operators::limit::count;
 use crate::exec::operators::scan::{CompiledAccess, Source};
 use crate::exec::{BATCH_BYTES_MAX, Batch, ExecContext};
-use crate::plan::{Expr, Plan, PlanNode, ScanAccess, Subquery, references, walk};
+use crate::plan::{Expr, Plan, PlanNode, ScanAccess, Subquery, references, size, walk};
 use crate::types::Datum;
 use crate::types::size::heap_bytes;
 
@@ -22,6 +22,9 @@ pub const DIRECT_ROWS_MAX: usize = 256;
 
 /// How deeply the expressions of a direct plan may be nested, since it runs on any thread.
 const DIRECT_NESTING_MAX: usize = 32;
+
+/// The most nodes of a direct plan, since it cannot hash lists and runs on the connection's thread.
+const DIRECT_NODES_MAX: usize = 16 << 10;
 
 /// A plan that is cheap enough to be run where it is asked for.
 #[derive(Debug)]
@@ -42,6 +45,9 @@ enum DirectRows {
 
 /// The direct form of an optimised plan, if it has one.
 pub fn direct(plan: &Plan) -> Option<DirectPlan> {
+    if size::of_plan(plan) > DIRECT_NODES_MAX {
+        return None;
+    }
     let width = plan.columns.len();
     let mut host = DirectHost;
     let mut node = &plan.node;

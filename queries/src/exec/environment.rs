@@ -62,6 +62,12 @@ pub(crate) struct Outer<'a> {
     pub(crate) parent: Option<&'a Outer<'a>>,
 }
 
+/// The operands that the body of a [`crate::plan::Expr::Let`] refers to.
+pub(crate) trait Operands: std::fmt::Debug + Sync {
+    /// The value of an operand.
+    fn value(&self, number: usize) -> Result<&Datum>;
+}
+
 /// What surrounds one call of an operator or an expression.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Env<'a> {
@@ -71,12 +77,14 @@ pub(crate) struct Env<'a> {
     pub(crate) outers: Option<&'a Outer<'a>>,
     /// How many rows the caller has use for; at least one, and no promise to stop there.
     pub(crate) rows: usize,
+    /// The operands in scope.
+    pub(crate) operands: Option<&'a dyn Operands>,
 }
 
 impl<'a> Env<'a> {
     /// The outermost query's.
     pub(crate) fn new(statement: &'a Statement) -> Self {
-        Self { statement, outers: None, rows: BATCH_ROWS }
+        Self { statement, outers: None, rows: BATCH_ROWS, operands: None }
     }
 
     /// The same, with another number of rows wanted.
@@ -94,7 +102,7 @@ impl<'a> Env<'a> {
     where
         'a: 'b,
     {
-        Env { statement: self.statement, outers: Some(outer), rows: BATCH_ROWS }
+        Env { statement: self.statement, outers: Some(outer), rows: BATCH_ROWS, operands: None }
     }
 
     /// The environment `levels` queries further out.

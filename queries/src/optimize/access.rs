@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::budget::PlanningBudget;
+use crate::optimize::copying::may_repeat_in_key;
 use crate::optimize::join_order::LOOKUP_ROWS;
 use crate::optimize::{estimate, index_choice, row_place};
 use crate::plan::{
@@ -12,19 +14,23 @@ use crate::relation::{Relation, RelationSchema};
 use crate::types::{Datum, PgType};
 
 /// Chooses for a plan, its subqueries and its common table expressions.
-pub(super) fn choose(plan: &mut Plan) {
-    choose_in(plan, false);
+pub(super) fn choose(plan: &mut Plan, budget: &PlanningBudget) {
+    choose_in(plan, false, budget);
 }
 
 /// The same, knowing whether all rows of the plan go into aggregates.
-fn choose_in(plan: &mut Plan, is_aggregated: bool) {
-    walk::expressions_mut(&mut plan.node, &mut choose_in_expression);
-    prefer_lookups(plan);
+fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
+    if budget.is_interrupted() {
+        return;
+    }
+    // This moves the join condition into an input, so it comes first: otherwise its subqueries would be visited twice.
+    prefer_lookups(plan, budget);
+    walk::expressions_mut(&mut plan.node, &mut |expr| choose_in_expression(expr, budget));
     let are_aggregated = aggregates_inputs(&plan.node, is_aggregated);
-    walk::inputs_mut(&mut plan.node, &mut |input, _| choose_in(input, are_aggregated));
+    walk::inputs_mut(&mut plan.node, &mut |input, _| choose_in(input, are_aggregated, budget));
     match &mut plan.node {
         PlanNode::Scan { relation, columns, access, filter, .. } => {
-            choose_index(&**relation, columns, access, filter, is_aggregated);
+            choose_index(&**relation, columns, access, filter, is_aggregated, budget);
         }
         PlanNode::Sort { .. } => drop_sort(plan, false),
         PlanNode::Limit { input, ties: None, .. } => drop_sort(input, true),
@@ -51,10 +57,10 @@ fn aggregates_inputs(node: &PlanNode, is_aggregated: bool) -> bool {
     }
 }
 
-fn choose_in_expression(expr: &mut Expr) {
-    walk::parts_mut(expr, &mut choose_in_expression);
+fn choose_in_expression(expr: &mut Expr, budget: &PlanningBudget) {
+    walk::parts_mut(expr, &mut |part| choose_in_expression(part, budget));
     if let Expr::Subquery(subquery) = expr {
-        choose(&mut subquery.plan);
+        choose(&mut subquery.plan, budget);
     }
 }
 
@@ -64,16 +70,19 @@ fn choose_index(
     access: &mut ScanAccess,
     filter: &mut Option<Expr>,
     is_aggregated: bool,
+    budget: &PlanningBudget,
 ) {
     if !matches!(access, ScanAccess::Full) {
         return;
     }
     let Some(condition) = filter.take() else { return };
-    let conditions = row_place::by_keys(walk::conjuncts(condition));
-    match index_choice::choose(relation.schema(), columns, &conditions) {
+    let conditions = row_place::by_keys(walk::conjuncts(condition), budget);
+    match index_choice::choose(relation.schema(), columns, &conditions, budget) {
         Some(choice) if is_worth_it(relation, columns, &choice.access) => {
             *access = choice.access;
-            let is_broad = is_aggregated && note_broad(relation, columns, access);
+            let is_broad = is_aggregated
+                && conditions.iter().all(|it| may_repeat_in_key(it, budget))
+                && note_broad(relation, columns, access);
             *filter = walk::conjunction(if is_broad { conditions } else { choice.rest });
         }
         _ => *filter = walk::conjunction(conditions),
@@ -102,7 +111,7 @@ fn note_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAcces
 }
 
 /// A join whose few left rows can each be looked up on the right becomes a lateral one over an index.
-fn prefer_lookups(plan: &mut Plan) {
+fn prefer_lookups(plan: &mut Plan, budget: &PlanningBudget) {
     let PlanNode::Join { left, right, kind, on, lateral } = &mut plan.node else { return };
     if *lateral
         || !matches!(kind, JoinKind::Inner | JoinKind::Left | JoinKind::Semi | JoinKind::Anti)
@@ -125,7 +134,7 @@ fn prefer_lookups(plan: &mut Plan) {
         into_right_side(&mut condition, left_width);
         conditions.push(condition);
     }
-    let Some(choice) = index_choice::choose(relation.schema(), columns, &conditions) else {
+    let Some(choice) = index_choice::choose(relation.schema(), columns, &conditions, budget) else {
         return;
     };
     let ScanAccess::Index { index, prefix, .. } = &choice.access else { return };

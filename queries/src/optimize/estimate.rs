@@ -42,7 +42,9 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
         PlanNode::ProjectSet { input, .. } => rows(input) * 10.0,
         PlanNode::Filter { input, predicate } => filtered(rows(input), predicate, None),
         PlanNode::Join { left, right, kind, on, lateral } => {
-            let joined = join(rows(left), rows(right), *kind, on.as_ref(), *lateral);
+            // Each side is estimated once; twice would double the work with each join.
+            let (left, right) = ((&**left, rows(left)), (&**right, rows(right)));
+            let joined = join(left.1, right.1, *kind, on.as_ref(), *lateral);
             match (kind, on) {
                 (JoinKind::Inner, Some(on)) => joined.min(matched(left, right, on)),
                 _ => joined,
@@ -96,11 +98,11 @@ pub(super) fn join(left: f64, right: f64, kind: JoinKind, on: Option<&Expr>, lat
 }
 
 /// The most rows that an inner join gives where its condition names a unique key of a side: each row of the other finds one
-/// at most, and fewer if conditions have left a part of these.
-fn matched(left: &Plan, right: &Plan, on: &Expr) -> f64 {
+/// at most, and fewer if conditions have left a part of these. Each side comes with its estimated rows.
+fn matched((left, left_rows): (&Plan, f64), (right, right_rows): (&Plan, f64), on: &Expr) -> f64 {
     let width = left.columns.len();
-    let equal: Vec<(usize, usize)> = walk::conjuncts(on.clone())
-        .iter()
+    let equal: Vec<(usize, usize)> = walk::conjuncts_of(on)
+        .into_iter()
         .filter(|condition| is_equality(condition))
         .filter_map(|condition| match condition {
             Expr::Call(call) => match &*call.arguments {
@@ -121,8 +123,8 @@ fn matched(left: &Plan, right: &Plan, on: &Expr) -> f64 {
     };
     let of_right = part_found(right, equal.iter().map(|(_, right)| right - width).collect());
     let of_left = part_found(left, equal.iter().map(|(left, _)| *left).collect());
-    let of_right = of_right.map_or(f64::INFINITY, |part| rows(left) * part);
-    of_left.map_or(f64::INFINITY, |part| rows(right) * part).min(of_right)
+    let of_right = of_right.map_or(f64::INFINITY, |part| left_rows * part);
+    of_left.map_or(f64::INFINITY, |part| right_rows * part).min(of_right)
 }
 
 /// Whether a condition compares with `=` somewhere.
@@ -150,8 +152,8 @@ pub(super) fn keyed(relation: &dyn Relation, index: usize, prefix: usize) -> f64
 
 /// The rows that a condition leaves; of a scan it is known which columns have indexes.
 fn filtered(rows: f64, condition: &Expr, scan: Option<(&dyn Relation, &[usize])>) -> f64 {
-    let conjuncts = walk::conjuncts(condition.clone());
-    let keys: Vec<usize> = conjuncts.iter().filter_map(compared_column).collect();
+    let conjuncts = walk::conjuncts_of(condition);
+    let keys: Vec<usize> = conjuncts.iter().copied().filter_map(compared_column).collect();
     if let Some((relation, columns)) = scan {
         let keys: Vec<usize> = keys.iter().filter_map(|key| columns.get(*key).copied()).collect();
         if let Some((index, prefix)) = best_index(relation.schema(), &keys) {

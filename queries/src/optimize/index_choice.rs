@@ -1,5 +1,7 @@
 //! Which index finds the rows that a scan's conditions ask for.
 
+use super::copying::may_repeat_in_key;
+use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::plan::{Expr, ScanAccess, references};
 use crate::relation::{Index, RelationSchema};
@@ -24,11 +26,14 @@ pub(super) fn choose(
     schema: &RelationSchema,
     read: &[usize],
     conditions: &[Expr],
+    budget: &PlanningBudget,
 ) -> Option<Choice> {
     let mut said: Vec<Option<(usize, Said)>> =
         conditions.iter().map(|condition| of_column(condition, schema, read)).collect();
     // Behind the conditions, which stay whatever is made of these.
-    said.extend(conditions.iter().map(|condition| one_of_keys(condition, schema, read)));
+    said.extend(conditions.iter().map(|condition| {
+        one_of_keys(condition, schema, read).filter(|_| may_repeat_in_key(condition, budget))
+    }));
     let candidates = schema
         .indexes
         .iter()

@@ -1,8 +1,10 @@
 //! The order of inner joins: small inputs first, and never a cross product where a condition connects.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::budget::PlanningBudget;
+use crate::optimize::copying::may_copy;
 use crate::optimize::{estimate, pushdown};
 use crate::plan::{Call, Expr, JoinKind, OutputColumn, Plan, PlanNode, references, walk};
 
@@ -20,16 +22,71 @@ struct Graph {
     conditions: Vec<Expr>,
 }
 
-/// A part of the joins that is put together: which inputs it holds, and where each of its columns comes from.
+/// A part of the joins that is put together: one input or several, and where each of its columns comes from.
 struct Joined {
     plan: Plan,
-    inputs: BTreeSet<usize>,
+    /// The number of the input that it started with.
+    input: usize,
     columns: Vec<usize>,
     rows: f64,
 }
 
+/// The conditions over several inputs. Each is ready once all of its inputs but one are joined.
+struct SharedConditions {
+    /// Each condition with its inputs that are not joined yet, until a join takes it.
+    conditions: Vec<Option<(BTreeSet<usize>, Expr)>>,
+    /// For each input, the numbers of the conditions that need it.
+    needing: Vec<Vec<usize>>,
+    /// For each input, the numbers of the conditions that lack only this input.
+    ready: Vec<BTreeSet<usize>>,
+}
+
+impl SharedConditions {
+    fn new(inputs: usize) -> Self {
+        let (needing, ready) = (vec![Vec::new(); inputs], vec![BTreeSet::new(); inputs]);
+        Self { conditions: Vec::new(), needing, ready }
+    }
+
+    fn add(&mut self, needs: BTreeSet<usize>, condition: Expr) {
+        for input in &needs {
+            self.needing[*input].push(self.conditions.len());
+        }
+        self.conditions.push(Some((needs, condition)));
+    }
+
+    /// The conditions that a join with an input can decide.
+    fn connecting(&self, input: usize) -> Vec<&Expr> {
+        let ready = self.ready[input].iter().filter_map(|number| self.conditions[*number].as_ref());
+        ready.map(|(_, condition)| condition).collect()
+    }
+
+    /// Marks an input as joined and returns the conditions that this join decides.
+    fn join(&mut self, input: usize) -> Vec<Expr> {
+        let mut decided = Vec::new();
+        for number in std::mem::take(&mut self.needing[input]) {
+            let Some((missing, _)) = &mut self.conditions[number] else { continue };
+            missing.remove(&input);
+            match (missing.first(), missing.len()) {
+                (None, _) => decided.extend(self.conditions[number].take().map(|(_, it)| it)),
+                (Some(last), 1) => _ = self.ready[*last].insert(number),
+                _ => {}
+            }
+        }
+        decided
+    }
+}
+
+/// For each column of the graph, its position among `columns`.
+fn positions(columns: &[usize]) -> Vec<usize> {
+    let mut positions = vec![0; columns.iter().max().map_or(0, |last| last + 1)];
+    for (position, column) in columns.iter().enumerate() {
+        positions[*column] = position;
+    }
+    positions
+}
+
 /// Orders an inner join and those directly below it, under conditions over its rows.
-pub(super) fn order(plan: Plan, conditions: Vec<Expr>) -> Plan {
+pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
     let columns = Arc::clone(&plan.columns);
     let mut graph = Graph::default();
     let outputs = graph.flatten(plan);
@@ -37,9 +94,10 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>) -> Plan {
         references::substitute(&mut condition, &outputs);
         graph.conditions.push(condition);
     }
-    graph.spread_constants();
-    let (joined, rest) = graph.join();
-    let place = |column: usize| joined.columns.iter().position(|it| *it == column).unwrap_or(0);
+    graph.spread_constants(budget);
+    let (joined, rest) = graph.join(budget);
+    let places = positions(&joined.columns);
+    let place = |column: usize| places[column];
     let renumbered = |mut expr: Expr| {
         references::renumber(&mut expr, &place);
         expr
@@ -116,9 +174,9 @@ impl Graph {
     }
 
     /// Where two columns are equal and one equals a constant, so does the other.
-    fn spread_constants(&mut self) {
-        let mut equalities: Vec<(Call, usize, usize)> = Vec::new();
-        let mut constants: Vec<(usize, Expr)> = Vec::new();
+    fn spread_constants(&mut self, budget: &PlanningBudget) {
+        let mut equalities: BTreeMap<usize, Vec<(&Call, usize)>> = BTreeMap::new();
+        let mut constants: Vec<(usize, &Expr)> = Vec::new();
         for condition in &self.conditions {
             let Expr::Call(call) = condition else { continue };
             if !estimate::is_equality(condition) {
@@ -128,50 +186,44 @@ impl Graph {
                 [Expr::Column(left, left_type), Expr::Column(right, right_type)]
                     if left_type == right_type =>
                 {
-                    equalities.push((call.clone(), *left, *right));
+                    equalities.entry(*left).or_default().push((call, *right));
+                    equalities.entry(*right).or_default().push((call, *left));
                 }
                 [Expr::Column(column, ty), other] | [other, Expr::Column(column, ty)]
                     if other.ty() == *ty && references::is_rowless(other) =>
                 {
-                    constants.push((*column, other.clone()));
+                    constants.push((*column, other));
                 }
                 _ => {}
             }
         }
         let mut known: BTreeSet<usize> = constants.iter().map(|(column, _)| *column).collect();
-        let mut next = 0;
-        while let Some((column, constant)) = constants.get(next).cloned() {
+        let (mut next, mut implied) = (0, Vec::new());
+        while let Some((column, constant)) = constants.get(next).copied() {
             next += 1;
-            for (call, left, right) in &equalities {
-                let other = if *left == column {
-                    *right
-                } else if *right == column {
-                    *left
-                } else {
-                    continue;
-                };
-                if known.insert(other) {
-                    let column = Expr::Column(other, constant.ty());
-                    let arguments = vec![column, constant.clone()];
-                    self.conditions.push(Expr::Call(Call { arguments, ..call.clone() }));
-                    constants.push((other, constant.clone()));
+            for (call, other) in equalities.remove(&column).unwrap_or_default() {
+                if known.insert(other) && may_copy(constant, budget) {
+                    let arguments = vec![Expr::Column(other, constant.ty()), constant.clone()];
+                    implied.push(Expr::Call(Call { arguments, ..*call }));
+                    constants.push((other, constant));
                 }
             }
         }
+        self.conditions.append(&mut implied);
     }
 
     /// Joins all inputs; gives also the conditions that must stay on top.
-    fn join(mut self) -> (Joined, Vec<Expr>) {
+    fn join(mut self, budget: &PlanningBudget) -> (Joined, Vec<Expr>) {
         let (movable, rest): (Vec<Expr>, Vec<Expr>) =
             std::mem::take(&mut self.conditions).into_iter().partition(references::is_repeatable);
         let mut own: Vec<Vec<Expr>> = vec![Vec::new(); self.inputs.len()];
-        let mut shared = Vec::new();
+        let mut shared = SharedConditions::new(self.inputs.len());
         for condition in movable {
             let needs = self.needs(&condition);
-            match needs.len() {
-                0 => own[0].push(condition),
-                1 => needs.into_iter().for_each(|input| own[input].push(condition.clone())),
-                _ => shared.push((needs, condition)),
+            if needs.len() > 1 {
+                shared.add(needs, condition);
+            } else {
+                own[needs.first().copied().unwrap_or(0)].push(condition);
             }
         }
         let inputs = std::mem::take(&mut self.inputs);
@@ -181,16 +233,19 @@ impl Graph {
             for condition in &mut conditions {
                 references::renumber(condition, &|column| column - start);
             }
-            let plan = pushdown::push(input, conditions);
+            let plan = pushdown::push(input, conditions, budget);
             let columns = (start..start + plan.columns.len()).collect();
             let rows = estimate::rows(&plan);
-            waiting.push(Joined { plan, inputs: BTreeSet::from([number]), columns, rows });
+            waiting.push(Joined { plan, input: number, columns, rows });
         }
         let mut joined = waiting.remove(smallest(&waiting));
+        shared.join(joined.input);
         while !waiting.is_empty() {
-            let next = best_next(&joined, &waiting, &shared);
+            let next =
+                if budget.is_interrupted() { 0 } else { best_next(&joined, &waiting, &shared) };
             let next = waiting.remove(next);
-            joined = joined.with(next, &mut shared);
+            let conditions = shared.join(next.input);
+            joined = joined.with(next, conditions);
         }
         (joined, rest)
     }
@@ -208,9 +263,9 @@ fn smallest(waiting: &[Joined]) -> usize {
 }
 
 /// The input to join next: one that a condition connects, and of these the one that gives the fewest rows.
-fn best_next(joined: &Joined, waiting: &[Joined], shared: &[(BTreeSet<usize>, Expr)]) -> usize {
+fn best_next(joined: &Joined, waiting: &[Joined], shared: &SharedConditions) -> usize {
     let cost = |candidate: &Joined| {
-        let conditions = connecting(joined, candidate, shared);
+        let conditions = shared.connecting(candidate.input);
         let connected = !conditions.is_empty();
         (!connected, joined_rows(joined, candidate, &conditions))
     };
@@ -220,18 +275,6 @@ fn best_next(joined: &Joined, waiting: &[Joined], shared: &[(BTreeSet<usize>, Ex
         .enumerate()
         .min_by(|(_, left), (_, right)| left.0.cmp(&right.0).then(left.1.total_cmp(&right.1)));
     best.map_or(0, |(place, _)| place)
-}
-
-/// The conditions that a join of two parts can decide.
-fn connecting<'a>(
-    left: &Joined,
-    right: &Joined,
-    shared: &'a [(BTreeSet<usize>, Expr)],
-) -> Vec<&'a Expr> {
-    let within = |needs: &BTreeSet<usize>| {
-        needs.iter().all(|input| left.inputs.contains(input) || right.inputs.contains(input))
-    };
-    shared.iter().filter(|(needs, _)| within(needs)).map(|(_, condition)| condition).collect()
 }
 
 /// The keys of an input that equalities with a joined part give.
@@ -274,8 +317,8 @@ fn joined_rows(left: &Joined, right: &Joined, conditions: &[&Expr]) -> f64 {
 
 impl Joined {
     /// Joins an input on. The side to be looked up or hashed goes to the right.
-    fn with(self, next: Self, shared: &mut Vec<(BTreeSet<usize>, Expr)>) -> Self {
-        let conditions = connecting(&self, &next, shared);
+    fn with(self, next: Self, mut on: Vec<Expr>) -> Self {
+        let conditions: Vec<&Expr> = on.iter().collect();
         let rows = joined_rows(&self, &next, &conditions);
         let cheap_lookup = |left: &Self, right: &Self| {
             let table = match &right.plan.node {
@@ -287,22 +330,14 @@ impl Joined {
         };
         let next_goes_left =
             !cheap_lookup(&self, &next) && (cheap_lookup(&next, &self) || next.rows > self.rows);
-        let inputs: BTreeSet<usize> = self.inputs.union(&next.inputs).copied().collect();
+        let input = self.input;
         let (left, right) = if next_goes_left { (next, self) } else { (self, next) };
         let mut columns = left.columns;
         columns.extend(right.columns);
-        let mut on = Vec::new();
-        shared.retain(|(needs, condition)| {
-            let decided = needs.is_subset(&inputs);
-            if decided {
-                let mut condition = condition.clone();
-                references::renumber(&mut condition, &|column| {
-                    columns.iter().position(|it| *it == column).unwrap_or(0)
-                });
-                on.push(condition);
-            }
-            !decided
-        });
+        let places = positions(&columns);
+        for condition in &mut on {
+            references::renumber(condition, &|column| places[column]);
+        }
         let outputs: Vec<OutputColumn> =
             left.plan.columns.iter().chain(right.plan.columns.iter()).cloned().collect();
         let node = PlanNode::Join {
@@ -312,6 +347,6 @@ impl Joined {
             on: walk::conjunction(on),
             lateral: false,
         };
-        Self { plan: Plan::new(node, outputs), inputs, columns, rows }
+        Self { plan: Plan::new(node, outputs), input, columns, rows }
     }
 }

@@ -11,11 +11,14 @@
 //! Plans are cached, so parameters are not known here: everything chosen holds for all their values. What a
 //! literal decides is decided here, what a parameter decides when the plan is opened.
 //!
+//! A rewrite that copies expressions asks [`copying`] first, so a plan grows by a bounded number of nodes.
+//!
 //! # What this module must never know
 //!
 //! Names, snapshots, statistics beyond [`crate::relation::Relation::estimate`].
 
 mod access;
+mod copying;
 pub(crate) mod estimate;
 mod grouping;
 mod index_choice;
@@ -30,49 +33,65 @@ mod unnest;
 pub use relations::relations;
 pub(crate) use relations::relations_read;
 
-use crate::plan::{Expr, Plan, PlanNode, walk};
+use crate::budget::PlanningBudget;
+use crate::error::Result;
+use crate::plan::{Expr, Plan, PlanNode, size, walk};
 
 /// Rewrites a bound plan into one that gives the same rows faster. Every plan goes through here before it is run.
 #[must_use]
-pub fn optimize(mut plan: Plan) -> Plan {
+pub fn optimize(plan: Plan) -> Plan {
+    apply_rules(plan, &PlanningBudget::default())
+}
+
+/// Like [`optimize`], with the caller's budget. Fails only if that is cancelled or outgrown.
+pub fn optimize_within(plan: Plan, budget: &PlanningBudget) -> Result<Plan> {
+    if budget.is_brief() {
+        budget.note_work(size::of_plan(&plan));
+    }
+    let plan = apply_rules(plan, budget);
+    budget.check_interrupt().map(|()| plan)
+}
+
+/// After an interrupt the costly rules leave the plan as it is.
+fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     grouping::lower(&mut plan);
-    let mut plan = rewrite(plan);
-    access::choose(&mut plan);
+    let mut plan = rewrite(plan, budget);
+    access::choose(&mut plan, budget);
     plan
 }
 
 /// All but the choice of access paths, which looks at the whole plan at once.
-fn rewrite(mut plan: Plan) -> Plan {
-    plan = unnest::unnest(plan);
-    rewrite_subqueries(&mut plan);
-    let plan = pushdown::push(plan, Vec::new());
-    prune::prune_root(plan)
+fn rewrite(mut plan: Plan, budget: &PlanningBudget) -> Plan {
+    if budget.is_interrupted() {
+        return plan;
+    }
+    plan = unnest::unnest(plan, budget);
+    rewrite_subqueries(&mut plan, budget);
+    let plan = pushdown::push(plan, Vec::new(), budget);
+    if budget.is_interrupted() { plan } else { prune::prune_root(plan) }
 }
 
 /// Rewrites the plans of subqueries and common table expressions, each by itself.
-fn rewrite_subqueries(plan: &mut Plan) {
-    fn of_expression(expr: &mut Expr) {
-        walk::parts_mut(expr, &mut of_expression);
+fn rewrite_subqueries(plan: &mut Plan, budget: &PlanningBudget) {
+    fn of_expression(expr: &mut Expr, budget: &PlanningBudget) {
+        walk::parts_mut(expr, &mut |part| of_expression(part, budget));
         if let Expr::Subquery(subquery) = expr {
-            rewrite_in_place(&mut subquery.plan);
+            rewrite_in_place(&mut subquery.plan, budget);
         }
     }
-    walk::expressions_mut(&mut plan.node, &mut of_expression);
-    if let PlanNode::With { ctes, .. } = &mut plan.node {
+    walk::expressions_mut(&mut plan.node, &mut |expr| of_expression(expr, budget));
+    if let PlanNode::With { ctes, body } = &mut plan.node {
         for (_, cte) in ctes {
-            rewrite_in_place(std::sync::Arc::make_mut(cte));
+            rewrite_in_place(std::sync::Arc::make_mut(cte), budget);
         }
-        if let PlanNode::With { body, .. } = &mut plan.node {
-            rewrite_subqueries(body);
-        }
+        rewrite_subqueries(body, budget);
         return;
     }
-    walk::inputs_mut(&mut plan.node, &mut |input, _| rewrite_subqueries(input));
+    walk::inputs_mut(&mut plan.node, &mut |input, _| rewrite_subqueries(input, budget));
 }
 
-fn rewrite_in_place(plan: &mut Plan) {
-    let owned = std::mem::replace(plan, nothing());
-    *plan = rewrite(owned);
+fn rewrite_in_place(plan: &mut Plan, budget: &PlanningBudget) {
+    *plan = rewrite(take(plan), budget);
 }
 
 /// A plan to stand where another one is taken from.

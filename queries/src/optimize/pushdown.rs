@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::budget::PlanningBudget;
+use crate::optimize::copying::{Replacements, may_copy};
 use crate::optimize::join_order;
 use crate::optimize::nulls::{is_of, rejects_nulls};
 use crate::plan::{
@@ -11,7 +13,10 @@ use crate::plan::{
 };
 
 /// A plan that gives the rows of another one for which all conditions, over its columns, hold.
-pub(super) fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
+pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
+    if budget.is_interrupted() {
+        return filter(plan, conditions);
+    }
     // What may differ from call to call is evaluated where it stands.
     let (movable, fixed): (Vec<Expr>, Vec<Expr>) =
         conditions.into_iter().partition(references::is_repeatable);
@@ -20,7 +25,7 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
         PlanNode::Filter { input, predicate } => {
             let mut conditions = walk::conjuncts(predicate);
             conditions.extend(movable);
-            Plan { node: push(*input, conditions).node, columns }
+            Plan { node: push(*input, conditions, budget).node, columns }
         }
         PlanNode::Scan { relation, columns: read, access, filter, alias } => {
             let mut conditions = filter.map(walk::conjuncts).unwrap_or_default();
@@ -36,14 +41,16 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>) -> Plan {
                 columns,
             }
         }
-        PlanNode::Project { input, expressions } => project(*input, expressions, columns, movable),
+        PlanNode::Project { input, expressions } => {
+            project(*input, expressions, columns, movable, budget)
+        }
         PlanNode::Join { left, right, kind, on, lateral } => {
-            push_join(JoinParts { left, right, kind, on, lateral }, columns, movable)
+            push_join(JoinParts { left, right, kind, on, lateral }, columns, movable, budget)
         }
         PlanNode::SetOperation { kind, all, left, right } => {
-            set_operation(kind, all, *left, *right, columns, movable)
+            set_operation(kind, all, *left, *right, columns, movable, budget)
         }
-        node => single_input(node, columns, movable),
+        node => single_input(node, columns, movable, budget),
     };
     filter(pushed, fixed)
 }
@@ -60,18 +67,14 @@ fn project(
     expressions: Vec<Expr>,
     columns: Arc<[OutputColumn]>,
     conditions: Vec<Expr>,
+    budget: &PlanningBudget,
 ) -> Plan {
-    // A condition over a subquery's value would run the subquery twice.
-    let cheap = |column: usize| {
-        references::is_repeatable(&expressions[column])
-            && !references::has_subquery(&expressions[column])
+    let (down, up) = if conditions.is_empty() {
+        (Vec::new(), conditions)
+    } else {
+        Replacements::repeatable(expressions.iter().map(Some)).split(conditions, budget)
     };
-    let (mut down, up): (Vec<Expr>, Vec<Expr>) =
-        conditions.into_iter().partition(|condition| is_of(condition, &cheap));
-    for condition in &mut down {
-        references::substitute(condition, &expressions);
-    }
-    let input = push(input, down);
+    let input = push(input, down, budget);
     filter(merge_projects(input, expressions, columns), up)
 }
 
@@ -89,9 +92,8 @@ fn merge_projects(input: Plan, mut expressions: Vec<Expr>, columns: Arc<[OutputC
             }
         });
     }
-    let mergeable = inner.iter().zip(&uses).all(|(expr, uses)| match expr {
-        Expr::Column(..) | Expr::Outer { .. } | Expr::Literal(..) | Expr::Parameter(..) => true,
-        _ => *uses <= 1 && references::is_repeatable(expr),
+    let mergeable = inner.iter().zip(&uses).all(|(expr, uses)| {
+        references::is_leaf(expr) || (*uses <= 1 && references::is_repeatable(expr))
     });
     if mergeable {
         for expression in &mut expressions {
@@ -111,15 +113,23 @@ fn set_operation(
     right: Plan,
     columns: Arc<[OutputColumn]>,
     conditions: Vec<Expr>,
+    budget: &PlanningBudget,
 ) -> Plan {
-    let left = Box::new(push(left, conditions.clone()));
-    let right = Box::new(push(right, conditions));
-    Plan { node: PlanNode::SetOperation { kind, all, left, right }, columns }
+    let (down, up): (Vec<Expr>, Vec<Expr>) =
+        conditions.into_iter().partition(|condition| may_copy(condition, budget));
+    let left = Box::new(push(left, down.clone(), budget));
+    let right = Box::new(push(right, down, budget));
+    filter(Plan { node: PlanNode::SetOperation { kind, all, left, right }, columns }, up)
 }
 
 /// The nodes with one input, and those with none: what cannot pass stays above.
-fn single_input(mut node: PlanNode, columns: Arc<[OutputColumn]>, conditions: Vec<Expr>) -> Plan {
-    let (down, up) = passing(&node, conditions);
+fn single_input(
+    mut node: PlanNode,
+    columns: Arc<[OutputColumn]>,
+    conditions: Vec<Expr>,
+    budget: &PlanningBudget,
+) -> Plan {
+    let (down, up) = passing(&node, conditions, budget);
     match &mut node {
         PlanNode::ProjectSet { input, .. }
         | PlanNode::Aggregate { input, .. }
@@ -129,12 +139,12 @@ fn single_input(mut node: PlanNode, columns: Arc<[OutputColumn]>, conditions: Ve
         | PlanNode::Distinct { input, .. }
         | PlanNode::With { body: input, .. } => {
             let below = std::mem::replace(&mut **input, super::nothing());
-            **input = push(below, down);
+            **input = push(below, down, budget);
         }
         PlanNode::RecursiveUnion { start, step, .. } => {
             for side in [start, step] {
                 let below = std::mem::replace(&mut **side, super::nothing());
-                **side = push(below, Vec::new());
+                **side = push(below, Vec::new(), budget);
             }
         }
         _ => {}
@@ -144,21 +154,22 @@ fn single_input(mut node: PlanNode, columns: Arc<[OutputColumn]>, conditions: Ve
 }
 
 /// Splits conditions over a node's rows into those that hold below, rewritten, and those that stay above.
-fn passing(node: &PlanNode, conditions: Vec<Expr>) -> (Vec<Expr>, Vec<Expr>) {
+fn passing(
+    node: &PlanNode,
+    conditions: Vec<Expr>,
+    budget: &PlanningBudget,
+) -> (Vec<Expr>, Vec<Expr>) {
     match node {
+        _ if conditions.is_empty() => (Vec::new(), conditions),
         PlanNode::Sort { .. } | PlanNode::Distinct { on: None, .. } | PlanNode::With { .. } => {
             (conditions, Vec::new())
         }
         PlanNode::ProjectSet { items, .. } => {
             let expressions = items.iter().map(|item| match item {
-                ProjectSetItem::Expr(expr)
-                    if references::is_repeatable(expr) && !references::has_subquery(expr) =>
-                {
-                    Some(expr)
-                }
-                _ => None,
+                ProjectSetItem::Expr(expr) => Some(expr),
+                ProjectSetItem::Set(_) => None,
             });
-            through(&expressions.collect::<Vec<_>>(), conditions)
+            through(&Replacements::repeatable(expressions), conditions, budget)
         }
         PlanNode::Aggregate { group, grouping_sets, .. } if !group.is_empty() => {
             let everywhere = |place: usize| grouping_sets.iter().all(|set| set.contains(&place));
@@ -166,7 +177,7 @@ fn passing(node: &PlanNode, conditions: Vec<Expr>) -> (Vec<Expr>, Vec<Expr>) {
                 .iter()
                 .enumerate()
                 .map(|(place, expr)| Some(expr).filter(|_| everywhere(place)));
-            through(&group.collect::<Vec<_>>(), conditions)
+            through(&Replacements::repeatable(group), conditions, budget)
         }
         PlanNode::Window { calls, .. } => {
             let partitioned = calls.iter().map(partition_columns);
@@ -185,16 +196,18 @@ fn passing(node: &PlanNode, conditions: Vec<Expr>) -> (Vec<Expr>, Vec<Expr>) {
 }
 
 /// Conditions all of whose columns stand for known expressions go through, rewritten over these.
-fn through(expressions: &[Option<&Expr>], conditions: Vec<Expr>) -> (Vec<Expr>, Vec<Expr>) {
-    let known = |column: usize| matches!(expressions.get(column), Some(Some(_)));
-    let (mut down, up): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(|condition| {
-        !references::columns(condition).is_empty() && is_of(condition, &known)
-    });
-    let absent = Expr::Literal(crate::types::Datum::Null, crate::types::PgType::Unknown);
-    let replacements: Vec<Expr> =
-        expressions.iter().map(|expr| expr.cloned().unwrap_or_else(|| absent.clone())).collect();
-    for condition in &mut down {
-        references::substitute(condition, &replacements);
+fn through(
+    replacements: &Replacements<'_>,
+    conditions: Vec<Expr>,
+    budget: &PlanningBudget,
+) -> (Vec<Expr>, Vec<Expr>) {
+    let (mut down, mut up) = (Vec::new(), Vec::new());
+    for mut condition in conditions {
+        if references::uses_row(&condition) && replacements.substitute(&mut condition, budget) {
+            down.push(condition);
+        } else {
+            up.push(condition);
+        }
     }
     (down, up)
 }
@@ -224,7 +237,12 @@ struct JoinParts {
     lateral: bool,
 }
 
-fn push_join(mut parts: JoinParts, columns: Arc<[OutputColumn]>, conditions: Vec<Expr>) -> Plan {
+fn push_join(
+    mut parts: JoinParts,
+    columns: Arc<[OutputColumn]>,
+    conditions: Vec<Expr>,
+    budget: &PlanningBudget,
+) -> Plan {
     let left_width = parts.left.columns.len();
     parts.kind = strengthened(parts.kind, &conditions, left_width);
     match (parts.kind, parts.lateral) {
@@ -236,9 +254,9 @@ fn push_join(mut parts: JoinParts, columns: Arc<[OutputColumn]>, conditions: Vec
                 on: parts.on,
                 lateral: false,
             };
-            join_order::order(Plan { node, columns }, conditions)
+            join_order::order(Plan { node, columns }, conditions, budget)
         }
-        _ => push_ordered_join(parts, columns, conditions),
+        _ => push_ordered_join(parts, columns, conditions, budget),
     }
 }
 
@@ -267,6 +285,7 @@ fn push_ordered_join(
     parts: JoinParts,
     columns: Arc<[OutputColumn]>,
     conditions: Vec<Expr>,
+    budget: &PlanningBudget,
 ) -> Plan {
     use JoinKind::{Anti, Inner, Left, Right, Semi};
     let JoinParts { left, right, kind, on, lateral } = parts;
@@ -308,8 +327,8 @@ fn push_ordered_join(
             references::shift_out_references(condition);
         }
     }
-    let left = Box::new(push(*left, left_conditions));
-    let right = Box::new(push(*right, right_conditions));
+    let left = Box::new(push(*left, left_conditions, budget));
+    let right = Box::new(push(*right, right_conditions, budget));
     let node = PlanNode::Join { left, right, kind, on: walk::conjunction(kept), lateral };
     filter(Plan { node, columns }, above)
 }

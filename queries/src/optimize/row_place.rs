@@ -1,5 +1,7 @@
 //! Rows that a condition names by their `ctid` are found by their keys.
 
+use super::copying::may_repeat_in_key;
+use crate::budget::PlanningBudget;
 use crate::catalog::{CTID, ROW_KEY, ROW_KEYS};
 use crate::plan::{Call, Expr};
 use crate::types::functions::{ScalarFunction, resolve_operator};
@@ -15,13 +17,13 @@ struct Place<'a> {
 }
 
 /// Writes conditions that all have to hold for a row of a table in such a way that an index can be used.
-pub(super) fn by_keys(conditions: Vec<Expr>) -> Vec<Expr> {
+pub(super) fn by_keys(conditions: Vec<Expr>, budget: &PlanningBudget) -> Vec<Expr> {
     if conditions.iter().all(|condition| by_key(condition).is_none()) {
         return conditions;
     }
     let mut rewritten = Vec::with_capacity(conditions.len());
     for condition in conditions {
-        match by_key(&condition) {
+        match by_key(&condition).filter(|_| may_repeat_in_key(&condition, budget)) {
             Some(others) => rewritten.extend(others),
             None => rewritten.push(condition),
         }

@@ -5,18 +5,27 @@
 
 use std::sync::Arc;
 
+use crate::budget::PlanningBudget;
+use crate::optimize::copying::Replacements;
 use crate::plan::{Call, Expr, JoinKind, Plan, PlanNode, Subquery, SubqueryKind, references, walk};
 use crate::types::PgType;
 
+/// The most conditions of one filter that become joins. Each makes the plan one level deeper.
+const UNNESTED_CONDITIONS_MAX: usize = 64;
+
 /// Unnests the subqueries in all filters of a plan (not of its subqueries, which are rewritten by themselves).
-pub(super) fn unnest(mut plan: Plan) -> Plan {
-    walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(super::take(input)));
+pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
+    walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(super::take(input), budget));
     let PlanNode::Filter { input, predicate } = plan.node else { return plan };
     let mut input = *input;
-    let mut kept = Vec::new();
+    let (mut kept, mut unnested) = (Vec::new(), 0);
     for condition in walk::conjuncts(predicate) {
-        match joined(input, condition) {
-            Ok(joined) => input = joined,
+        if unnested == UNNESTED_CONDITIONS_MAX || budget.is_interrupted() {
+            kept.push(condition);
+            continue;
+        }
+        match joined(input, condition, budget) {
+            Ok(joined) => (input, unnested) = (joined, unnested + 1),
             Err(back) => {
                 let (unchanged, condition) = *back;
                 input = unchanged;
@@ -34,7 +43,11 @@ pub(super) fn unnest(mut plan: Plan) -> Plan {
 }
 
 /// Joins the input with a condition's subquery, or gives both back.
-fn joined(input: Plan, condition: Expr) -> Result<Plan, Box<(Plan, Expr)>> {
+fn joined(
+    input: Plan,
+    condition: Expr,
+    budget: &PlanningBudget,
+) -> Result<Plan, Box<(Plan, Expr)>> {
     let (kind, subquery) = match &condition {
         Expr::Subquery(subquery) => (JoinKind::Semi, subquery),
         Expr::Not(inner) => match &**inner {
@@ -45,18 +58,23 @@ fn joined(input: Plan, condition: Expr) -> Result<Plan, Box<(Plan, Expr)>> {
         },
         _ => return Err(Box::new((input, condition))),
     };
-    let Some((right, on)) = pulled_up(subquery, input.columns.len()) else {
+    let Some((right, on)) = pulled_up(subquery, input.columns.len(), budget) else {
         return Err(Box::new((input, condition)));
     };
     let columns = Arc::clone(&input.columns);
-    let right = unnest(right);
+    drop(condition);
+    let right = unnest(right, budget);
     let node =
         PlanNode::Join { left: Box::new(input), right: Box::new(right), kind, on, lateral: false };
     Ok(Plan { node, columns })
 }
 
 /// The rows of a subquery without its correlated conditions, and these as a join condition.
-fn pulled_up(subquery: &Subquery, left_width: usize) -> Option<(Plan, Option<Expr>)> {
+fn pulled_up(
+    subquery: &Subquery,
+    left_width: usize,
+    budget: &PlanningBudget,
+) -> Option<(Plan, Option<Expr>)> {
     let mut on = Vec::new();
     let (plan, outputs) = match &subquery.kind {
         // An uncorrelated one is better asked once than joined.
@@ -82,7 +100,7 @@ fn pulled_up(subquery: &Subquery, left_width: usize) -> Option<(Plan, Option<Exp
     if !references::is_repeatable_plan(&plan) {
         return None;
     }
-    let (mut plan, conditions, picked) = split(plan)?;
+    let (mut plan, conditions, picked) = split(plan, budget)?;
     if references::outer_references(&plan).iter().any(|(depth, _)| *depth == 1) {
         return None;
     }
@@ -129,8 +147,8 @@ fn without_outputs(plan: &Plan) -> Plan {
 }
 
 /// Takes the conditions off the top of a plan: what is below, the conditions over its rows, and what the plan's
-/// columns are over its rows.
-fn split(plan: Plan) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
+/// columns are over its rows. None if these expressions would grow too much.
+fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
     let outputs = |plan: &Plan| -> Vec<Expr> {
         plan.columns
             .iter()
@@ -140,26 +158,18 @@ fn split(plan: Plan) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
     };
     match plan.node {
         PlanNode::Filter { input, predicate } => {
-            let (below, mut conditions, picked) = split(*input)?;
-            for mut condition in walk::conjuncts(predicate) {
-                references::substitute(&mut condition, &picked);
-                conditions.push(condition);
-            }
+            let (below, mut conditions, picked) = split(*input, budget)?;
+            conditions.extend(substituted(walk::conjuncts(predicate), &picked, budget)?);
             let (correlated, own): (Vec<Expr>, Vec<Expr>) =
                 conditions.into_iter().partition(refers_to_enclosing);
             Some((filtered(below, own), correlated, picked))
         }
         PlanNode::Project { input, expressions } => {
-            let (below, conditions, mut picked) = split(*input)?;
+            let (below, conditions, picked) = split(*input, budget)?;
             if expressions.iter().any(references::has_subquery) {
                 return None;
             }
-            let mut expressions = expressions;
-            for expression in &mut expressions {
-                references::substitute(expression, &picked);
-            }
-            picked = expressions;
-            Some((below, conditions, picked))
+            Some((below, conditions, substituted(expressions, &picked, budget)?))
         }
         PlanNode::Scan { relation, columns, access, filter, alias } => {
             let conditions = filter.map(walk::conjuncts).unwrap_or_default();
@@ -177,6 +187,16 @@ fn split(plan: Plan) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
             Some((plan, Vec::new(), picked))
         }
     }
+}
+
+/// The expressions with their columns replaced; none if any would grow too much.
+fn substituted(
+    expressions: Vec<Expr>,
+    columns: &[Expr],
+    budget: &PlanningBudget,
+) -> Option<Vec<Expr>> {
+    let (replaced, rest) = Replacements::new(columns.iter().map(Some)).split(expressions, budget);
+    rest.is_empty().then_some(replaced)
 }
 
 fn filtered(input: Plan, conditions: Vec<Expr>) -> Plan {

@@ -6,12 +6,14 @@
 
 mod backward;
 pub(crate) mod references;
+pub(crate) mod size;
 pub(crate) mod walk;
 
 use std::fmt;
 use std::sync::Arc;
 
 pub use backward::scans_backward;
+pub use size::{is_quick_expression, is_quick_to_compute};
 
 use crate::relation::Relation;
 use crate::types::functions::{AggregateFunction, ScalarFunction, SetFunction, WindowFunction};
@@ -159,6 +161,15 @@ pub enum Expr {
     /// `GROUPING(..)`: the bit mask over the given group expressions; only above [`PlanNode::Aggregate`] with
     /// several grouping sets, whose last output column says which set a row is of.
     Grouping(Vec<usize>),
+    /// An expression that uses some operands several times. Each is evaluated at most once, when first needed.
+    Let {
+        /// The operands.
+        operands: Vec<Expr>,
+        /// The expression, with an [`Expr::Operand`] for each use.
+        body: Box<Expr>,
+    },
+    /// An operand, counted from 0, of the innermost [`Expr::Let`] whose body contains it. Never crosses a subquery.
+    Operand(usize, PgType),
 }
 
 /// A call of a chosen function with arguments of exactly its argument types.
@@ -575,6 +586,7 @@ impl Expr {
             Self::Literal(_, ty)
             | Self::Parameter(_, ty)
             | Self::Column(_, ty)
+            | Self::Operand(_, ty)
             | Self::Outer { ty, .. }
             | Self::Case { ty, .. }
             | Self::Coalesce(_, ty)
@@ -584,6 +596,7 @@ impl Expr {
             | Self::Slice { ty, .. }
             | Self::Field { ty, .. } => *ty,
             Self::Call(call) => call.ty,
+            Self::Let { body, .. } => body.ty(),
             Self::Subquery(subquery) => subquery.ty,
             Self::Row(_) => PgType::Record,
             Self::Grouping(_) => PgType::Int4,

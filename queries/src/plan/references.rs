@@ -69,6 +69,11 @@ fn is_volatile_call(expr: &Expr) -> bool {
     matches!(expr, Expr::Call(call) if call.function.volatility == Volatility::Volatile)
 }
 
+/// Whether an expression is a constant or a column, so that a copy of it costs nothing to evaluate.
+pub(crate) fn is_leaf(expr: &Expr) -> bool {
+    matches!(expr, Expr::Column(..) | Expr::Outer { .. } | Expr::Literal(..) | Expr::Parameter(..))
+}
+
 /// Whether an expression holds a subquery.
 pub(crate) fn has_subquery(expr: &Expr) -> bool {
     let mut found = false;

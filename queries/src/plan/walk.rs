@@ -17,6 +17,7 @@ pub(crate) fn parts<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Expr)) {
         | Expr::Parameter(..)
         | Expr::Column(..)
         | Expr::Outer { .. }
+        | Expr::Operand(..)
         | Expr::Grouping(_) => {}
         Expr::Call(call) => call.arguments.iter().for_each(f),
         Expr::And(inputs)
@@ -53,6 +54,10 @@ pub(crate) fn parts<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Expr)) {
             f(input);
             items.iter().for_each(f);
         }
+        Expr::Let { operands, body } => {
+            operands.iter().for_each(&mut *f);
+            f(body);
+        }
         Expr::Subquery(subquery) => {
             if let SubqueryKind::Quantified { left, .. } = &subquery.kind {
                 left.iter().for_each(f);
@@ -68,6 +73,7 @@ pub(crate) fn parts_mut(expr: &mut Expr, f: &mut dyn FnMut(&mut Expr)) {
         | Expr::Parameter(..)
         | Expr::Column(..)
         | Expr::Outer { .. }
+        | Expr::Operand(..)
         | Expr::Grouping(_) => {}
         Expr::Call(call) => call.arguments.iter_mut().for_each(f),
         Expr::And(inputs)
@@ -103,6 +109,10 @@ pub(crate) fn parts_mut(expr: &mut Expr, f: &mut dyn FnMut(&mut Expr)) {
         Expr::InList { input, items, .. } => {
             f(input);
             items.iter_mut().for_each(f);
+        }
+        Expr::Let { operands, body } => {
+            operands.iter_mut().for_each(&mut *f);
+            f(body);
         }
         Expr::Subquery(subquery) => {
             if let SubqueryKind::Quantified { left, .. } = &mut subquery.kind {
@@ -413,6 +423,14 @@ pub(crate) fn descend_plan(
 pub(crate) fn conjuncts(condition: Expr) -> Vec<Expr> {
     match condition {
         Expr::And(inputs) => inputs.into_iter().flat_map(conjuncts).collect(),
+        other => vec![other],
+    }
+}
+
+/// The conjuncts of a condition, borrowed.
+pub(crate) fn conjuncts_of(condition: &Expr) -> Vec<&Expr> {
+    match condition {
+        Expr::And(inputs) => inputs.iter().flat_map(conjuncts_of).collect(),
         other => vec![other],
     }
 }

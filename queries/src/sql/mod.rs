@@ -24,13 +24,14 @@ mod utility;
 
 pub use bind::privileges::{RequiredPrivileges, Requirement};
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
-pub use bind::{bind, bind_arguments, bind_with_privileges};
+pub use bind::{bind, bind_arguments, bind_arguments_within, bind_with_privileges};
 pub use bound::*;
 pub use copy_options::{CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, SsimLoad};
 pub(crate) use named_relations::{named_relations, qualified};
-pub use parse::lex::{
-    JOIN_CHAIN_MAX, NAME_BYTES_MAX, NESTING_MAX, OPERATOR_CHAIN_MAX, STATEMENT_BYTES_MAX,
+pub use parse::lex::{NAME_BYTES_MAX, STATEMENT_BYTES_MAX};
+pub use parse::limits::{
+    DEPTH_MAX, JOIN_CHAIN_MAX, LIST_ITEMS_MAX, NESTING_MAX, OPERATOR_CHAIN_MAX, PARSE_BYTES_MAX,
 };
-pub use parse::parse;
+pub use parse::{parse, parse_within};
 pub use statement::{Arguments, Effect, Statement};
 pub use utility::*;

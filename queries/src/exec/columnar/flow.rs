@@ -80,6 +80,9 @@ pub(crate) struct Flow {
 impl Flow {
     /// The flow that does the work of a plan; none if it cannot be done by columns.
     pub(crate) fn of(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
+        if !builder.allows_columnar(plan) {
+            return Ok(None);
+        }
         match &plan.node {
             PlanNode::Scan { .. } => scan::stage(builder, plan),
             PlanNode::Filter { input, predicate } => {

@@ -86,6 +86,11 @@ pub(super) fn expression(expr: &Expr, names: &Names<'_>) -> String {
             format!("({} {operator} {quantifier} (ARRAY[{}]))", show(input), list(items))
         }
         Expr::Subquery(subquery) => subquery_kind(&subquery.kind, names),
+        Expr::Let { operands, body } => {
+            let defined = (1..).zip(operands).map(|(n, it)| format!("operand{n} := {}", show(it)));
+            format!("(LET {} IN {})", defined.collect::<Vec<_>>().join(", "), show(body))
+        }
+        Expr::Operand(number, _) => format!("operand{}", number + 1),
         Expr::Grouping(places) => format!("GROUPING({})", places.len()),
     }
 }

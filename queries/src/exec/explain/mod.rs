@@ -105,13 +105,15 @@ pub fn explain(
     options: &ExplainOptions,
 ) -> Result<Vec<String>> {
     if !options.analyze {
-        return Ok(lines(plan, context, options, None));
+        let lines = lines(plan, context, options, None);
+        return context.eval.cancel.check().map(|()| lines);
     }
     let start = context.resources.clock.now_microseconds();
     let (mut cursor, measured) = Measured::open(Arc::clone(plan), context.clone())?;
     while cursor.next()?.is_some() {}
     let microseconds = context.resources.clock.now_microseconds().saturating_sub(start);
-    Ok(measured.explain(context, options, microseconds))
+    let lines = measured.explain(context, options, microseconds);
+    context.eval.cancel.check().map(|()| lines)
 }
 
 fn lines(

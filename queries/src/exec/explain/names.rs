@@ -10,6 +10,10 @@ use crate::catalog::names::quote;
 use crate::plan::{Expr, Plan, PlanNode, ProjectSetItem, ScanAccess, walk};
 use crate::types::Datum;
 
+/// The longest expression, in bytes, that is shown in place of the column that it computes. A longer one is shown as
+/// `column1` and so on; otherwise the text would double with each subquery that uses a column twice.
+const INLINED_BYTES_MAX: usize = 512;
+
 /// The names of a plan's relations, found by their nodes' places in memory: the plan does not move meanwhile.
 #[derive(Debug, Default)]
 pub(super) struct Aliases {
@@ -24,12 +28,14 @@ impl Aliases {
     pub(super) fn of(plan: &Plan, verbose: bool) -> Self {
         let mut aliases = Self { qualified: verbose, verbose, ..Self::default() };
         let mut taken = BTreeSet::new();
+        let mut last_numbers: BTreeMap<String, usize> = BTreeMap::new();
         walk::each_plan(plan, &mut |plan| {
             let Some(name) = own_name(plan) else { return };
-            let numbered = |number: usize| format!("{name}_{number}");
-            let free = std::iter::once(name.clone()).chain((1..).map(numbered));
-            let free = free.into_iter().find(|name| !taken.contains(name)).unwrap_or_default();
-            taken.insert(free.clone());
+            let (mut free, number) = (name.clone(), last_numbers.entry(name.clone()).or_default());
+            while !taken.insert(free.clone()) {
+                *number += 1;
+                free = format!("{name}_{number}");
+            }
             aliases.names.insert(std::ptr::from_ref(plan).addr(), free);
         });
         aliases.qualified |= aliases.names.len() > 1;
@@ -201,7 +207,8 @@ impl<'a> Names<'a> {
 
     /// A column of the row.
     pub(super) fn get(&self, column: usize) -> String {
-        self.columns.get(column).cloned().unwrap_or_else(|| format!("column{}", column + 1))
+        let name = self.columns.get(column).filter(|name| name.len() <= INLINED_BYTES_MAX);
+        name.cloned().unwrap_or_else(|| format!("column{}", column + 1))
     }
 
     /// The value of a parameter.
@@ -213,7 +220,8 @@ impl<'a> Names<'a> {
     pub(super) fn outer(&self, depth: usize, column: usize) -> String {
         let outer = self.around.outer;
         let row = outer.len().checked_sub(depth).and_then(|place| outer.get(place));
-        let name = row.and_then(|row| row.get(column)).cloned();
+        let name =
+            row.and_then(|row| row.get(column)).filter(|it| it.len() <= INLINED_BYTES_MAX).cloned();
         name.unwrap_or_else(|| format!("outer{depth}.{column}"))
     }
 }

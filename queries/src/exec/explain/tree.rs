@@ -81,6 +81,19 @@ impl Described {
         }
     }
 
+    /// A placeholder for a subtree that was skipped because the statement was cancelled.
+    fn cancelled() -> Self {
+        Self {
+            shape: Shape::plain("Cancelled"),
+            label: None,
+            output: None,
+            estimate: Estimate { startup: 0.0, total: 0.0, rows: 0.0, width: 0 },
+            actual: None,
+            removed: None,
+            children: Vec::new(),
+        }
+    }
+
     /// What is said of it, in order.
     pub(super) fn properties(&self) -> impl Iterator<Item = Property> {
         let output = self.output.iter().filter(|output| !output.is_empty());
@@ -103,6 +116,9 @@ impl Actual {
 
 impl Describer<'_> {
     fn describe(&mut self, plan: &Plan) -> Described {
+        if self.is_cancelled() {
+            return Described::cancelled();
+        }
         let mut described = match &plan.node {
             PlanNode::With { ctes, body } => self.with(plan, ctes, body),
             PlanNode::Project { input, .. } => self.over(plan, input),
@@ -116,6 +132,9 @@ impl Describer<'_> {
             }
             _ => self.own(plan),
         };
+        if self.is_cancelled() {
+            return described;
+        }
         if self.options.verbose {
             described.output = Some(Names::computed(plan, self.around()).into_columns());
         }
@@ -142,7 +161,9 @@ impl Describer<'_> {
     fn own(&mut self, plan: &Plan) -> Described {
         let mut children = Vec::new();
         let lateral_row = match &plan.node {
-            PlanNode::Join { left, .. } => Names::of(left, self.around()).into_columns(),
+            PlanNode::Join { left, lateral: true, .. } => {
+                Names::of(left, self.around()).into_columns()
+            }
             _ => Vec::new(),
         };
         walk::inputs(&plan.node, &mut |input, depth| {
@@ -226,6 +247,10 @@ impl Describer<'_> {
         self.outer.pop();
         child.label = Some(label);
         child
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.context.is_some_and(|context| context.eval.cancel.check().is_err())
     }
 
     fn around(&self) -> Around<'_> {

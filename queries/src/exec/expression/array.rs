@@ -22,6 +22,7 @@ pub(super) fn construct(
     row: &[Datum],
     env: &Env<'_>,
 ) -> Result<Datum> {
+    super::check_before_list(elements, env)?;
     let mut values = Vec::with_capacity(elements.len());
     for it in elements {
         values.push(it.eval(row, env)?.into_owned());

@@ -1,10 +1,11 @@
 //! From [`Expr`] to [`Compiled`].
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::environment::{Env, Statement};
-use crate::exec::expression::comparison::comparison;
+use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::exec::expression::{
     Compiled, CompiledCall, CompiledComparison, CompiledQuantified, CompiledSet, SubqueryValue,
     missing_parameter,
@@ -30,6 +31,9 @@ pub(crate) trait Host {
 pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<Compiled> {
     if depth > NESTING_MAX {
         return Err(too_complex());
+    }
+    if let Some(statement) = host.statement() {
+        statement.context.eval.cancel.check()?;
     }
     let depth = depth + 1;
     let boxed = |expr: &Expr, host: &mut dyn Host| compile(expr, host, depth).map(Box::new);
@@ -69,13 +73,7 @@ pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<
         Expr::Subscript { array, indexes, .. } => {
             Compiled::Subscript { array: boxed(array, host)?, indexes: all(indexes, host, depth)? }
         }
-        Expr::Slice { array, bounds, .. } => {
-            let array = boxed(array, host)?;
-            let mut bound =
-                |it: &Option<Expr>| it.as_ref().map(|it| compile(it, host, depth)).transpose();
-            let bounds = bounds.iter().map(|(lower, upper)| Ok((bound(lower)?, bound(upper)?)));
-            Compiled::Slice { array, bounds: bounds.collect::<Result<_>>()? }
-        }
+        Expr::Slice { array, bounds, .. } => slice(array, bounds, host, depth)?,
         Expr::Row(fields) => {
             let fields = fields.iter().map(|field| Ok((field.ty(), compile(field, host, depth)?)));
             Compiled::Row(fields.collect::<Result<_>>()?)
@@ -88,6 +86,10 @@ pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<
         }
         Expr::InList { input, items, negated } => in_list(input, items, *negated, host, depth)?,
         Expr::Subquery(subquery) => Compiled::Subquery(Box::new(host.subquery(subquery, depth)?)),
+        Expr::Let { operands, body } => {
+            Compiled::Let { operands: all(operands, host, depth)?, body: boxed(body, host)? }
+        }
+        Expr::Operand(number, _) => Compiled::Operand(*number),
         Expr::Grouping(_) => {
             return Err(SqlError::internal("GROUPING was not resolved before execution"));
         }
@@ -96,15 +98,15 @@ pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<
 
 /// An expression whose values compare as keys: of `character` without the trailing blanks, which do not count there.
 pub(crate) fn comparable(expr: &Expr) -> Cow<'_, Expr> {
-    let text = registry::cast(PgType::Bpchar, PgType::Text).and_then(|cast| cast.function);
-    match (expr.ty(), text) {
-        (PgType::Bpchar, Some(function)) => Cow::Owned(Expr::Call(Call {
+    let cast = || registry::cast(PgType::Bpchar, PgType::Text)?.function;
+    match (expr.ty() == PgType::Bpchar).then(cast).flatten() {
+        Some(function) => Cow::Owned(Expr::Call(Call {
             function,
             arguments: vec![expr.clone()],
             ty: PgType::Text,
             position: None,
         })),
-        _ => Cow::Borrowed(expr),
+        None => Cow::Borrowed(expr),
     }
 }
 
@@ -166,12 +168,56 @@ fn junction(
             _ => kept.push(input),
         }
     }
+    if let Some(statement) = host.statement()
+        && kept.len() >= SET_ITEMS_MIN
+    {
+        kept = hash_comparisons(kept, decisive, statement)?;
+    }
     Ok(match kept.len() {
         0 => Compiled::Constant(Datum::Bool(!decisive)),
         1 => kept.remove(0),
         _ if decisive => Compiled::Or(kept.into()),
         _ => Compiled::And(kept.into()),
     })
+}
+
+/// Replaces `x = 1 OR x = 2 OR ..` by one lookup in a set, and likewise `x <> 1 AND x <> 2 AND ..`. The lookup takes the
+/// position of the first comparison of its column.
+fn hash_comparisons(
+    inputs: Vec<Compiled>,
+    is_disjunction: bool,
+    statement: &Statement,
+) -> Result<Vec<Compiled>> {
+    let wanted = if is_disjunction { Comparison::Equal } else { Comparison::NotEqual };
+    let mut by_column: BTreeMap<usize, Vec<Datum>> = BTreeMap::new();
+    for (column, constant) in inputs.iter().filter_map(|it| column_and_constant(it, wanted)) {
+        by_column.entry(column).or_default().push(constant.clone());
+    }
+    by_column.retain(|_, constants| constants.len() >= SET_ITEMS_MIN);
+    let mut kept = Vec::new();
+    for input in inputs {
+        let column = column_and_constant(&input, wanted).map(|(column, _)| column);
+        match column.and_then(|column| Some((column, by_column.get_mut(&column)?))) {
+            Some((_, constants)) if constants.is_empty() => {}
+            Some((column, constants)) => {
+                let constants = std::mem::take(constants);
+                kept.push(set(Compiled::Column(column), &constants, !is_disjunction, statement)?);
+            }
+            None => kept.push(input),
+        }
+    }
+    Ok(kept)
+}
+
+/// The operands of a comparison of the `wanted` kind between a column and a constant.
+fn column_and_constant(input: &Compiled, wanted: Comparison) -> Option<(usize, &Datum)> {
+    match input {
+        Compiled::Compare(it) if it.comparison == wanted => {
+            let forward = it.left.column().zip(it.right.constant());
+            forward.or_else(|| it.right.column().zip(it.left.constant()))
+        }
+        _ => None,
+    }
 }
 
 fn array(elements: &[Expr], ty: PgType, host: &mut dyn Host, depth: usize) -> Result<Compiled> {
@@ -184,6 +230,18 @@ fn array(elements: &[Expr], ty: PgType, host: &mut dyn Host, depth: usize) -> Re
     Ok(if foldable { fold(compiled, host) } else { compiled })
 }
 
+fn slice(
+    array: &Expr,
+    bounds: &[(Option<Expr>, Option<Expr>)],
+    host: &mut dyn Host,
+    depth: usize,
+) -> Result<Compiled> {
+    let array = Box::new(compile(array, host, depth)?);
+    let mut bound = |it: &Option<Expr>| it.as_ref().map(|it| compile(it, host, depth)).transpose();
+    let bounds = bounds.iter().map(|(lower, upper)| Ok((bound(lower)?, bound(upper)?)));
+    Ok(Compiled::Slice { array, bounds: bounds.collect::<Result<_>>()? })
+}
+
 fn quantified(
     left: &Expr,
     operator: &'static ScalarFunction,
@@ -192,7 +250,7 @@ fn quantified(
     host: &mut dyn Host,
     depth: usize,
 ) -> Result<Compiled> {
-    use super::comparison::Comparison::{Equal, NotEqual};
+    use Comparison::{Equal, NotEqual};
     let left = compile(left, host, depth)?;
     let array = compile(array, host, depth)?;
     let comparison = if operator.strict { comparison(operator) } else { None };

@@ -7,6 +7,8 @@
 mod array;
 pub(crate) mod comparison;
 mod compile;
+mod operands;
+mod record;
 pub(crate) mod subquery;
 
 use std::borrow::Cow;
@@ -25,6 +27,9 @@ pub(crate) use compile::{Host, comparable, compile, too_complex};
 pub(crate) use subquery::SubqueryValue;
 
 use comparison::Comparison;
+
+/// The longest list whose evaluation over one row does not check for cancellation.
+const UNCHECKED_ITEMS_MAX: usize = 16;
 
 /// An expression ready to be evaluated.
 #[derive(Debug)]
@@ -92,6 +97,11 @@ pub(crate) enum Compiled {
     /// `IN` a list of constants.
     InSet(Box<CompiledSet>),
     Subquery(Box<SubqueryValue>),
+    Let {
+        operands: Box<[Compiled]>,
+        body: Box<Compiled>,
+    },
+    Operand(usize),
 }
 
 /// A call through the function table.
@@ -139,6 +149,7 @@ impl Compiled {
             Self::Parameter(number) => parameter(env, *number).map(Cow::Borrowed),
             Self::Call(call) => call.eval(row, env).map(Cow::Owned),
             Self::Coalesce(inputs) => {
+                check_before_list(inputs, env)?;
                 for input in inputs {
                     let value = input.eval(row, env)?;
                     if !value.is_null() {
@@ -148,6 +159,7 @@ impl Compiled {
                 Ok(Cow::Owned(Datum::Null))
             }
             Self::Case { branches, otherwise } => {
+                check_before_list(branches, env)?;
                 for (condition, result) in branches {
                     if condition.test(row, env)? == Some(true) {
                         return result.eval(row, env);
@@ -163,17 +175,17 @@ impl Compiled {
                 array::subscript(array, indexes, row, env).map(Cow::Owned)
             }
             Self::Slice { array, bounds } => array::slice(array, bounds, row, env).map(Cow::Owned),
-            Self::Row(fields) => {
-                let values =
-                    fields.iter().map(|(ty, field)| Ok((*ty, field.eval(row, env)?.into_owned())));
-                Ok(Cow::Owned(Datum::Record(values.collect::<Result<Vec<_>>>()?.into())))
-            }
+            Self::Row(fields) => record::construct(fields, row, env).map(Cow::Owned),
             Self::Field { record, field } => {
                 let record = record.eval(row, env)?;
                 let Datum::Record(fields) = &*record else { return Ok(Cow::Owned(Datum::Null)) };
                 Ok(Cow::Owned(fields.get(*field).map_or(Datum::Null, |(_, value)| value.clone())))
             }
             Self::Subquery(subquery) => subquery.eval(row, env).map(Cow::Owned),
+            Self::Let { operands, body } => {
+                operands::eval_body(operands, body, row, env).map(Cow::Owned)
+            }
+            Self::Operand(number) => operands::operand(env, *number).map(Cow::Borrowed),
             _ => Ok(Cow::Owned(self.test(row, env)?.map_or(Datum::Null, Datum::Bool))),
         }
     }
@@ -254,6 +266,7 @@ impl CompiledCall {
         if self.function.strict && values.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
+        env.check()?;
         let value = (self.function.call)(env.eval(), values);
         let value = value.map_err(|error| error.at(self.position))?;
         if is_within(&value) { Ok(value) } else { Err(too_long().at(self.position)) }
@@ -287,6 +300,7 @@ impl CompiledQuantified {
         let array = self.array.eval(row, env)?;
         let Datum::Array(array) = &*array else { return Ok(None) };
         let left = self.left.eval(row, env)?;
+        check_before_list(&array.elements, env)?;
         let mut unknown = false;
         for element in &array.elements {
             match apply_operator(self.operator, self.comparison, &left, element, env)? {
@@ -337,6 +351,13 @@ impl CompiledSet {
     }
 }
 
+/// Checks for cancellation before a long list. Operators check only between batches, which is too seldom if each row
+/// evaluates thousands of items.
+#[inline]
+fn check_before_list<T>(items: &[T], env: &Env<'_>) -> Result<()> {
+    if items.len() > UNCHECKED_ITEMS_MAX { env.check() } else { Ok(()) }
+}
+
 /// `AND` (decided by false) or `OR` (decided by true).
 fn junction(
     inputs: &[Compiled],
@@ -344,6 +365,7 @@ fn junction(
     row: &[Datum],
     env: &Env<'_>,
 ) -> Result<Option<bool>> {
+    check_before_list(inputs, env)?;
     let mut unknown = false;
     for input in inputs {
         match input.test(row, env)? {
@@ -366,6 +388,7 @@ fn in_list(
     if value.is_null() {
         return Ok(None);
     }
+    check_before_list(items, env)?;
     let mut unknown = false;
     for item in items {
         let item = item.eval(row, env)?;
@@ -384,6 +407,7 @@ fn extreme<'a>(
     row: &'a [Datum],
     env: &Env<'a>,
 ) -> Result<Cow<'a, Datum>> {
+    check_before_list(inputs, env)?;
     let mut best: Option<Cow<'a, Datum>> = None;
     for input in inputs {
         let value = input.eval(row, env)?;

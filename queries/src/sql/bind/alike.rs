@@ -1,6 +1,7 @@
 //! Expressions that are written alike: what is grouped or ordered by is found again in what a query gives.
 
-use crate::plan::{Expr, SetCall};
+use crate::plan::{Expr, SetCall, walk};
+use crate::types::Datum;
 
 /// Whether two expressions over the same row are written alike. Types of columns do not count: they only say how the
 /// value is seen.
@@ -11,9 +12,7 @@ pub(crate) fn same(left: &Expr, right: &Expr) -> bool {
         (Expr::Outer { depth: a, column: b, .. }, Expr::Outer { depth: c, column: d, .. }) => {
             (a, b) == (c, d)
         }
-        (Expr::Literal(a, ty), Expr::Literal(b, other)) => {
-            ty == other && format!("{a:?}") == format!("{b:?}")
-        }
+        (Expr::Literal(a, ty), Expr::Literal(b, other)) => ty == other && same_value(a, b),
         (Expr::Call(a), Expr::Call(b)) => {
             std::ptr::eq(a.function, b.function)
                 && a.ty == b.ty
@@ -26,9 +25,15 @@ pub(crate) fn same(left: &Expr, right: &Expr) -> bool {
         (Expr::Not(a), Expr::Not(b))
         | (Expr::IsNull(a), Expr::IsNull(b))
         | (Expr::IsNotNull(a), Expr::IsNotNull(b)) => same(a, b),
-        // Rarer forms: their text is the same only if they are.
-        (a, b) if std::mem::discriminant(a) == std::mem::discriminant(b) => {
-            format!("{a:?}") == format!("{b:?}")
+        (Expr::Subquery(a), Expr::Subquery(b)) => {
+            a.ty == b.ty && format!("{a:?}") == format!("{b:?}")
+        }
+        _ if same_attributes(left, right) => {
+            let (mut left_parts, mut right_parts) = (Vec::new(), Vec::new());
+            walk::parts(left, &mut |part| left_parts.push(part));
+            walk::parts(right, &mut |part| right_parts.push(part));
+            left_parts.len() == right_parts.len()
+                && left_parts.into_iter().zip(right_parts).all(|(left, right)| same(left, right))
         }
         _ => false,
     }
@@ -37,6 +42,43 @@ pub(crate) fn same(left: &Expr, right: &Expr) -> bool {
 /// Whether two set-returning calls have the same function and the same arguments.
 pub(crate) fn same_set_call(left: &SetCall, right: &SetCall) -> bool {
     std::ptr::eq(left.function, right.function) && same_all(&left.arguments, &right.arguments)
+}
+
+/// Whether two expressions of the rarer kinds agree in everything but their parts.
+fn same_attributes(left: &Expr, right: &Expr) -> bool {
+    use Expr as E;
+    match (left, right) {
+        (E::Case { ty: a, .. }, E::Case { ty: b, .. })
+        | (E::Array { ty: a, .. }, E::Array { ty: b, .. })
+        | (E::Subscript { ty: a, .. }, E::Subscript { ty: b, .. }) => a == b,
+        (E::IsDistinct { negated: a, .. }, E::IsDistinct { negated: b, .. })
+        | (E::InList { negated: a, .. }, E::InList { negated: b, .. })
+        | (E::Extreme { greatest: a, .. }, E::Extreme { greatest: b, .. }) => a == b,
+        (E::Field { field: a, .. }, E::Field { field: b, .. })
+        | (E::Operand(a, _), E::Operand(b, _)) => a == b,
+        (E::IsBool { value: a, negated: b, .. }, E::IsBool { value: c, negated: d, .. }) => {
+            (a, b) == (c, d)
+        }
+        (E::Quantified { operator: a, all: b, .. }, E::Quantified { operator: c, all: d, .. }) => {
+            std::ptr::eq(*a, *c) && b == d
+        }
+        (E::Slice { bounds: a, .. }, E::Slice { bounds: b, .. }) => {
+            let given = |it: &(Option<Expr>, Option<Expr>)| (it.0.is_some(), it.1.is_some());
+            a.iter().map(given).eq(b.iter().map(given))
+        }
+        (E::Grouping(a), E::Grouping(b)) => a == b,
+        (E::Let { .. }, E::Let { .. }) => true,
+        _ => false,
+    }
+}
+
+/// Whether two constants are identical, which is stricter than equal: `1.0` is not `1.00`.
+fn same_value(left: &Datum, right: &Datum) -> bool {
+    match (left, right) {
+        (Datum::Int4(a), Datum::Int4(b)) => a == b,
+        (Datum::Text(a), Datum::Text(b)) => a == b,
+        _ => format!("{left:?}") == format!("{right:?}"),
+    }
 }
 
 fn same_all(left: &[Expr], right: &[Expr]) -> bool {

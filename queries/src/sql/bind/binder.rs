@@ -7,10 +7,13 @@ use super::privileges::PrivilegeRecorder;
 use super::query::cte::WithQueries;
 use super::scope::{Clause, Level, Scopes};
 use super::text::StatementText;
+use crate::budget::PlanningBudget;
 use crate::catalog::{Catalog, PlanningView};
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::Settings;
 use crate::instant::Instant;
+use crate::plan::{Plan, size};
+use crate::sql::parse::limits::{DEPTH_MAX, too_complex};
 use crate::types::functions::row_fields::RowFields;
 
 /// How deep views may use views.
@@ -21,6 +24,10 @@ pub(crate) const VIEW_DEPTH_MAX: usize = 32;
 pub(crate) struct Binder<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) settings: &'a Settings,
+    /// The budget of the whole statement, which the binders of its views share.
+    pub(crate) budget: &'a PlanningBudget,
+    /// The number of queries that enclose the one being bound.
+    pub(crate) enclosing_queries: usize,
     /// Where things stand, for errors.
     pub(crate) text: StatementText,
     pub(crate) parameters: Parameters,
@@ -66,10 +73,17 @@ impl QueryColumns {
 }
 
 impl<'a> Binder<'a> {
-    pub(crate) fn new(catalog: &'a Catalog, settings: &'a Settings, text: StatementText) -> Self {
+    pub(crate) fn new(
+        catalog: &'a Catalog,
+        settings: &'a Settings,
+        budget: &'a PlanningBudget,
+        text: StatementText,
+    ) -> Self {
         Self {
             catalog,
             settings,
+            budget,
+            enclosing_queries: 0,
             text,
             parameters: Parameters::default(),
             scopes: Scopes::default(),
@@ -78,6 +92,17 @@ impl<'a> Binder<'a> {
             locks: None,
             last_columns: QueryColumns::default(),
         }
+    }
+
+    /// Rejects a plan that is too deep for the optimiser and the executor, which recurse over it. Each text is within the
+    /// limit, but views, `WITH` queries and `FROM` lists add up.
+    pub(crate) fn check_depth(&self, plan: &Plan) -> Result<()> {
+        if self.budget.nodes() > DEPTH_MAX / 2 && size::is_deeper_than(plan, DEPTH_MAX) {
+            return Err(too_complex(format!(
+                "A plan may nest {DEPTH_MAX} levels deep, including its views and WITH queries."
+            )));
+        }
+        Ok(())
     }
 
     /// Binds something in a clause of the present level.

@@ -28,11 +28,12 @@ use super::bound::{
 };
 use super::statement::{DeclareNode, Node, Source, Statement, SubscribeNode, ViewNode};
 use super::utility::Utility;
+use crate::budget::PlanningBudget;
 use crate::catalog::{Catalog, Entry, PUBLIC, View};
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::Settings;
 use crate::plan::references::has_subquery;
-use crate::plan::{Expr, OutputColumn, Plan, PlanNode};
+use crate::plan::{Expr, OutputColumn, Plan, PlanNode, size};
 use crate::types::PgType;
 use crate::types::functions::CoercionContext;
 use binder::{Binder, unsupported};
@@ -52,17 +53,23 @@ pub fn bind(
     statement: &Statement,
     declared: &[PgType],
 ) -> Result<Bound> {
-    bind_with_privileges(catalog, settings, statement, declared).map(|(bound, _)| bound)
+    let budget = PlanningBudget::default();
+    bind_with_privileges(catalog, settings, statement, declared, &budget).map(|(bound, _)| bound)
 }
 
-/// Binds a statement as [`bind`] does, and also returns the privileges that the caller must check before each execution.
+/// Binds a statement as [`bind`] does, with the caller's budget. Also returns the privileges that the caller must check
+/// before each execution.
 pub fn bind_with_privileges(
     catalog: &Catalog,
     settings: &Settings,
     statement: &Statement,
     declared: &[PgType],
+    budget: &PlanningBudget,
 ) -> Result<(Bound, RequiredPrivileges)> {
-    let mut binder = Binder::new(catalog, settings, StatementText::of(&statement.source.positions));
+    budget.note_work(statement.text().len());
+    budget.check_interrupt()?;
+    let text = StatementText::of(&statement.source.positions);
+    let mut binder = Binder::new(catalog, settings, budget, text);
     binder.parameters = Parameters::declared(declared);
     let recorder = binder.view.privileges.clone();
     let bound = bind_node(binder, &statement.node, &statement.source)?;
@@ -77,7 +84,19 @@ pub fn bind_arguments(
     execute: &Execute,
     types: &[PgType],
 ) -> Result<Vec<Expr>> {
+    bind_arguments_within(catalog, settings, execute, types, &PlanningBudget::default())
+}
+
+/// Like [`bind_arguments`], with the caller's budget.
+pub fn bind_arguments_within(
+    catalog: &Catalog,
+    settings: &Settings,
+    execute: &Execute,
+    types: &[PgType],
+    budget: &PlanningBudget,
+) -> Result<Vec<Expr>> {
     let Execute { name, arguments } = execute;
+    budget.note_work(arguments.source.range.len());
     if arguments.expressions.len() != types.len() {
         let message = format!("wrong number of parameters for prepared statement \"{name}\"");
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).with_detail(format!(
@@ -86,7 +105,8 @@ pub fn bind_arguments(
             arguments.expressions.len()
         )));
     }
-    let mut binder = Binder::new(catalog, settings, StatementText::of(&arguments.source.positions));
+    let mut binder =
+        Binder::new(catalog, settings, budget, StatementText::of(&arguments.source.positions));
     binder.parameters = Parameters::forbidden();
     let level = Level::new(Namespace::default(), Clause::Arguments);
     let bind = |binder: &mut Binder<'_>| {
@@ -134,8 +154,9 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
                 binder.with.expect(WithPlace::Top);
                 let plan = binder.bind_query(query, true)?;
                 let locks = binder.locks;
-                let again = locks
-                    .map(|_| Binder::new(binder.catalog, binder.settings, binder.text.clone()));
+                let again = locks.map(|_| {
+                    Binder::new(binder.catalog, binder.settings, binder.budget, binder.text.clone())
+                });
                 let parameters = Vec::new();
                 let bound = BoundQuery { plan, parameters, locks, locking: None };
                 let bound = finished(binder, Bound::Query(bound))?;
@@ -305,6 +326,8 @@ impl Binder<'_> {
         body: &SetExpr,
         ctes: &[(usize, Arc<Plan>)],
     ) -> Result<Bound> {
+        // Each statement of a WITH is planned with its own copy of the queries before it.
+        self.budget.charge(ctes.iter().map(|(_, plan)| size::of_plan(plan)).sum())?;
         let wrap = |source: &mut Plan, returning: &mut Option<Returning>| {
             if ctes.is_empty() {
                 return;
@@ -322,16 +345,19 @@ impl Binder<'_> {
             SetExpr::Insert(ast::Statement::Insert(insert)) => {
                 let mut bound = self.bind_insert(insert)?;
                 wrap(&mut bound.source, &mut bound.returning);
+                self.check_depth(&bound.source)?;
                 Ok(Bound::Insert(bound))
             }
             SetExpr::Update(ast::Statement::Update(update)) => {
                 let mut bound = self.bind_update(update)?;
                 wrap(&mut bound.source, &mut bound.returning);
+                self.check_depth(&bound.source)?;
                 Ok(Bound::Update(bound))
             }
             SetExpr::Delete(ast::Statement::Delete(delete)) => {
                 let mut bound = self.bind_delete(delete)?;
                 wrap(&mut bound.source, &mut bound.returning);
+                self.check_depth(&bound.source)?;
                 Ok(Bound::Delete(bound))
             }
             _ => Err(unsupported("this statement")),

@@ -88,6 +88,7 @@ impl Binder<'_> {
     /// A value at a level as it is seen from the innermost one.
     pub(crate) fn refer(&mut self, level: usize, expr: Expr, at: &ast::Ident) -> Expr {
         let position = self.text.at_ident(at);
+        self.budget.count(crate::plan::size::of_expression(&expr) - 1);
         self.scopes.refer(level, expr, position)
     }
 

@@ -1,15 +1,16 @@
 //! Where the parts of a statement stand in its text, for errors.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use sqlparser::ast::{self, Spanned};
-use sqlparser::tokenizer::{Location, Token, Tokenizer};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
 use super::binder::syntax;
 use crate::error::SqlError;
-use crate::sql::parse::dialect::RotabaseDialect;
 use crate::sql::parse::position::Positions;
 use crate::sql::parse::token_cursor::{syntax_error_at, syntax_error_at_end};
+use crate::sql::parse::tokenize::each_token;
 
 /// The text that is bound; none within a view, whose text the client did not send.
 #[derive(Clone, Debug, Default)]
@@ -50,37 +51,21 @@ impl StatementText {
         if start.line == 0 {
             return None;
         }
-        let mut tokens = Vec::new();
-        Tokenizer::new(&RotabaseDialect, positions.text())
-            .tokenize_with_location_into_buf(&mut tokens)
-            .ok()?;
-        let behind = tokens.iter().skip_while(|token| token.span.start < start);
-        let found =
-            behind.filter(|token| !matches!(token.token, Token::Whitespace(_))).find(|token| {
-                let text = token.token.to_string();
-                spellings.iter().any(|spelling| text.eq_ignore_ascii_case(spelling))
-            });
+        let found = first_token(positions, start, |token| {
+            spellings.iter().any(|spelling| is_spelled(token, spelling))
+        });
         positions.character(found?.span.start)
     }
 
     /// A syntax error at the token behind a location.
     pub(crate) fn syntax_error_behind(&self, end: Location) -> SqlError {
         let Some(positions) = &self.positions else { return syntax("syntax error") };
-        let mut tokens = Vec::new();
-        let dialect = RotabaseDialect;
-        let lexed =
-            Tokenizer::new(&dialect, positions.text()).tokenize_with_location_into_buf(&mut tokens);
-        let mut behind = tokens.iter().filter(|token| {
-            token.span.start >= end && !matches!(token.token, Token::Whitespace(_))
-        });
-        match (lexed, behind.next()) {
-            (Ok(()), Some(token)) if token.token != Token::SemiColon => {
-                syntax_error_at(token, positions)
-            }
-            (Ok(()), Some(token)) => {
+        match first_token(positions, end, |_| true) {
+            Some(token) if token.token != Token::SemiColon => syntax_error_at(&token, positions),
+            Some(token) => {
                 syntax("syntax error at or near \";\"").at(positions.character(token.span.start))
             }
-            _ => syntax_error_at_end(positions),
+            None => syntax_error_at_end(positions),
         }
     }
 
@@ -89,16 +74,43 @@ impl StatementText {
         self.at_before(operand.span().start, spelling)
     }
 
-    /// The place of the nearest token before a location that is spelled so.
+    /// The place of the nearest token before a location that is spelled so. This reads the text from its start, so call
+    /// it only for an error.
     pub(crate) fn at_before(&self, end: Location, spelling: &str) -> Option<usize> {
         let positions = self.positions.as_ref()?;
-        let mut tokens = Vec::new();
-        Tokenizer::new(&RotabaseDialect, positions.text())
-            .tokenize_with_location_into_buf(&mut tokens)
-            .ok()?;
-        let before = tokens.iter().rev().skip_while(|token| token.span.start >= end);
-        let mut found =
-            before.filter(|token| token.token.to_string().eq_ignore_ascii_case(spelling));
-        positions.character(found.next()?.span.start)
+        let mut found = None;
+        each_token(positions.text(), |token| {
+            if token.span.start >= end {
+                return ControlFlow::Break(());
+            }
+            if is_spelled(&token.token, spelling) {
+                found = Some(token.span.start);
+            }
+            ControlFlow::Continue(())
+        })
+        .ok()?;
+        positions.character(found?)
     }
+}
+
+/// The first wanted token from a location on that is not whitespace.
+fn first_token(
+    positions: &Positions,
+    start: Location,
+    is_wanted: impl Fn(&Token) -> bool,
+) -> Option<TokenWithSpan> {
+    let found = each_token(positions.text(), |token| {
+        let is_candidate =
+            token.span.start >= start && !matches!(token.token, Token::Whitespace(_));
+        if is_candidate && is_wanted(&token.token) {
+            ControlFlow::Break(token)
+        } else {
+            ControlFlow::Continue(())
+        }
+    });
+    found.ok()?
+}
+
+fn is_spelled(token: &Token, spelling: &str) -> bool {
+    !matches!(token, Token::Whitespace(_)) && token.to_string().eq_ignore_ascii_case(spelling)
 }

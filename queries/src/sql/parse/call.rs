@@ -13,7 +13,7 @@ pub(crate) fn call(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     if cursor.word().is_none() && cursor.peek().is_none() {
         return Err(cursor.error());
     }
-    let mut expressions = parse_expressions(cursor.rest(), cursor.positions())?;
+    let mut expressions = parse_expressions(cursor)?;
     let function = match (expressions.pop(), expressions.is_empty()) {
         (Some(Expr::Function(function)), true) => function,
         // The arguments are missing.

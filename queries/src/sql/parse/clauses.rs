@@ -13,12 +13,10 @@
 //! The quoted names carry [`MARK`](super::rewrite::MARK). This pass runs before names are classified.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::keyword::{is_name, word_of};
-use super::position::Positions;
 use super::rewrite::marked;
 use super::token_cursor::TokenCursor;
 use crate::error::Result;
@@ -50,15 +48,13 @@ struct Rewriter<'a> {
 }
 
 /// Rewrites the tokens of a query or a writing statement. Copies nothing if no such clause can occur in them.
-pub(super) fn rewrite_clauses<'a>(
-    tokens: &'a [TokenWithSpan],
-    positions: &'a Arc<Positions>,
-) -> Result<Cow<'a, [TokenWithSpan]>> {
+pub(super) fn rewrite_clauses<'a>(cursor: &TokenCursor<'a>) -> Result<Cow<'a, [TokenWithSpan]>> {
+    let tokens = cursor.rest();
     let mut words = tokens.iter().filter_map(word_of);
     if !words.any(|word| matches!(word, "search" | "cycle" | "using" | "group")) {
         return Ok(Cow::Borrowed(tokens));
     }
-    let cursor = TokenCursor::new(tokens, positions);
+    let cursor = cursor.over(tokens);
     let mut rewriter = Rewriter { cursor, out: Vec::with_capacity(tokens.len()), open: Vec::new() };
     while !rewriter.cursor.at_end() {
         rewriter.step()?;

@@ -68,7 +68,7 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     let mut predicate = None;
     if cursor.is_word("where") {
         cursor.advance();
-        let mut expressions = parse_expressions(cursor.rest(), cursor.positions())?;
+        let mut expressions = parse_expressions(cursor)?;
         predicate = expressions.pop();
         if predicate.is_none() || !expressions.is_empty() {
             return Err(cursor.error());
@@ -100,7 +100,7 @@ fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
     }
     let inner = &tokens[..tokens.len() - cursor.rest().len()];
     cursor.advance();
-    let mut inner_cursor = TokenCursor::new(inner, cursor.positions());
+    let mut inner_cursor = cursor.over(inner);
     match inner_cursor.word() {
         Some("subscribe") => {
             let node = subscribe(&mut inner_cursor)?;
@@ -109,7 +109,7 @@ fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
         Some("select" | "values" | "with" | "table" | "insert" | "update" | "delete") => {}
         None if inner_cursor.peek() == Some(&Token::LParen) => {}
         _ if inner.is_empty() => {
-            return Err(TokenCursor::new(&tokens[..1], cursor.positions()).error());
+            return Err(cursor.over(&tokens[..1]).error());
         }
         _ => return Err(inner_cursor.error()),
     }
@@ -467,7 +467,7 @@ pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     let after = if cursor.take("after") { Some(cursor.string()?) } else { None };
     let mut predicate = None;
     if cursor.take("where") {
-        let mut expressions = parse_expressions(cursor.rest(), cursor.positions())?;
+        let mut expressions = parse_expressions(cursor)?;
         if expressions.len() != 1 {
             return Err(cursor.error());
         }

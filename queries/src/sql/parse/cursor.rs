@@ -133,7 +133,7 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
                 Some(Token::LParen) => depth += 1,
                 Some(Token::RParen) if depth > 0 => depth -= 1,
                 Some(end @ (Token::RParen | Token::Comma)) if depth == 0 => {
-                    types.push(parse_type(&start[..taken], cursor.positions())?);
+                    types.push(parse_type(&cursor.over(&start[..taken]))?);
                     cursor.advance();
                     start = cursor.rest();
                     if *end == Token::RParen {
@@ -153,7 +153,7 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
         _ => return Err(cursor.error()),
     }
     let start = cursor.byte();
-    let inner = TokenCursor::new(cursor.rest(), cursor.positions());
+    let inner = cursor.over(cursor.rest());
     let range = start..source.range.end;
     let source =
         Source { text: Arc::clone(&source.text), range, positions: Arc::clone(&source.positions) };
@@ -174,7 +174,7 @@ pub(crate) fn execute(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
                 cursor.advance();
                 return Err(cursor.error());
             }
-            parse_expressions(inner, cursor.positions())?
+            parse_expressions(&cursor.over(inner))?
         }
         _ => return Err(cursor.error()),
     };

@@ -223,9 +223,9 @@ fn argument(cursor: &mut TokenCursor<'_>) -> Result<Option<ArgumentType>> {
     let tokens = &start[..start.len() - cursor.rest().len()];
     // The type comes last, behind a mode and a name that may be there.
     let types = (0..tokens.len().min(3)).map(|skipped| &tokens[skipped..]);
-    let mut types = types.filter_map(|it| Some((it, parse_type(it, cursor.positions()).ok()?)));
+    let mut types = types.filter_map(|it| Some((it, parse_type(&cursor.over(it)).ok()?)));
     let (tokens, ty) = types.next().ok_or_else(|| cursor.error())?;
-    let word = TokenCursor::new(tokens, cursor.positions()).word();
+    let word = cursor.over(tokens).word();
     let named = !word.is_some_and(|word| TYPE_WORDS.contains(&word));
     Ok((!is_out).then_some(ArgumentType { ty, named }))
 }

@@ -5,11 +5,13 @@
 //! - `FOR SYSTEM_TIME AS OF` is parsed;
 //! - chains of `AND` and of `OR` become balanced trees, however long they are;
 //! - operators bind as in PostgreSQL, and comparisons do not chain;
+//! - parsing stops on cancellation and after too much backtracking;
 //! - `COLLATE` may follow any operand, `interval(3)` a literal;
 //! - `BETWEEN SYMMETRIC`, `VARIADIC` and `type 'literal'` are parsed, the first two into [`Expr::Named`] with the
 //!   names [`SYMMETRIC`] and [`VARIADIC`], which nothing else makes.
 
 use std::any::TypeId;
+use std::cell::Cell;
 
 use sqlparser::ast::{
     BinaryOperator, DataType, Expr, Ident, ObjectName, TypedString, UnaryOperator,
@@ -19,14 +21,40 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, Word};
 
+use super::limits::separates_expressions;
+use crate::types::context::Cancel;
+
 /// The name of the wrapper around the first bound of a `BETWEEN SYMMETRIC`.
 pub(crate) const SYMMETRIC: &str = "between symmetric";
 /// The name of the wrapper around an argument given as `VARIADIC`.
 pub(crate) const VARIADIC: &str = "variadic argument";
 
 /// PostgreSQL 15's dialect, and ours.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct RotabaseDialect;
+#[derive(Debug, Default)]
+pub(crate) struct RotabaseDialect {
+    /// How many more operands and operators the parser may read, counting those that it reads again after backtracking.
+    steps_left: Cell<usize>,
+    cancel: Option<Cancel>,
+}
+
+impl RotabaseDialect {
+    /// A dialect for one run of the parser. The default one is for the tokenizer and allows no step.
+    pub(crate) fn limited(steps: usize, cancel: Option<Cancel>) -> Self {
+        Self { steps_left: Cell::new(steps), cancel }
+    }
+
+    /// Whether the parser was stopped. Its result is then meaningless, since it may have taken the stop for a mismatch.
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.steps_left.get() == 0
+    }
+
+    /// Counts one step. The error is the one kind that `sqlparser` does not backtrack from.
+    fn step(&self) -> Result<(), ParserError> {
+        let is_cancelled = self.cancel.as_ref().is_some_and(|cancel| cancel.check().is_err());
+        self.steps_left.set(if is_cancelled { 0 } else { self.steps_left.get().saturating_sub(1) });
+        if self.has_stopped() { Err(ParserError::RecursionLimitExceeded) } else { Ok(()) }
+    }
+}
 
 const POSTGRES: PostgreSqlDialect = PostgreSqlDialect {};
 /// Binds tighter than `COLLATE`: what stands after an unary sign.
@@ -148,7 +176,15 @@ impl Dialect for RotabaseDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
+        if let Err(error) = self.step() {
+            return Some(Err(error));
+        }
         match &parser.peek_token_ref().token {
+            Token::Word(word)
+                if separates_expressions(word.keyword) || word.keyword == Keyword::END =>
+            {
+                Some(parser.expected_ref("an expression", parser.peek_token_ref()))
+            }
             Token::Minus | Token::Plus => Some(parse_sign(parser)),
             Token::Tilde => Some(parse_unary(parser, UnaryOperator::BitwiseNot)),
             Token::AtSign => Some(parse_unary(parser, UnaryOperator::PGAbs)),
@@ -185,6 +221,9 @@ impl Dialect for RotabaseDialect {
         expr: &Expr,
         precedence: u8,
     ) -> Option<Result<Expr, ParserError>> {
+        if let Err(error) = self.step() {
+            return Some(Err(error));
+        }
         match &parser.peek_token_ref().token {
             Token::Word(word) if word.keyword == Keyword::AND => {
                 Some(parse_chain(parser, expr, Keyword::AND, &BinaryOperator::And, precedence))

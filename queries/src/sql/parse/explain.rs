@@ -26,7 +26,7 @@ pub(crate) fn explain(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     }
     let mut source = source.clone();
     source.range.start = start;
-    let inner = TokenCursor::new(cursor.rest(), cursor.positions());
+    let inner = cursor.over(cursor.rest());
     Ok(Node::Explain(options, Box::new(parse_statement(inner, &source)?)))
 }
 

@@ -1,30 +1,26 @@
-//! From text to tokens, with everything that depends on single tokens done once: limits, case folding of names,
-//! strings continued on the next line.
-//!
-//! The limits stand before anything recursive: the length of the text, how deep brackets nest, and how many operators
-//! follow each other at one level. The parser, the binder and the evaluator recurse no deeper than these allow.
+//! From text to tokens, with everything that depends on single tokens done once: the [limits](super::limits), case
+//! folding of names, and strings continued on the next line.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{
-    Span, Token, TokenWithSpan, Tokenizer, TokenizerError, Whitespace, Word,
+    Location, Span, Token, TokenWithSpan, TokenizerError, Whitespace, Word,
 };
 
-use super::dialect::RotabaseDialect;
+use super::limits::TokenLimits;
 use super::position::Positions;
+use super::tokenize::each_token;
+use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError, SqlState};
 
 /// The bytes that a message with statements may have.
 pub const STATEMENT_BYTES_MAX: usize = 16 << 20;
-/// How deep parentheses, brackets and `CASE` may nest.
-pub const NESTING_MAX: usize = 128;
-/// How many operators may follow each other at one level; `AND` and `OR` do not count.
-pub const OPERATOR_CHAIN_MAX: usize = 1000;
-/// How many joins, and how many set operations, may follow each other at one level.
-pub const JOIN_CHAIN_MAX: usize = 1000;
 /// The bytes of a name that count; the rest is cut off.
 pub const NAME_BYTES_MAX: usize = 63;
+
+/// The most bytes of a text for whose tokens memory is reserved in advance. A longer text may be a single string.
+const EXPECTED_BYTES_MAX: usize = 64 << 10;
 
 /// Tokens without spaces and comments.
 #[derive(Debug)]
@@ -33,30 +29,39 @@ pub(crate) struct Lexed {
     pub(crate) positions: Arc<Positions>,
 }
 
-/// Splits a text into tokens and checks the limits.
-pub(crate) fn lex(text: &Arc<str>) -> Result<Lexed> {
+/// Fails for a text that is too long. Call it before copying the text.
+pub(crate) fn check_length(text: &str, budget: &PlanningBudget) -> Result<()> {
     if text.len() > STATEMENT_BYTES_MAX {
         return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "statement is too long")
             .with_detail(format!("A statement may have {STATEMENT_BYTES_MAX} bytes."))
             .with_hint("Load large amounts of data with COPY."));
     }
-    let positions = Arc::new(Positions::new(text));
-    let mut raw = Vec::with_capacity(text.len() / 4);
-    Tokenizer::new(&RotabaseDialect, text)
-        .tokenize_with_location_into_buf(&mut raw)
-        .map_err(|error| unterminated(&error, &raw, &positions))?;
-    let tokens = fold(raw, &positions)?;
-    check_limits(&tokens, &positions)?;
-    Ok(Lexed { tokens, positions })
+    budget.note_work(text.len());
+    budget.check_interrupt()
 }
 
-/// PostgreSQL's words for a token that does not end.
-fn unterminated(
-    error: &TokenizerError,
-    before: &[TokenWithSpan],
-    positions: &Positions,
-) -> SqlError {
-    let start = before.last().map_or(0, |token| positions.byte(token.span.end));
+/// Splits a text into tokens and checks the limits.
+pub(crate) fn lex(text: &Arc<str>, budget: &PlanningBudget) -> Result<Lexed> {
+    let positions = Arc::new(Positions::new(text));
+    let tokens = Vec::with_capacity(text.len().min(EXPECTED_BYTES_MAX) / 4);
+    let mut lexer = Lexer { tokens, limits: TokenLimits::default(), after_newline: false };
+    let mut end = Location::new(1, 1);
+    let failed = each_token(text, |token| {
+        end = token.span.end;
+        match budget.check_interrupt().and_then(|()| lexer.take(token, &positions)) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => ControlFlow::Break(error),
+        }
+    });
+    match failed.map_err(|error| unterminated(&error, end, &positions))? {
+        Some(error) => Err(error),
+        None => Ok(Lexed { tokens: lexer.tokens, positions }),
+    }
+}
+
+/// PostgreSQL's words for a token that does not end. The previous token ends at `after`.
+fn unterminated(error: &TokenizerError, after: Location, positions: &Positions) -> SqlError {
+    let start = positions.byte(after);
     let rest = &positions.text()[start..];
     let trimmed = rest.trim_start();
     let start = start + (rest.len() - trimmed.len());
@@ -75,32 +80,39 @@ fn unterminated(
         .at(Some(positions.character_of_byte(start)))
 }
 
-/// Drops spaces and comments, folds names and joins strings that are continued on another line.
-fn fold(raw: Vec<TokenWithSpan>, positions: &Positions) -> Result<Vec<TokenWithSpan>> {
-    let mut tokens: Vec<TokenWithSpan> = Vec::with_capacity(raw.len());
-    let mut newline = false;
-    for mut token in raw {
+/// The tokens so far.
+struct Lexer {
+    tokens: Vec<TokenWithSpan>,
+    limits: TokenLimits,
+    after_newline: bool,
+}
+
+impl Lexer {
+    /// Drops spaces and comments, folds names and joins strings that are continued on another line.
+    fn take(&mut self, mut token: TokenWithSpan, positions: &Positions) -> Result<()> {
         match &mut token.token {
             Token::Whitespace(space) => {
-                newline |=
+                self.after_newline |=
                     matches!(space, Whitespace::Newline | Whitespace::SingleLineComment { .. });
-                continue;
+                return Ok(());
             }
             Token::Word(word) => fold_word(word, token.span, positions)?,
-            Token::SingleQuotedString(more) if newline => {
+            Token::SingleQuotedString(more) if self.after_newline => {
                 if let Some(TokenWithSpan { token: Token::SingleQuotedString(string), .. }) =
-                    tokens.last_mut()
+                    self.tokens.last_mut()
                 {
                     string.push_str(more);
-                    continue;
+                    return Ok(());
                 }
             }
             _ => {}
         }
-        newline = false;
-        tokens.push(token);
+        self.after_newline = false;
+        let counted = self.limits.count(&token.token);
+        counted.map_err(|error| error.at(positions.character(token.span.start)))?;
+        self.tokens.push(token);
+        Ok(())
     }
-    Ok(tokens)
 }
 
 fn fold_word(word: &mut Word, span: Span, positions: &Positions) -> Result<()> {
@@ -117,100 +129,4 @@ fn fold_word(word: &mut Word, span: Span, positions: &Positions) -> Result<()> {
         word.value.truncate(end);
     }
     Ok(())
-}
-
-/// What is counted at one level of nesting.
-#[derive(Clone, Copy, Default)]
-struct Level {
-    operators: usize,
-    joins: usize,
-    set_operations: usize,
-}
-
-fn check_limits(tokens: &[TokenWithSpan], positions: &Positions) -> Result<()> {
-    let mut levels = vec![Level::default()];
-    for token in tokens {
-        match &token.token {
-            Token::LParen | Token::LBracket => levels.push(Level::default()),
-            Token::RParen | Token::RBracket => close(&mut levels),
-            Token::Comma => top(&mut levels).operators = 0,
-            Token::SemiColon => {
-                levels.clear();
-                levels.push(Level::default());
-            }
-            Token::Word(word) => count_word(word, &mut levels),
-            Token::Number(..)
-            | Token::SingleQuotedString(_)
-            | Token::Placeholder(_)
-            | Token::Period
-            | Token::EscapedStringLiteral(_)
-            | Token::DollarQuotedString(_) => {}
-            _ => top(&mut levels).operators += 1,
-        }
-        let level = *top(&mut levels);
-        let detail = if levels.len() > NESTING_MAX {
-            format!("Parentheses, brackets and CASE may nest {NESTING_MAX} deep.")
-        } else if level.operators > OPERATOR_CHAIN_MAX {
-            format!("An expression may chain {OPERATOR_CHAIN_MAX} operators.")
-        } else if level.joins > JOIN_CHAIN_MAX || level.set_operations > JOIN_CHAIN_MAX {
-            format!("A query may chain {JOIN_CHAIN_MAX} joins or set operations.")
-        } else {
-            continue;
-        };
-        return Err(too_complex(detail).at(positions.character(token.span.start)));
-    }
-    Ok(())
-}
-
-fn top(levels: &mut Vec<Level>) -> &mut Level {
-    if levels.is_empty() {
-        levels.push(Level::default());
-    }
-    levels.last_mut().expect("one was just pushed")
-}
-
-fn close(levels: &mut Vec<Level>) {
-    levels.pop();
-    // What is in brackets is one operand, and a call or a subscript is one step more.
-    top(levels).operators += 1;
-}
-
-fn count_word(word: &Word, levels: &mut Vec<Level>) {
-    match word.keyword {
-        Keyword::CASE => levels.push(Level::default()),
-        Keyword::END => close(levels),
-        Keyword::JOIN => top(levels).joins += 1,
-        Keyword::UNION | Keyword::INTERSECT | Keyword::EXCEPT => {
-            let level = top(levels);
-            level.set_operations += 1;
-            level.operators = 0;
-        }
-        Keyword::NOT
-        | Keyword::IS
-        | Keyword::LIKE
-        | Keyword::ILIKE
-        | Keyword::SIMILAR
-        | Keyword::BETWEEN
-        | Keyword::IN
-        | Keyword::AT
-        | Keyword::COLLATE
-        | Keyword::OPERATOR
-        | Keyword::OVERLAPS => top(levels).operators += 1,
-        Keyword::AND
-        | Keyword::OR
-        | Keyword::SELECT
-        | Keyword::FROM
-        | Keyword::WHERE
-        | Keyword::ON
-        | Keyword::WHEN
-        | Keyword::THEN
-        | Keyword::ELSE
-        | Keyword::VALUES => top(levels).operators = 0,
-        _ => {}
-    }
-}
-
-/// The statement needs more depth than it may have.
-pub(crate) fn too_complex(detail: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded").with_detail(detail)
 }

@@ -13,6 +13,7 @@ mod explain;
 mod grammar;
 mod keyword;
 pub(crate) mod lex;
+pub(crate) mod limits;
 mod lock;
 mod names;
 pub(crate) mod position;
@@ -20,6 +21,7 @@ pub(crate) mod rewrite;
 mod role;
 mod setting;
 pub(crate) mod token_cursor;
+pub(crate) mod tokenize;
 mod transaction;
 mod truncate;
 mod unsupported;
@@ -32,11 +34,13 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::statement::{Node, Source, Statement};
+use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError};
 use clauses::rewrite_clauses;
 use dialect::RotabaseDialect;
 use grammar::check;
-use lex::{lex, too_complex};
+use lex::{check_length, lex};
+use limits::too_complex;
 use names::names;
 use position::Positions;
 use rewrite::rewrite;
@@ -45,19 +49,31 @@ use token_cursor::{TokenCursor, syntax_error_at, syntax_error_at_end};
 /// How deep the grammar may recurse; a level of parentheses takes one to three steps.
 const RECURSION_MAX: usize = 400;
 
+/// The parser steps that a statement may take: this many for each token, plus [`SPARE_STEPS`]. Without backtracking a token
+/// takes at most one. `sqlparser` reads `position(x, y)` twice, first as `POSITION(x IN y)`. Nesting doubles that.
+const STEPS_PER_TOKEN: usize = 4;
+const SPARE_STEPS: usize = 50_000;
+
 /// Parses a text into its statements. An error anywhere is an error of the whole, as in PostgreSQL.
 ///
 /// Empty statements are left out; a text without any gives one empty statement.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
+    parse_within(text, &PlanningBudget::default())
+}
+
+/// Like [`parse`], with the caller's budget.
+pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement>> {
+    check_length(text, budget)?;
     let text: Arc<str> = Arc::from(text);
-    let lexed = lex(&text)?;
+    let lexed = lex(&text, budget)?;
     let mut statements = Vec::new();
     for tokens in lexed.tokens.split(|token| token.token == Token::SemiColon) {
         let (Some(first), Some(last)) = (tokens.first(), tokens.last()) else { continue };
         let range = lexed.positions.byte(first.span.start)..lexed.positions.byte(last.span.end);
         let source =
             Source { text: Arc::clone(&text), range, positions: Arc::clone(&lexed.positions) };
-        let node = parse_statement(TokenCursor::new(tokens, &lexed.positions), &source)
+        budget.check_interrupt()?;
+        let node = parse_statement(TokenCursor::new(tokens, &lexed.positions, budget), &source)
             .map_err(|error| unsupported::reclassify(error, tokens, &lexed.positions))?;
         statements.push(Statement { node, source });
     }
@@ -127,7 +143,7 @@ fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
 /// Parses a query, an INSERT, an UPDATE or a DELETE.
 pub(crate) fn parse_tree(cursor: &TokenCursor<'_>) -> Result<Node> {
     let tokens = prepared(cursor)?;
-    with_parser(tokens, cursor.positions(), |parser| {
+    with_parser(tokens, cursor, |parser| {
         Ok(match parser.parse_statement()? {
             ast::Statement::Query(query) => Some(Node::Query(query)),
             ast::Statement::Insert(insert) => Some(Node::Insert(Box::new(insert))),
@@ -142,7 +158,7 @@ pub(crate) fn parse_tree(cursor: &TokenCursor<'_>) -> Result<Node> {
 /// Checks the remaining tokens and rewrites them for `sqlparser`.
 fn prepared(cursor: &TokenCursor<'_>) -> Result<Vec<TokenWithSpan>> {
     let positions = cursor.positions();
-    let tokens = rewrite_clauses(cursor.rest(), positions)?;
+    let tokens = rewrite_clauses(cursor)?;
     let names = names(&tokens, positions)?;
     check(&tokens, &names, positions)?;
     rewrite(&tokens, &names, positions)
@@ -156,37 +172,42 @@ pub(crate) fn parse_query(cursor: &TokenCursor<'_>) -> Result<Box<ast::Query>> {
         _ => return Err(cursor.error()),
     }
     let tokens = prepared(cursor)?;
-    with_parser(tokens, cursor.positions(), |parser: &mut Parser<'_>| parser.parse_query())
+    with_parser(tokens, cursor, |parser: &mut Parser<'_>| parser.parse_query())
 }
 
-/// Parses expressions between commas.
-pub(crate) fn parse_expressions(
-    tokens: &[TokenWithSpan],
-    positions: &Arc<Positions>,
-) -> Result<Vec<ast::Expr>> {
-    let tokens = rewrite_clauses(tokens, positions)?;
+/// Parses all of the cursor's tokens as expressions between commas.
+pub(crate) fn parse_expressions(cursor: &TokenCursor<'_>) -> Result<Vec<ast::Expr>> {
+    let (tokens, positions) = (rewrite_clauses(cursor)?, cursor.positions());
     let tokens = rewrite(&tokens, &names(&tokens, positions)?, positions)?;
-    with_parser(tokens, positions, |parser| parser.parse_comma_separated(Parser::parse_expr))
+    with_parser(tokens, cursor, |parser| parser.parse_comma_separated(Parser::parse_expr))
 }
 
-/// Parses a type.
-pub(crate) fn parse_type(
-    tokens: &[TokenWithSpan],
-    positions: &Arc<Positions>,
-) -> Result<ast::DataType> {
-    with_parser(tokens.to_vec(), positions, |parser: &mut Parser<'_>| parser.parse_data_type())
+/// Parses all of the cursor's tokens as a type.
+pub(crate) fn parse_type(cursor: &TokenCursor<'_>) -> Result<ast::DataType> {
+    with_parser(cursor.rest().to_vec(), cursor, |parser: &mut Parser<'_>| parser.parse_data_type())
 }
 
-/// Runs a parser over all of the tokens.
+/// Runs a parser over all of the tokens, which are the rewritten tokens of the cursor.
 fn with_parser<T>(
     tokens: Vec<TokenWithSpan>,
-    positions: &Arc<Positions>,
+    cursor: &TokenCursor<'_>,
     parse: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
 ) -> Result<T> {
-    let mut parser = Parser::new(&RotabaseDialect)
+    let (positions, budget) = (cursor.positions(), cursor.budget());
+    let steps = budget.cap_work(tokens.len() * STEPS_PER_TOKEN + SPARE_STEPS);
+    let dialect = RotabaseDialect::limited(steps, budget.cancel());
+    let mut parser = Parser::new(&dialect)
         .with_recursion_limit(RECURSION_MAX)
         .with_tokens_with_locations(tokens);
-    let parsed = parse(&mut parser).map_err(|error| parser_error(&error, &parser, positions))?;
+    let parsed = parse(&mut parser);
+    if dialect.has_stopped() {
+        budget.note_work(steps);
+        budget.check_interrupt()?;
+        return Err(too_complex(
+            "The statement nests too many constructs that the parser has to read twice.",
+        ));
+    }
+    let parsed = parsed.map_err(|error| parser_error(&error, &parser, positions))?;
     match parser.peek_token_ref() {
         TokenWithSpan { token: Token::EOF, .. } => Ok(parsed),
         token => Err(syntax_error_at(token, positions)),

@@ -5,12 +5,17 @@ use std::sync::Arc;
 
 use sqlparser::tokenizer::{Location, Span};
 
+/// The distance, in characters, between two entries of [`Positions::checkpoints`].
+const CHECKPOINT_CHARACTERS: usize = 64;
+
 /// The lines of a text.
 #[derive(Debug)]
 pub(crate) struct Positions {
     text: Arc<str>,
     /// Byte and character at which each line starts.
     lines: Vec<(usize, usize)>,
+    /// The byte offsets of evenly spaced characters, so that no lookup scans a whole line. Empty for ASCII.
+    checkpoints: Vec<usize>,
     ascii: bool,
 }
 
@@ -25,7 +30,9 @@ impl Positions {
             start = end + 1;
             lines.push((start, characters));
         }
-        Self { text: Arc::clone(text), lines, ascii }
+        let offsets = text.char_indices().step_by(CHECKPOINT_CHARACTERS).map(|(byte, _)| byte);
+        let checkpoints = if ascii { Vec::new() } else { offsets.collect() };
+        Self { text: Arc::clone(text), lines, checkpoints, ascii }
     }
 
     pub(crate) fn text(&self) -> &str {
@@ -43,15 +50,19 @@ impl Positions {
     /// The place as a byte; the end of the text for a place behind it.
     pub(crate) fn byte(&self, location: Location) -> usize {
         let line = usize::try_from(location.line).ok().and_then(|line| line.checked_sub(1));
-        let Some((start, _)) = line.and_then(|line| self.lines.get(line)) else {
+        let Some((start, characters)) = line.and_then(|line| self.lines.get(line)) else {
             return self.text.len();
         };
         let column = usize::try_from(location.column).unwrap_or(1).saturating_sub(1);
         if self.ascii {
             return (start + column).min(self.text.len());
         }
-        let rest = &self.text[*start..];
-        rest.char_indices().nth(column).map_or(self.text.len(), |(byte, _)| start + byte)
+        let character = characters + column;
+        let Some(start) = self.checkpoints.get(character / CHECKPOINT_CHARACTERS) else {
+            return self.text.len();
+        };
+        let found = self.text[*start..].char_indices().nth(character % CHECKPOINT_CHARACTERS);
+        found.map_or(self.text.len(), |(byte, _)| start + byte)
     }
 
     /// The text of a token.

@@ -6,6 +6,7 @@ use sqlparser::ast::{Ident, ObjectName};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::position::Positions;
+use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError, SqlState};
 
 /// A place in a statement's tokens.
@@ -14,11 +15,25 @@ pub(crate) struct TokenCursor<'a> {
     tokens: &'a [TokenWithSpan],
     at: usize,
     positions: &'a Arc<Positions>,
+    budget: &'a PlanningBudget,
 }
 
 impl<'a> TokenCursor<'a> {
-    pub(crate) fn new(tokens: &'a [TokenWithSpan], positions: &'a Arc<Positions>) -> Self {
-        Self { tokens, at: 0, positions }
+    pub(crate) fn new(
+        tokens: &'a [TokenWithSpan],
+        positions: &'a Arc<Positions>,
+        budget: &'a PlanningBudget,
+    ) -> Self {
+        Self { tokens, at: 0, positions, budget }
+    }
+
+    /// A cursor over other tokens of the same text.
+    pub(crate) fn over(&self, tokens: &'a [TokenWithSpan]) -> Self {
+        Self { tokens, at: 0, ..*self }
+    }
+
+    pub(crate) fn budget(&self) -> &'a PlanningBudget {
+        self.budget
     }
 
     pub(crate) fn positions(&self) -> &'a Arc<Positions> {

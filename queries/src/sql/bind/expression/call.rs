@@ -7,6 +7,7 @@ use sqlparser::ast::{
     FunctionArgumentClause, FunctionArguments, ObjectNamePart,
 };
 
+use super::operands::SharedOperands;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::{column_at, is_repeatable, uses_row};
 use crate::plan::walk::visit;
@@ -183,10 +184,16 @@ impl Binder<'_> {
         } else {
             self.decided(bound, Some(left_ast))?
         };
+        let mut operands = SharedOperands::default();
+        let left = operands.share(left);
         let equal = self.operator("=", left.clone(), left_ast, right, right_ast)?;
         let ty = left.ty();
         let null = Expr::Literal(Datum::Null, ty);
-        Ok(Expr::Case { branches: vec![(equal, null)], otherwise: Box::new(left), ty })
+        Ok(operands.around(Expr::Case {
+            branches: vec![(equal, null)],
+            otherwise: Box::new(left),
+            ty,
+        }))
     }
 
     fn bind_grouping(&mut self, arguments: &[&Ast], position: Option<usize>) -> Result<Expr> {

@@ -3,7 +3,7 @@
 use sqlparser::ast;
 
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::{Call, Expr};
+use crate::plan::{Call, Expr, size};
 use crate::sql::bind::binder::Binder;
 use crate::sql::bind::meant::with_name_hint;
 use crate::types::datetime::interval;
@@ -142,13 +142,21 @@ impl Binder<'_> {
     }
 
     /// Where the first branch stands that does not fit those before it.
-    fn mismatch_place(&self, types: &[PgType], origins: &[&ast::Expr]) -> Option<usize> {
-        let unfit = (1..=types.len()).find(|count| common_type(&types[..*count], "").is_err())?;
-        self.text.at_expr(origins.get(unfit - 1)?)
+    pub(crate) fn mismatch_place(&self, types: &[PgType], origins: &[&ast::Expr]) -> Option<usize> {
+        let mut distinct = Vec::new();
+        let unfit = types.iter().position(|ty| {
+            !distinct.contains(ty) && {
+                distinct.push(*ty);
+                common_type(&distinct, "").is_err()
+            }
+        })?;
+        self.text.at_expr(origins.get(unfit)?)
     }
 
-    /// A copy of an operand for another use of it: a parameter that has got a type since has it in the copy.
+    /// A copy of an operand for another use of it: a parameter that has got a type since has it in the copy. The copy
+    /// counts against the budget. Share the operand first ([`super::operands`]), so that it is evaluated once.
     pub(crate) fn again(&self, operand: &Expr) -> Expr {
+        self.budget.count(size::of_expression(operand));
         match operand {
             Expr::Parameter(place, PgType::Unknown) => {
                 Expr::Parameter(*place, self.parameters.known(*place))
@@ -257,6 +265,7 @@ pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
         Expr::Literal(_, ty)
         | Expr::Parameter(_, ty)
         | Expr::Column(_, ty)
+        | Expr::Operand(_, ty)
         | Expr::Outer { ty, .. }
         | Expr::Case { ty, .. }
         | Expr::Coalesce(_, ty)
@@ -266,6 +275,9 @@ pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
         | Expr::Slice { ty, .. }
         | Expr::Field { ty, .. } => *ty = to,
         Expr::Call(call) => call.ty = to,
+        Expr::Let { body, .. } => {
+            **body = retype(std::mem::replace(body, Expr::Literal(Datum::Null, to)), to);
+        }
         Expr::Subquery(subquery) => subquery.ty = to,
         _ => {}
     }

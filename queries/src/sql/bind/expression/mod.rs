@@ -6,6 +6,7 @@ mod coerce;
 pub(crate) mod data_type;
 mod literal;
 pub(crate) mod named_argument;
+mod operands;
 mod operator;
 mod predicate;
 pub(crate) mod record;
@@ -23,10 +24,12 @@ use crate::plan::{Expr, SubqueryKind};
 use crate::sql::parse::dialect::{SYMMETRIC, VARIADIC};
 use crate::types::functions::common_type;
 use crate::types::{Datum, PgType};
+use operands::SharedOperands;
 
 impl Binder<'_> {
     /// Binds an expression over the innermost row in sight.
     pub(crate) fn bind_expr(&mut self, expr: &Ast) -> Result<Expr> {
+        self.budget.charge(1)?;
         match expr {
             Ast::Nested(inner) => self.bind_expr(inner),
             Ast::Identifier(ident) => match self.bind_bare_word(ident)? {
@@ -173,10 +176,11 @@ impl Binder<'_> {
         otherwise: Option<&Ast>,
     ) -> Result<Expr> {
         let before = self.scopes.level().no_sets.replace("CASE");
+        let mut operands = SharedOperands::default();
         let subject = match operand {
             Some(operand) => {
                 let bound = self.bind_expr(operand)?;
-                Some((self.decided(bound, Some(operand))?, operand))
+                Some((operands.share_fields(self.decided(bound, Some(operand))?), operand))
             }
             None => None,
         };
@@ -187,7 +191,7 @@ impl Binder<'_> {
                     let value = self.bind_expr(&when.condition)?;
                     let test = self.binary(
                         &BinaryOperator::Eq,
-                        subject.clone(),
+                        self.again(subject),
                         origin,
                         value,
                         &when.condition,
@@ -212,16 +216,14 @@ impl Binder<'_> {
             0,
             otherwise.unwrap_or_else(|| conditions.first().map_or(origins[0], |it| &it.result)),
         );
-        let ty = common_type(&types, "CASE").map_err(|error| {
-            let unfit = (1..=types.len()).find(|count| common_type(&types[..*count], "").is_err());
-            error.at(unfit.and_then(|count| self.text.at_expr(all_origins[count - 1])))
-        })?;
+        let ty = common_type(&types, "CASE")
+            .map_err(|error| error.at(self.mismatch_place(&types, &all_origins)))?;
         let mut branches = Vec::with_capacity(tests.len());
         for ((test, result), origin) in tests.into_iter().zip(results).zip(origins) {
             branches.push((test, self.coerce(result, ty, Some(origin))?));
         }
         let otherwise = Box::new(self.coerce(last, ty, otherwise)?);
-        Ok(Expr::Case { branches, otherwise, ty })
+        Ok(operands.around(Expr::Case { branches, otherwise, ty }))
     }
 
     /// `x::type`, `CAST(x AS type)`, `type 'literal'`.
@@ -451,11 +453,8 @@ impl Binder<'_> {
             }
             None => {
                 let types: Vec<PgType> = elements.iter().map(Expr::ty).collect();
-                common_type(&types, "ARRAY").map_err(|error| {
-                    let unfit =
-                        (1..=types.len()).find(|count| common_type(&types[..*count], "").is_err());
-                    error.at(unfit.and_then(|count| self.text.at_expr(origins[count - 1])))
-                })?
+                common_type(&types, "ARRAY")
+                    .map_err(|error| error.at(self.mismatch_place(&types, &origins)))?
             }
         };
         let mut converted = Vec::with_capacity(elements.len());

@@ -2,11 +2,12 @@
 
 use sqlparser::ast::{BinaryOperator, Expr as Ast};
 
+use super::operands::SharedOperands;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Call, Expr};
 use crate::sql::bind::binder::{Binder, unsupported};
+use crate::types::PgType;
 use crate::types::functions::{ScalarFunction, common_type, resolve_operator};
-use crate::types::{Datum, PgType};
 
 /// The name in `pg_operator` of an operator that is written between its operands.
 pub(crate) fn operator_name(op: &BinaryOperator) -> Option<String> {
@@ -194,21 +195,24 @@ impl Binder<'_> {
                 _ => Expr::Or(fields),
             });
         }
-        // From the last field on: strictly before, or equal and what follows decides.
+        // The first pair of fields that is not equal decides, or else the last pair. A flat CASE keeps the depth of the
+        // expression independent of the width of the rows.
         let strict = if name.starts_with('<') { "<" } else { ">" };
-        let mut decided: Option<Expr> = None;
-        for (n, pair) in pairs.into_iter().enumerate().rev() {
-            decided = Some(match decided {
-                None => each(self, name, n, pair)?,
-                Some(rest) => {
-                    let before = each(self, strict, n, pair.clone())?;
-                    let pair = (self.again(&pair.0), self.again(&pair.1));
-                    let equal = each(self, "=", n, pair)?;
-                    Expr::Or(vec![before, Expr::And(vec![equal, rest])])
-                }
-            });
+        let (mut operands, mut branches, last) =
+            (SharedOperands::default(), vec![], pairs.len() - 1);
+        for (n, (left, right)) in pairs.into_iter().enumerate() {
+            let pair = (operands.share_fields(left), operands.share_fields(right));
+            if n == last {
+                let otherwise = each(self, name, n, pair)?;
+                return Ok(operands.around(first_decisive(branches, otherwise)));
+            }
+            let decision = each(self, strict, n, pair.clone())?;
+            let pair = (self.again(&pair.0), self.again(&pair.1));
+            let input = Box::new(each(self, "=", n, pair)?);
+            branches.push((Expr::IsBool { input, value: true, negated: true }, decision));
+            self.budget.charge(2)?;
         }
-        Ok(decided.unwrap_or(Expr::Literal(Datum::Null, PgType::Bool)))
+        Err(SqlError::internal("a row comparison has no last field"))
     }
 
     /// `(start, end) OVERLAPS (start, end)`.
@@ -234,10 +238,8 @@ impl Binder<'_> {
                 );
             }
         }
-        let origins: Vec<Ast> =
-            [left_ast, right_ast].iter().flat_map(|ast| parts(ast, 2)).cloned().collect();
+        let origins = [parts(left_ast, 2), parts(right_ast, 2)].concat();
         let arguments = left.into_iter().chain(right).collect();
-        let origins: Vec<&Ast> = origins.iter().collect();
         self.call_scalar(
             Some("pg_catalog"),
             "overlaps",
@@ -246,6 +248,14 @@ impl Binder<'_> {
             self.text.at_expr(left_ast),
         )
     }
+}
+
+/// A boolean `CASE`, or only its last result if it has no branches.
+fn first_decisive(branches: Vec<(Expr, Expr)>, otherwise: Expr) -> Expr {
+    if branches.is_empty() {
+        return otherwise;
+    }
+    Expr::Case { branches, otherwise: Box::new(otherwise), ty: PgType::Bool }
 }
 
 fn is_comparison(name: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast};
 
+use super::operands::SharedOperands;
 use super::operator::operator_name;
 use super::{negate_if, strip};
 use crate::error::{Result, SqlError, SqlState};
@@ -94,18 +95,8 @@ impl Binder<'_> {
             return Ok(negate_if(bound, negated));
         }
         let input = self.bind_expr(input_ast)?;
-        if let Expr::Row(fields) = &input {
-            let mut matches = Vec::with_capacity(list.len());
-            for item in list {
-                let Expr::Row(row) = self.bind_expr(item)? else {
-                    return Err(syntax("unequal number of entries in row expressions")
-                        .at(self.text.at_expr(item)));
-                };
-                let fields = fields.iter().map(|field| self.again(field)).collect();
-                matches.push(self.compare_rows("=", fields, input_ast, row, item)?);
-            }
-            let any = if matches.len() == 1 { matches.remove(0) } else { Expr::Or(matches) };
-            return Ok(negate_if(any, negated));
+        if let Expr::Row(fields) = input {
+            return Ok(negate_if(self.bind_in_rows(fields, input_ast, list)?, negated));
         }
         let mut items = Vec::with_capacity(list.len());
         for item in list {
@@ -119,7 +110,7 @@ impl Binder<'_> {
         let types: Vec<PgType> =
             std::iter::once(input.ty()).chain(items.iter().map(Expr::ty)).collect();
         let Ok(ty) = common_type(&types, "IN") else {
-            return self.bind_in_mixed_list(&input, input_ast, items, list, negated);
+            return self.bind_in_mixed_list(input, input_ast, items, list, negated);
         };
         self.comparison_of("=", ty, input_ast)?;
         let input = self.coerce(input, ty, Some(input_ast))?;
@@ -131,10 +122,33 @@ impl Binder<'_> {
         Ok(Expr::InList { input: Box::new(input), items: converted, negated })
     }
 
+    /// `(a, b) IN ((..), (..))`.
+    fn bind_in_rows(
+        &mut self,
+        mut fields: Vec<Expr>,
+        input_ast: &Ast,
+        list: &[Ast],
+    ) -> Result<Expr> {
+        let mut operands = SharedOperands::default();
+        if list.len() > 1 {
+            fields = fields.into_iter().map(|field| operands.share_fields(field)).collect();
+        }
+        let mut matches = Vec::with_capacity(list.len());
+        for item in list {
+            let Expr::Row(row) = self.bind_expr(item)? else {
+                return Err(syntax("unequal number of entries in row expressions")
+                    .at(self.text.at_expr(item)));
+            };
+            let fields = fields.iter().map(|field| self.again(field)).collect();
+            matches.push(self.compare_rows("=", fields, input_ast, row, item)?);
+        }
+        Ok(operands.around(if matches.len() == 1 { matches.remove(0) } else { Expr::Or(matches) }))
+    }
+
     /// Items without a common type are compared one by one.
     fn bind_in_mixed_list(
         &mut self,
-        input: &Expr,
+        input: Expr,
         input_ast: &Ast,
         items: Vec<Expr>,
         list: &[Ast],
@@ -142,11 +156,14 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let name = if negated { "<>" } else { "=" };
         let mut comparisons = Vec::with_capacity(items.len());
+        let mut operands = SharedOperands::default();
+        let input = operands.share(input);
         for (item, origin) in items.into_iter().zip(list) {
-            let input = self.again(input);
+            self.budget.charge(1)?;
+            let input = self.again(&input);
             comparisons.push(self.operator(name, input, input_ast, item, origin)?);
         }
-        Ok(if negated { Expr::And(comparisons) } else { Expr::Or(comparisons) })
+        Ok(operands.around(if negated { Expr::And(comparisons) } else { Expr::Or(comparisons) }))
     }
 
     fn bind_between(
@@ -160,9 +177,12 @@ impl Binder<'_> {
             Ast::Named { expr, name } if name.value == SYMMETRIC => (true, expr.as_ref()),
             other => (false, other),
         };
-        let input = self.bind_expr(input_ast)?;
-        let low = self.bind_expr(low_ast)?;
-        let high = self.bind_expr(high_ast)?;
+        let mut operands = SharedOperands::default();
+        let input = operands.share_unless_small(self.bind_expr(input_ast)?);
+        let (mut low, mut high) = (self.bind_expr(low_ast)?, self.bind_expr(high_ast)?);
+        if symmetric {
+            (low, high) = (operands.share_unless_small(low), operands.share_unless_small(high));
+        }
         let mut between = |low: &Expr, low_ast: &Ast, high: &Expr, high_ast: &Ast| {
             let (value, bound) = (self.again(&input), self.again(low));
             let above = self.binary(&BinaryOperator::GtEq, value, input_ast, bound, low_ast)?;
@@ -175,7 +195,7 @@ impl Binder<'_> {
             let turned = between(&high, high_ast, &low, low_ast)?;
             bound = Expr::Or(vec![bound, turned]);
         }
-        Ok(negate_if(bound, negated))
+        Ok(negate_if(operands.around(bound), negated))
     }
 
     fn bind_like(
@@ -311,17 +331,19 @@ impl Binder<'_> {
             one => vec![one],
         };
         let (mut plan, correlated) = self.bind_subplan(query)?;
-        let at = self.at_binary(name, left_ast);
+        let at = || self.at_binary(name, left_ast);
         if left.len() != plan.columns.len() {
             let message = if left.len() < plan.columns.len() {
                 "subquery has too many columns"
             } else {
                 "subquery has too few columns"
             };
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(at));
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(at()));
         }
         if left.len() > 1 && !matches!(name, "=" | "<>") {
-            return Err(unsupported("a comparison of rows with a subquery by this operator").at(at));
+            return Err(
+                unsupported("a comparison of rows with a subquery by this operator").at(at())
+            );
         }
         let (mut converted, mut operators, mut targets) = (Vec::new(), Vec::new(), Vec::new());
         for (value, column) in left.into_iter().zip(plan.columns.iter()) {

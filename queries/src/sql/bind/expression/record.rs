@@ -93,6 +93,13 @@ impl Binder<'_> {
                 let results = branches.iter().map(|(_, result)| result);
                 self.common_fields(results.chain([&**otherwise]), base)
             }
+            Expr::Let { operands, body } => match &**body {
+                // `NULLIF` is the one construct that returns an operand.
+                Expr::Case { otherwise, .. } if let Expr::Operand(number, _) = **otherwise => {
+                    self.common_fields(operands.get(number), base)
+                }
+                body => self.fields_at(body, base),
+            },
             Expr::Coalesce(inputs, _)
             | Expr::Extreme { inputs, .. }
             | Expr::Array { elements: inputs, .. } => self.common_fields(inputs, base),

@@ -176,10 +176,10 @@ impl Binder<'_> {
         partition: &[Expr],
         order: Vec<SortKey>,
     ) -> Result<(Vec<Expr>, Vec<SortKey>)> {
-        let at = self.text.at_before(name.span.start, "(");
+        let at = || self.text.at_before(name.span.start, "(");
         let refuse = |what: &str| {
             let message = format!("cannot {what} window \"{}\"", name.value);
-            Err(windowing(message).at(at))
+            Err(windowing(message).at(at()))
         };
         if !partition.is_empty() {
             return refuse("override PARTITION BY clause of");
@@ -190,7 +190,7 @@ impl Binder<'_> {
         if base.framed {
             let message =
                 format!("cannot copy window \"{}\" because it has a frame clause", name.value);
-            return Err(windowing(message).at(at));
+            return Err(windowing(message).at(at()));
         }
         Ok((base.partition, if order.is_empty() { base.order } else { order }))
     }

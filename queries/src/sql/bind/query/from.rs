@@ -21,8 +21,8 @@ use crate::sql::bind::meant::relation_hint;
 use crate::sql::bind::parameters::Parameters;
 use crate::sql::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace, TableName};
 use crate::sql::bind::text::StatementText;
-use crate::sql::parse::lex::too_complex;
-use crate::sql::parse::parse;
+use crate::sql::parse::limits::too_complex;
+use crate::sql::parse::parse_within;
 use crate::sql::parse::rewrite::{MARK, ROWS_FROM};
 use crate::sql::statement::Node;
 use crate::types::functions::row_fields::RowFields;
@@ -124,6 +124,8 @@ impl Binder<'_> {
         lateral: bool,
         constraint: &JoinConstraint,
     ) -> Result<FromItem> {
+        let width = left.0.columns.len() + right.0.columns.len();
+        self.budget.charge(width.max(left.1.relations.len()))?;
         check_names(&left.1, &right.1)?;
         let (left, left_names) = if matches!(kind, JoinKind::Right | JoinKind::Full) {
             mark_presence(left)
@@ -342,7 +344,8 @@ impl Binder<'_> {
         if self.view.depth >= VIEW_DEPTH_MAX {
             return Err(too_complex(format!("Views may use views {VIEW_DEPTH_MAX} deep.")));
         }
-        let mut statements = parse(&view.query)?;
+        self.budget.expand_view(view.query.len())?;
+        let mut statements = parse_within(&view.query, self.budget)?;
         let (Some(statement), true) = (statements.pop(), statements.is_empty()) else {
             return Err(SqlError::internal("a view's text is not one query"));
         };
@@ -352,7 +355,7 @@ impl Binder<'_> {
         // A view means what it meant where it was made, whatever this session's path is.
         let mut settings = self.settings.clone();
         settings.search_path = vec![view.schema.clone(), PUBLIC.to_owned()];
-        let mut inner = Binder::new(self.catalog, &settings, StatementText::default());
+        let mut inner = Binder::new(self.catalog, &settings, self.budget, StatementText::default());
         inner.parameters = Parameters::forbidden();
         inner.with = self.with.apart();
         inner.view = ViewContext {
@@ -405,6 +408,7 @@ impl Binder<'_> {
         mut relation: NamedRelation,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
+        self.budget.charge(relation.columns.len())?;
         self.rename(&mut relation, alias)?;
         if let PlanNode::Scan { alias: shown, .. } = &mut plan.node {
             *shown = alias.map(|alias| Arc::from(alias.name.value.as_str()));

@@ -30,6 +30,9 @@ use crate::types::PgType;
 /// The most grouping sets, as in PostgreSQL.
 const GROUPING_SETS_MAX: usize = 4096;
 
+/// The keys of a grouping set that count as one node of the planning budget.
+const KEYS_PER_NODE: usize = 4;
+
 /// The group expressions and the sets of them.
 #[derive(Debug)]
 pub(crate) struct Groups {
@@ -102,6 +105,8 @@ impl Binder<'_> {
             }
             let mut product = Vec::with_capacity(groups.sets.len() * sets.len());
             for left in &groups.sets {
+                self.budget
+                    .charge(sets.len() * groups.expressions.len().div_ceil(KEYS_PER_NODE))?;
                 for right in &sets {
                     let mut both = left.clone();
                     both.extend(right.iter().filter(|place| !left.contains(place)));
@@ -114,6 +119,8 @@ impl Binder<'_> {
             let mut seen = BTreeSet::new();
             groups.sets.retain(|set| seen.insert(set.iter().copied().collect::<BTreeSet<_>>()));
         }
+        // Each GROUPING becomes an array with one element for each set.
+        self.budget.charge(self.scopes.level().groupings.len() * groups.sets.len())?;
         Ok(Some(groups))
     }
 
@@ -127,6 +134,11 @@ impl Binder<'_> {
         match item {
             Ast::Rollup(parts) => {
                 let parts = self.bind_group_parts(parts, targets, groups)?;
+                if parts.len() >= GROUPING_SETS_MAX {
+                    return Err(too_many_sets().at(self.text.at_expr(item)));
+                }
+                let keys: usize = parts.iter().map(Vec::len).sum();
+                self.budget.charge(parts.len() * keys / KEYS_PER_NODE)?;
                 Ok((0..=parts.len()).rev().map(|count| parts[..count].concat()).collect())
             }
             Ast::Cube(parts) => {
@@ -214,7 +226,8 @@ impl Binder<'_> {
                 let undecided = std::mem::replace(&mut targets[place].expr, Expr::Row(Vec::new()));
                 targets[place].expr = self.decided(undecided, None)?;
             }
-            targets[place].expr.clone()
+            self.budget.charge(1)?;
+            self.again(&targets[place].expr)
         } else {
             let bound = self.in_clause(Clause::GroupBy, |binder| binder.bind_expr(item))?;
             self.decided(bound, Some(item))?

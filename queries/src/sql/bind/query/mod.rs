@@ -33,6 +33,9 @@ use crate::types::functions::common_type;
 use crate::types::functions::row_fields::RowFields;
 use crate::types::{Datum, PgType};
 
+/// The cost of binding a query, apart from its expressions and columns, in nodes of the planning budget.
+const QUERY_NODES: usize = 32;
+
 /// What follows the body of a query.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tail<'q> {
@@ -83,6 +86,17 @@ impl Binder<'_> {
         query: &ast::Query,
         untyped: Untyped<'_>,
     ) -> Result<Plan> {
+        self.enclosing_queries += 1;
+        let plan = self.bind_query_clauses(query, untyped);
+        self.enclosing_queries -= 1;
+        let plan = plan?;
+        if self.enclosing_queries == 0 {
+            self.check_depth(&plan)?;
+        }
+        Ok(plan)
+    }
+
+    fn bind_query_clauses(&mut self, query: &ast::Query, untyped: Untyped<'_>) -> Result<Plan> {
         let ast::Query {
             with,
             body,
@@ -148,6 +162,8 @@ impl Binder<'_> {
 
     /// Binds a query's body and what follows it.
     pub(crate) fn bind_body(&mut self, body: &SetExpr, tail: &Tail<'_>) -> Result<Plan> {
+        // Names are searched among all WITH queries in scope.
+        self.budget.charge(QUERY_NODES + self.with.height() / QUERY_NODES)?;
         match body {
             SetExpr::Select(select) => self.bind_select(select, tail),
             SetExpr::Query(inner) => {

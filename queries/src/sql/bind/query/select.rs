@@ -58,11 +58,14 @@ impl Binder<'_> {
         level.named_windows = self.named_windows(select)?;
         let (parts, mut level) =
             self.with_level(level, |binder| binder.bind_parts(select, tail))?;
+        // Each of these calls is compared with all others, as each target is.
+        check_count(level.sets.len().max(level.windows.len()))?;
         let names = std::mem::take(&mut level.namespace);
         self.assemble((from, names), parts, level)
     }
 
     fn named_windows(&self, select: &Select) -> Result<Vec<NamedWindow>> {
+        check_count(select.named_window.len())?;
         let mut windows: Vec<NamedWindow> = Vec::new();
         for ast::NamedWindowDefinition(name, window) in &select.named_window {
             if windows.iter().any(|other| other.name == name.value) {

@@ -95,10 +95,10 @@ impl Binder<'_> {
         }
         let mut items = Vec::with_capacity(arrays.len());
         for array in arrays {
-            let position = self.text.at_prefix(array, "unnest");
-            let name = CallName { schema: None, name: "unnest", quoted: false, position };
+            let name = CallName { schema: None, name: "unnest", quoted: false, position: None };
             let argument = [FunctionArg::Unnamed(FunctionArgExpr::Expr(array.clone()))];
-            items.push(self.bind_table_call(&name, &argument, &definition)?);
+            let item = self.bind_table_call(&name, &argument, &definition);
+            items.push(item.map_err(|error| error.at(self.text.at_prefix(array, "unnest")))?);
         }
         self.finish_table_function(items, ordinality, "unnest", untyped(alias).as_ref())
     }

@@ -3,7 +3,7 @@
 use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
 use crate::error::{Result, SqlError, SqlState};
-use crate::plan::{Expr, OutputColumn};
+use crate::plan::{Expr, OutputColumn, size};
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::sql::bind::expression::data_type::type_column_name;
 use crate::sql::bind::expression::record::{is_star, unannotated};
@@ -184,6 +184,7 @@ impl Binder<'_> {
             };
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(position));
         }
+        self.budget.charge(fields.list().len().saturating_mul(size::of_expression(record)))?;
         let target = |(field, RowField { name, ty, fields })| Target {
             expr: Expr::Field { record: Box::new(record.clone()), field, ty },
             name,
@@ -205,6 +206,7 @@ impl Binder<'_> {
         position: Option<usize>,
     ) -> Vec<Target> {
         let target = |NamedColumn { name, expr, typmod, origin, fields, .. }| {
+            self.budget.count(size::of_expression(&expr));
             let start = self.scopes.level().uses.len();
             let expr = self.scopes.refer(level, expr, position);
             let uses = start..self.scopes.level().uses.len();

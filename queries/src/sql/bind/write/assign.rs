@@ -166,6 +166,7 @@ impl Binder<'_> {
         }
         let mut values = Vec::with_capacity(columns.len());
         for (n, (place, _)) in columns.iter().enumerate() {
+            self.budget.charge(crate::plan::size::of_plan(&plan))?;
             let output = plan.columns[n].clone();
             let ty = output.ty;
             let node = PlanNode::Project {

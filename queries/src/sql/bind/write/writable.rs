@@ -11,7 +11,7 @@ use crate::relation::{Relation, RelationKind, RelationSchema};
 use crate::sql::bind::binder::Binder;
 use crate::sql::bind::scope::{Clause, Level, Namespace};
 use crate::sql::parse::parse_expressions;
-use crate::sql::statement::Source;
+use crate::sql::parse::token_cursor::TokenCursor;
 use crate::tables::Target;
 use crate::types::Datum;
 
@@ -73,9 +73,9 @@ impl Binder<'_> {
         let column = &schema.columns[place];
         let Some(text) = column.default else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
         let text: Arc<str> = Arc::from(text);
-        let lexed = crate::sql::parse::lex::lex(&text)?;
-        let source = Source { text, range: 0..0, positions: Arc::clone(&lexed.positions) };
-        let parsed = parse_expressions(&lexed.tokens, &source.positions)?;
+        let lexed = crate::sql::parse::lex::lex(&text, self.budget)?;
+        let parsed =
+            parse_expressions(&TokenCursor::new(&lexed.tokens, &lexed.positions, self.budget))?;
         let Some(ast) = parsed.first() else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
         let text = std::mem::take(&mut self.text);
         let level = Level::new(Namespace::default(), Clause::Default);

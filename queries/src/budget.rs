@@ -1,0 +1,155 @@
+//! The limits on parsing, binding and optimising one statement, and the flag that cancels this work.
+//!
+//! The binder counts the plan nodes that it creates or copies and fails beyond [`PLAN_NODES_MAX`]. The optimiser never
+//! fails for size: it skips a rewrite that would copy too much, which leaves a correct plan. The limits on the text itself
+//! are in [`crate::sql`].
+
+use std::cell::Cell;
+
+use crate::error::{Result, SqlError, SqlState};
+use crate::types::context::Cancel;
+
+/// The most nodes that binding one statement may create, views included. An expression, a column of a `FROM` item and a
+/// column of a join are one node each.
+pub const PLAN_NODES_MAX: usize = 4_000_000;
+
+/// The most view references that one statement may expand, counting references inside views.
+pub const VIEW_EXPANSIONS_MAX: usize = 10_000;
+
+/// The most bytes of view definitions that one statement may expand.
+pub const VIEW_BYTES_MAX: usize = 16 << 20;
+
+/// The most nodes that the optimiser may add to one plan by copying expressions.
+const COPIED_NODES_MAX: usize = 1_000_000;
+
+/// The most bytes of text, and the most nodes, that a [brief](PlanningBudget::brief) budget allows.
+const BRIEF_WORK_MAX: usize = 16 << 10;
+
+/// Counts the work of preparing one statement.
+#[derive(Debug, Default)]
+pub struct PlanningBudget {
+    cancel: Option<Cancel>,
+    is_brief: bool,
+    outgrown: Cell<bool>,
+    nodes: Cell<usize>,
+    copied_nodes: Cell<usize>,
+    view_expansions: Cell<usize>,
+    view_bytes: Cell<usize>,
+}
+
+impl PlanningBudget {
+    /// The full budget, for work that `cancel` stops with 57014.
+    pub fn cancellable(cancel: Cancel) -> Self {
+        Self { cancel: Some(cancel), ..Self::default() }
+    }
+
+    /// A budget of a few milliseconds, for threads that must not block. If [`Self::is_outgrown`] afterwards, the result
+    /// is meaningless and the caller repeats the work with the full budget.
+    pub fn brief() -> Self {
+        Self { is_brief: true, ..Self::default() }
+    }
+
+    /// Whether this is a [brief](Self::brief) budget.
+    pub fn is_brief(&self) -> bool {
+        self.is_brief
+    }
+
+    /// Whether the work exceeded a brief budget.
+    pub fn is_outgrown(&self) -> bool {
+        self.outgrown.get()
+    }
+
+    /// Whether the statement was cancelled or outgrew a brief budget.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.check_interrupt().is_err()
+    }
+
+    /// Fails if the statement was cancelled or outgrew a brief budget.
+    #[inline]
+    pub(crate) fn check_interrupt(&self) -> Result<()> {
+        if self.outgrown.get() {
+            return Err(too_large("The statement needs more than a brief planning budget."));
+        }
+        self.cancel.as_ref().map_or(Ok(()), Cancel::check)
+    }
+
+    /// The cancellation flag, for code that cannot borrow the budget.
+    pub(crate) fn cancel(&self) -> Option<Cancel> {
+        self.cancel.clone()
+    }
+
+    /// Marks a brief budget as outgrown if `work`, in bytes of text or in nodes, is too much for it.
+    #[inline]
+    pub(crate) fn note_work(&self, work: usize) {
+        if self.is_brief && work > BRIEF_WORK_MAX {
+            self.outgrown.set(true);
+        }
+    }
+
+    /// The smaller of `work` and the most work after which a brief budget is certainly outgrown.
+    pub(crate) fn cap_work(&self, work: usize) -> usize {
+        if self.is_brief { work.min(BRIEF_WORK_MAX + 1) } else { work }
+    }
+
+    /// The nodes counted so far.
+    pub(crate) fn nodes(&self) -> usize {
+        self.nodes.get()
+    }
+
+    /// Counts nodes. The next [`Self::charge`] fails if they exceed the limit.
+    #[inline]
+    pub(crate) fn count(&self, nodes: usize) {
+        self.note_work(add(&self.nodes, nodes));
+    }
+
+    /// Counts nodes, and fails beyond the limit or after an interrupt.
+    #[inline]
+    pub(crate) fn charge(&self, nodes: usize) -> Result<()> {
+        self.count(nodes);
+        if self.nodes.get() > PLAN_NODES_MAX {
+            return Err(too_large(format!(
+                "A plan may have {PLAN_NODES_MAX} expressions and columns, including those of views."
+            )));
+        }
+        self.check_interrupt()
+    }
+
+    /// Counts one expansion of a view whose definition has `bytes` bytes.
+    pub(crate) fn expand_view(&self, bytes: usize) -> Result<()> {
+        let (expansions, bytes) = (add(&self.view_expansions, 1), add(&self.view_bytes, bytes));
+        self.note_work(bytes);
+        if expansions > VIEW_EXPANSIONS_MAX || bytes > VIEW_BYTES_MAX {
+            return Err(too_large(format!(
+                "A statement may expand {VIEW_EXPANSIONS_MAX} view references with {VIEW_BYTES_MAX} bytes of \
+                 definitions, including references inside views."
+            ))
+            .with_hint("Read each view once in a WITH query, and refer to that query."));
+        }
+        self.check_interrupt()
+    }
+
+    /// Whether the optimiser may add `nodes` nodes by copying; counts them if so.
+    pub(crate) fn allows_copy(&self, nodes: usize) -> bool {
+        let total = self.copied_nodes.get().saturating_add(nodes);
+        self.note_work(total);
+        let allowed = total <= COPIED_NODES_MAX && !self.is_interrupted();
+        if allowed {
+            self.copied_nodes.set(total);
+        }
+        allowed
+    }
+}
+
+/// Adds to a counter and returns the sum.
+#[inline]
+fn add(counter: &Cell<usize>, amount: usize) -> usize {
+    counter.set(counter.get().saturating_add(amount));
+    counter.get()
+}
+
+#[cold]
+fn too_large(detail: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "statement is too complex to plan")
+        .with_detail(detail)
+        .with_hint("Split the statement into smaller ones.")
+}

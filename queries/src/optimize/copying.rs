@@ -1,0 +1,83 @@
+//! Decides whether a rewrite may copy expressions. Every such rewrite is optional, so a refusal leaves a correct plan.
+
+use crate::budget::PlanningBudget;
+use crate::plan::{Expr, references, size, walk};
+
+/// The most nodes that repeated uses of computed columns may add to one expression. Each use is evaluated separately, and
+/// without a bound the expression would double with each subquery that uses a column twice.
+const REPEATED_NODES_MAX: usize = 256;
+
+/// The expressions that compute the columns of a row.
+pub(super) struct Replacements<'a> {
+    /// Each column's expression and its size; none if the column has to be computed where it is.
+    columns: Vec<Option<(&'a Expr, usize)>>,
+}
+
+impl<'a> Replacements<'a> {
+    pub(super) fn new(columns: impl Iterator<Item = Option<&'a Expr>>) -> Self {
+        Self { columns: columns.map(|it| it.map(|it| (it, size::of_expression(it)))).collect() }
+    }
+
+    /// Only the expressions that may be evaluated a second time: no volatile call, and no subquery.
+    pub(super) fn repeatable(columns: impl Iterator<Item = Option<&'a Expr>>) -> Self {
+        let is_repeatable =
+            |it: &&Expr| references::is_repeatable(it) && !references::has_subquery(it);
+        Self::new(columns.map(|it| it.filter(is_repeatable)))
+    }
+
+    /// Replaces the columns of an expression. Returns false and leaves it unchanged if a column has no replacement or the
+    /// expression would grow too much.
+    pub(super) fn substitute(&self, expr: &mut Expr, budget: &PlanningBudget) -> bool {
+        let mut uses = Vec::new();
+        walk::visit(expr, 0, &mut |expr, level| {
+            uses.extend(references::column_at(expr, level).map(|(column, _)| column));
+        });
+        uses.sort_unstable();
+        let (mut added, mut repeated) = (0_usize, 0_usize);
+        for same in uses.chunk_by(|left, right| left == right) {
+            let Some(Some((_, size))) = self.columns.get(same[0]) else { return false };
+            added = added.saturating_add((size - 1).saturating_mul(same.len()));
+            repeated = repeated.saturating_add((size - 1).saturating_mul(same.len() - 1));
+        }
+        if repeated > REPEATED_NODES_MAX || (added > 0 && !budget.allows_copy(added)) {
+            return false;
+        }
+        walk::transform(expr, 0, &mut |expr, level| {
+            if let Some((column, _)) = references::column_at(expr, level)
+                && let Some((replacement, _)) = self.columns[column]
+            {
+                *expr = replacement.clone();
+                references::shift_in(expr, level);
+            }
+        });
+        true
+    }
+
+    /// Splits conditions into those whose columns were replaced and the unchanged rest.
+    pub(super) fn split(
+        &self,
+        conditions: Vec<Expr>,
+        budget: &PlanningBudget,
+    ) -> (Vec<Expr>, Vec<Expr>) {
+        let (mut replaced, mut rest) = (Vec::new(), Vec::new());
+        for mut condition in conditions {
+            if self.substitute(&mut condition, budget) {
+                replaced.push(condition);
+            } else {
+                rest.push(condition);
+            }
+        }
+        (replaced, rest)
+    }
+}
+
+/// Whether the budget allows one more copy of an expression.
+pub(super) fn may_copy(expr: &Expr, budget: &PlanningBudget) -> bool {
+    budget.allows_copy(size::of_expression(expr))
+}
+
+/// Whether an expression may be part of both an index key and the filter. A copy without a subquery is never copied
+/// again. A subquery may contain such copies itself, which would double the plan at each level.
+pub(super) fn may_repeat_in_key(expr: &Expr, budget: &PlanningBudget) -> bool {
+    !references::has_subquery(expr) || may_copy(expr, budget)
+}

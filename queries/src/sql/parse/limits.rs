@@ -1,0 +1,255 @@
+//! The limits on a statement's text, checked token by token before anything recursive runs.
+//!
+//! `sqlparser` builds a chain of operators in a loop, so its recursion limit does not bound the depth of the tree. Cloning,
+//! dropping and binding that tree do recurse. The depth is therefore estimated here from above: every token that may be
+//! an operator counts, until a separator ends the expression.
+
+use sqlparser::keywords::Keyword;
+use sqlparser::tokenizer::{Token, Word};
+
+use crate::error::{Result, SqlError, SqlState};
+
+/// How deep parentheses, brackets and `CASE` may nest.
+pub const NESTING_MAX: usize = 128;
+/// How many operators may follow each other at one level; `AND` and `OR` do not count.
+pub const OPERATOR_CHAIN_MAX: usize = 1000;
+/// How many joins, and how many set operations, may follow each other at one level.
+pub const JOIN_CHAIN_MAX: usize = 1000;
+/// How deep a syntax tree or a plan may be, with the chains of all enclosing levels added up.
+pub const DEPTH_MAX: usize = 4000;
+/// How many items a list may have between commas: the rows of `VALUES`, the values of `IN`, the elements of an array.
+pub const LIST_ITEMS_MAX: usize = 1_000_000;
+/// The most memory, in bytes, that the tokens and syntax trees of one text may take, as estimated from its tokens.
+pub const PARSE_BYTES_MAX: usize = 3 << 29;
+
+/// The memory of a token, which is stored once as written and once as rewritten.
+const TOKEN_BYTES: usize = 176;
+/// The memory of the syntax node of a name, a value or an operator.
+const EXPRESSION_BYTES: usize = 400;
+/// The spare capacity of the list that a bracket opens.
+const LIST_BYTES: usize = 700;
+/// The memory of the argument list of a call.
+const CALL_BYTES: usize = 3000;
+/// The memory of the syntax nodes of a query, a join or a statement.
+const QUERY_BYTES: usize = 6000;
+
+/// The counts of one level of nesting.
+#[derive(Clone, Copy, Debug, Default)]
+struct Level {
+    /// The level is a `CASE`, not a pair of brackets.
+    is_case: bool,
+    joins: usize,
+    set_operations: usize,
+    commas: usize,
+    /// The depth of the deepest expression that has ended.
+    deepest: usize,
+    expression: Chain,
+}
+
+/// The counts of the expression that is being read.
+#[derive(Clone, Copy, Debug, Default)]
+struct Chain {
+    operators: usize,
+    /// Other keywords, any of which `sqlparser` may take for an operator.
+    keywords: usize,
+    /// The depth of the deepest bracket in it.
+    nested: usize,
+    /// The `BETWEEN`s that still lack their `AND`.
+    open_betweens: usize,
+}
+
+/// The part that the previous token plays for the next one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Previous {
+    /// `.`, `::`, `:`, `AS` or `COLLATE`: the next word is a name, even if it is a keyword.
+    NameIntroducer,
+    /// `DISTINCT`: a following `FROM` is part of an operator.
+    Distinct,
+    /// Another word: a following parenthesis may open the arguments of a call.
+    Word,
+    #[default]
+    Other,
+}
+
+/// Checks the tokens of one text against the limits.
+#[derive(Debug, Default)]
+pub(super) struct TokenLimits {
+    level: Level,
+    enclosing: Vec<Level>,
+    previous: Previous,
+    bytes: usize,
+}
+
+impl Level {
+    fn expression_depth(&self) -> usize {
+        let Chain { operators, keywords, nested, .. } = self.expression;
+        self.deepest.max(operators + keywords + nested)
+    }
+
+    fn depth(&self) -> usize {
+        self.joins + self.set_operations + self.expression_depth()
+    }
+
+    fn end_expression(&mut self) {
+        self.deepest = self.expression_depth();
+        self.expression = Chain::default();
+    }
+}
+
+impl TokenLimits {
+    /// Counts the next token that is not whitespace.
+    pub(super) fn count(&mut self, token: &Token) -> Result<()> {
+        let previous = std::mem::take(&mut self.previous);
+        self.bytes += TOKEN_BYTES + node_bytes(token, previous);
+        match token {
+            Token::LParen | Token::LBracket => self.open(false),
+            Token::RParen | Token::RBracket => {
+                self.close_cases();
+                self.close();
+            }
+            Token::Comma => {
+                self.level.commas += 1;
+                self.level.end_expression();
+            }
+            Token::SemiColon => {
+                self.enclosing.clear();
+                self.level = Level::default();
+            }
+            Token::Word(_) if previous == Previous::NameIntroducer => {
+                self.previous = Previous::Word
+            }
+            Token::Word(word) => self.count_word(word, previous),
+            Token::Period => self.previous = Previous::NameIntroducer,
+            Token::DoubleColon | Token::Colon => {
+                self.previous = Previous::NameIntroducer;
+                self.level.expression.operators += 1;
+            }
+            Token::Number(..)
+            | Token::SingleQuotedString(_)
+            | Token::Placeholder(_)
+            | Token::EscapedStringLiteral(_)
+            | Token::DollarQuotedString(_) => {}
+            _ => self.level.expression.operators += 1,
+        }
+        self.check()
+    }
+
+    fn count_word(&mut self, word: &Word, previous: Previous) {
+        use Keyword as K;
+        self.previous = match word.keyword {
+            K::AS | K::COLLATE => Previous::NameIntroducer,
+            K::DISTINCT => Previous::Distinct,
+            _ => Previous::Word,
+        };
+        let chain = &mut self.level.expression;
+        match word.keyword {
+            K::CASE => self.open(true),
+            K::END if self.level.is_case => self.close(),
+            K::JOIN => {
+                self.level.joins += 1;
+                self.level.end_expression();
+            }
+            K::UNION | K::INTERSECT | K::EXCEPT => {
+                self.count_set_operation();
+                self.level.end_expression();
+            }
+            // Other dialects chain these like set operations. The binder rejects them, but only after parsing.
+            K::MINUS | K::PIVOT | K::UNPIVOT => self.count_set_operation(),
+            K::BETWEEN => {
+                chain.operators += 1;
+                chain.open_betweens += 1;
+            }
+            K::AND if chain.open_betweens > 0 => chain.open_betweens -= 1,
+            K::FROM if previous == Previous::Distinct => {}
+            K::NOT | K::IS | K::LIKE | K::ILIKE | K::SIMILAR | K::IN | K::AT => {
+                chain.operators += 1
+            }
+            K::COLLATE | K::OPERATOR | K::OVERLAPS => chain.operators += 1,
+            keyword if separates_expressions(keyword) => self.level.end_expression(),
+            K::NoKeyword if word.value != "isnull" => {}
+            _ => chain.keywords += 1,
+        }
+    }
+
+    fn count_set_operation(&mut self) {
+        // No set operation is directly inside a CASE, so that word was a column label.
+        self.close_cases();
+        self.level.set_operations += 1;
+    }
+
+    fn open(&mut self, is_case: bool) {
+        self.enclosing
+            .push(std::mem::replace(&mut self.level, Level { is_case, ..Level::default() }));
+    }
+
+    fn close_cases(&mut self) {
+        while self.level.is_case {
+            self.close();
+        }
+    }
+
+    fn close(&mut self) {
+        let Some(enclosing) = self.enclosing.pop() else { return };
+        let closed = std::mem::replace(&mut self.level, enclosing);
+        let chain = &mut self.level.expression;
+        chain.nested = chain.nested.max(closed.depth());
+        // The brackets are one operand, and a call or a subscript is one step more.
+        chain.operators += 1;
+    }
+
+    fn check(&self) -> Result<()> {
+        let level = &self.level;
+        Err(if self.enclosing.len() >= NESTING_MAX {
+            too_complex(format!("Parentheses, brackets and CASE may nest {NESTING_MAX} deep."))
+        } else if level.expression.operators > OPERATOR_CHAIN_MAX {
+            too_complex(format!("An expression may chain {OPERATOR_CHAIN_MAX} operators."))
+        } else if level.joins > JOIN_CHAIN_MAX || level.set_operations > JOIN_CHAIN_MAX {
+            too_complex(format!("A query may chain {JOIN_CHAIN_MAX} joins or set operations."))
+        } else if level.depth() > DEPTH_MAX {
+            too_complex(format!(
+                "Operators, joins and set operations may nest {DEPTH_MAX} deep, counted across parentheses."
+            ))
+        } else if level.commas >= LIST_ITEMS_MAX {
+            too_large(format!("A list may have {LIST_ITEMS_MAX} items."))
+        } else if self.bytes > PARSE_BYTES_MAX {
+            too_large(format!("Parsing it would take more than {PARSE_BYTES_MAX} bytes of memory."))
+        } else {
+            return Ok(());
+        })
+    }
+}
+
+/// The estimated memory of the syntax nodes that a token leads to.
+fn node_bytes(token: &Token, previous: Previous) -> usize {
+    use Keyword as K;
+    match token {
+        Token::Comma | Token::RParen | Token::RBracket | Token::Period => 0,
+        Token::LParen if previous == Previous::Word => CALL_BYTES,
+        Token::LParen | Token::LBracket => LIST_BYTES,
+        Token::SemiColon => EXPRESSION_BYTES,
+        Token::Word(Word { keyword: K::SELECT | K::VALUES | K::TABLE | K::JOIN, .. })
+        | Token::Word(Word { keyword: K::UPDATE | K::DELETE | K::FROM, .. }) => QUERY_BYTES,
+        _ => EXPRESSION_BYTES,
+    }
+}
+
+/// Whether a keyword ends the expression before it. The dialect refuses to parse these as operands; otherwise a chain of
+/// operators could continue through one uncounted.
+pub(super) fn separates_expressions(keyword: Keyword) -> bool {
+    use Keyword as K;
+    matches!(keyword, K::AND | K::OR | K::SELECT | K::FROM | K::WHERE | K::ON | K::JOIN)
+        || matches!(keyword, K::WHEN | K::THEN | K::ELSE | K::UNION | K::INTERSECT | K::EXCEPT)
+}
+
+/// The error for a statement that nests too deeply.
+pub(crate) fn too_complex(detail: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+        .with_detail(detail)
+        .with_hint("Split the statement, or nest it less deeply.")
+}
+
+fn too_large(detail: String) -> SqlError {
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "statement is too large")
+        .with_detail(detail)
+        .with_hint("Send smaller statements, pass a long list as one array parameter, or load rows with COPY.")
+}
