@@ -2,6 +2,7 @@ mod airplane_rotations;
 mod answer_key;
 mod backups;
 mod bad_input;
+mod budgets;
 mod changes;
 mod circles;
 mod clocks;
