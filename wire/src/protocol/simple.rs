@@ -18,7 +18,7 @@ impl<S: SessionApi> Connection<S> {
         // As in PostgreSQL, a simple query takes the place of what has no name.
         self.unnamed = None;
         self.portal = None;
-        let statements = self.session.parse(text)?;
+        let statements = self.session.parse_cancellable(text).await?;
         if statements.is_empty() {
             self.metrics.statement("");
             self.link.output.empty_query();

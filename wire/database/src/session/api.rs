@@ -445,6 +445,15 @@ pub trait SessionApi: Send + 'static {
     /// each may depend on what the ones before it do. A text without statements gives none.
     fn parse(&mut self, sql: &str) -> Result<Vec<Arc<Prepared<Self::Statement>>>>;
 
+    /// Like [`SessionApi::parse`], but a long text does not block the calling thread, and a cancel request or
+    /// `statement_timeout` stops the parsing.
+    fn parse_cancellable(
+        &mut self,
+        sql: &str,
+    ) -> impl Future<Output = Result<Vec<Arc<Prepared<Self::Statement>>>>> + Send {
+        std::future::ready(self.parse(sql))
+    }
+
     /// Parses and binds one statement; 42601 if there are several. `parameter_oids` are the types the client
     /// declares for the first parameters, 0 where the statement itself is to tell.
     fn prepare(

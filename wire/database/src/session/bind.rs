@@ -3,32 +3,67 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use rotabase_queries::budget::PlanningBudget;
+use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::Settings;
 use rotabase_queries::sql::{self, Bound, Statement};
 use rotabase_queries::types::PgType;
 
 use super::access::Access;
 use super::api::PLAN_CHANGED;
 use super::bound::{BoundStatement, SessionStatement};
+use super::preparation::{before_statement, briefly, in_background};
+use super::running::{self, Running};
 
-/// Binds a statement against the names as they are now.
-pub(crate) fn bind(
+/// Binds and plans a statement against the names as they are now.
+pub(crate) async fn bind(
     access: &Access,
-    statement: &Statement,
+    running: &Arc<Running>,
+    statement: &Arc<Statement>,
     declared: &[PgType],
 ) -> Result<Arc<BoundStatement>> {
     let (catalog, generation) = access.names.catalog();
-    let settings = access.settings.shared();
-    let (bound, privileges) = sql::bind_with_privileges(&catalog, &settings, statement, declared)?;
-    let now = || access.now();
-    Ok(Arc::new(BoundStatement::new(bound, privileges, &settings, generation, declared, now)))
+    let names = BindingNames { catalog, generation, settings: access.settings.shared() };
+    if let Some(bound) = briefly(|budget| names.bind(statement, declared, budget, || access.now()))
+    {
+        return bound;
+    }
+    let (statement, declared) = (Arc::clone(statement), declared.to_vec());
+    let clock = Arc::clone(&access.database.shared().config.clock);
+    let work = move |budget: &PlanningBudget| {
+        names.bind(&statement, &declared, budget, || clock.now_microseconds())
+    };
+    Box::pin(before_statement(access, running, work)).await
+}
+
+/// The state of a session that binding reads, in a form that another thread can take.
+struct BindingNames {
+    catalog: Arc<Catalog>,
+    generation: u64,
+    settings: Arc<Settings>,
+}
+
+impl BindingNames {
+    fn bind(
+        &self,
+        statement: &Statement,
+        declared: &[PgType],
+        budget: &PlanningBudget,
+        now: impl Fn() -> i64,
+    ) -> Result<Arc<BoundStatement>> {
+        let Self { catalog, generation, settings } = self;
+        let bound = sql::bind_with_privileges(catalog, settings, statement, declared, budget)?;
+        BoundStatement::new(bound, settings, *generation, declared, budget, now).map(Arc::new)
+    }
 }
 
 /// Binds a statement that is prepared, or takes what another session has bound.
-pub(crate) fn bind_prepared(
+pub(crate) async fn bind_prepared(
     access: &Access,
+    running: &Arc<Running>,
     text: &str,
-    statement: &Statement,
+    statement: &Arc<Statement>,
     declared: &[PgType],
 ) -> Result<Arc<BoundStatement>> {
     let plans = &access.database.shared().plans;
@@ -36,7 +71,7 @@ pub(crate) fn bind_prepared(
     if let Some(bound) = plans.find(text, &settings, generation, declared) {
         return Ok(bound);
     }
-    let bound = bind(access, statement, declared)?;
+    let bound = bind(access, running, statement, declared).await?;
     plans.remember(text, &bound);
     Ok(bound)
 }
@@ -45,29 +80,42 @@ pub(crate) fn bind_prepared(
 ///
 /// It is lent where it can be: sessions share it, and each that counted itself among its owners would take that count
 /// away from the others' caches.
-pub(crate) fn bound_form<'p>(
+pub(crate) async fn bound_form<'p>(
     access: &Access,
+    running: &Arc<Running>,
     prepared: &'p SessionStatement,
 ) -> Result<Cow<'p, Arc<BoundStatement>>> {
-    match &prepared.bound {
-        Some(bound) if is_current(access, bound) => Ok(Cow::Borrowed(bound)),
-        Some(bound) => bind_again(access, prepared, bound).map(Cow::Owned),
-        None => bind(access, &prepared.statement, &prepared.declared).map(Cow::Owned),
+    if let Some(bound) = current_form(access, prepared) {
+        return Ok(bound);
     }
+    let bound = match &prepared.bound {
+        Some(before) => Box::pin(bind_again(access, running, prepared, before)).await,
+        None => bind(access, running, &prepared.statement, &prepared.declared).await,
+    };
+    bound.map(Cow::Owned)
+}
+
+/// The bound form of a prepared statement, unless it has to be bound first.
+pub(crate) fn current_form<'p>(
+    access: &Access,
+    prepared: &'p SessionStatement,
+) -> Option<Cow<'p, Arc<BoundStatement>>> {
+    let bound = prepared.bound.as_ref()?;
+    if is_current(access, bound) {
+        return Some(Cow::Borrowed(bound));
+    }
+    prepared.again.lock().clone().filter(|again| is_current(access, again)).map(Cow::Owned)
 }
 
 /// Binds a prepared statement to the names as they are now. The client goes on sending its parameters and reading its
 /// rows as they were described: where these would be others, it has to prepare again.
-fn bind_again(
+async fn bind_again(
     access: &Access,
+    running: &Arc<Running>,
     prepared: &SessionStatement,
     before: &BoundStatement,
 ) -> Result<Arc<BoundStatement>> {
-    let mut again = prepared.again.lock();
-    if let Some(bound) = again.as_ref().filter(|bound| is_current(access, bound)) {
-        return Ok(Arc::clone(bound));
-    }
-    let bound = bind(access, &prepared.statement, before.bound.parameters())?;
+    let bound = bind(access, running, &prepared.statement, before.bound.parameters()).await?;
     let shape = |bound: &Bound| -> Option<Vec<(String, PgType, i32)>> {
         let columns = bound.columns()?;
         Some(columns.iter().map(|it| (it.name.clone(), it.ty, it.typmod)).collect())
@@ -75,8 +123,24 @@ fn bind_again(
     if shape(&bound.bound) != shape(&before.bound) {
         return Err(SqlError::unsupported(PLAN_CHANGED));
     }
-    *again = Some(Arc::clone(&bound));
+    *prepared.again.lock() = Some(Arc::clone(&bound));
     Ok(bound)
+}
+
+/// Plans a part of a running statement.
+pub(crate) async fn plan_part(
+    whole: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    part: Bound,
+) -> Result<Arc<BoundStatement>> {
+    if !whole.is_large
+        && let Some(planned) = briefly(|budget| whole.with_bound(part.clone(), budget))
+    {
+        return planned.map(Arc::new);
+    }
+    let whole = Arc::clone(whole);
+    Box::pin(in_background(statement, move |budget| whole.with_bound(part, budget).map(Arc::new)))
+        .await
 }
 
 /// Whether nothing has changed of what a statement was bound with.

@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_queries::as_of::{Instant, instants};
+use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{DirectPlan, Settings, direct};
-use rotabase_queries::optimize::{optimize, relations};
-use rotabase_queries::plan::{Plan, PlanNode};
+use rotabase_queries::optimize::{optimize_within, relations};
+use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Statement};
 use rotabase_queries::types::PgType;
@@ -53,6 +54,8 @@ pub(crate) struct BoundStatement {
     pub(crate) rows: Option<Planned>,
     /// How many microseconds the optimiser took.
     pub(crate) planning_microseconds: i64,
+    /// Whether it was too large to be planned on the connection's task.
+    pub(crate) is_large: bool,
     with: BoundWith,
 }
 
@@ -91,6 +94,8 @@ pub(crate) struct Planned {
     pub(crate) direct: Option<DirectPlan>,
     /// Whether it reads nothing: rows that stand in the statement, without a subquery over a relation.
     pub(crate) literal: bool,
+    /// Whether its rows are literal and so quick to compute that the connection's task can do it.
+    pub(crate) inline: bool,
     /// What it reads.
     pub(crate) relations: Vec<Arc<RelationSchema>>,
     /// The past instants that it reads as of.
@@ -98,16 +103,18 @@ pub(crate) struct Planned {
 }
 
 impl Planned {
-    fn new(plan: &Plan) -> Self {
-        let plan = Arc::new(optimize(plan.clone()));
+    fn new(plan: &Plan, budget: &PlanningBudget) -> Result<Self> {
+        let plan = Arc::new(optimize_within(plan.clone(), budget)?);
         let relations = relations(&plan);
-        Self {
+        let literal = has_literal_shape(&plan) && relations.is_empty();
+        Ok(Self {
             direct: direct(&plan),
-            literal: has_literal_shape(&plan) && relations.is_empty(),
+            literal,
+            inline: literal && budget.is_brief() && is_quick_to_compute(&plan),
             instants: instants(&plan),
             relations,
             plan,
-        }
+        })
     }
 }
 
@@ -122,18 +129,19 @@ fn has_literal_shape(plan: &Plan) -> bool {
 impl BoundStatement {
     /// What a statement was bound to, with an optimised plan; `now` tells the time that this takes.
     pub(crate) fn new(
-        bound: Bound,
-        privileges: RequiredPrivileges,
+        (bound, privileges): (Bound, RequiredPrivileges),
         settings: &Settings,
         generation: u64,
         declared: &[PgType],
+        budget: &PlanningBudget,
         now: impl Fn() -> i64,
-    ) -> Self {
+    ) -> Result<Self> {
         let started = now();
-        let rows = plan_of(&bound).map(Planned::new);
+        let rows = plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?;
         let planning_microseconds = now().saturating_sub(started);
         let with = BoundWith::new(settings, generation, declared);
-        Self { bound, privileges: Arc::new(privileges), rows, planning_microseconds, with }
+        let (privileges, is_large) = (Arc::new(privileges), !budget.is_brief());
+        Ok(Self { bound, privileges, rows, planning_microseconds, is_large, with })
     }
 
     /// Whether nothing has changed of what it was bound with.
@@ -149,14 +157,15 @@ impl BoundStatement {
     }
 
     /// Another statement, bound with the same names and settings.
-    pub(crate) fn with_bound(&self, bound: Bound) -> Self {
-        Self {
-            rows: plan_of(&bound).map(Planned::new),
+    pub(crate) fn with_bound(&self, bound: Bound, budget: &PlanningBudget) -> Result<Self> {
+        Ok(Self {
+            rows: plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?,
             bound,
             privileges: Arc::clone(&self.privileges),
             planning_microseconds: self.planning_microseconds,
+            is_large: self.is_large,
             with: self.with.clone(),
-        }
+        })
     }
 
     /// Whether binding the same text would give the same.

@@ -21,13 +21,14 @@ use super::api::{
     CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi,
     StatementLog, Statements,
 };
-use super::bind::bound_form;
+use super::bind::{bound_form, current_form};
 use super::bound::{BoundStatement, SessionStatement};
 use super::channels::Listening;
 use super::copy::{CopyIn, copy_from, copy_to, finish_copy};
 use super::following::Followed;
 use super::panics::{catch_async_panic, catch_panic};
 use super::portals::Portals;
+use super::preparation::parse;
 use super::prepare::unbound;
 use super::procedures::call;
 use super::read::{declare_cursor, query, query_locking};
@@ -111,7 +112,7 @@ impl Session {
         in_sequence: bool,
     ) -> Result<Execution> {
         self.check_not_failed(&prepared.statement.statement)?;
-        let bound = bound_form(&self.access, &prepared.statement)?;
+        let bound = bound_form(&self.access, &self.running, &prepared.statement).await?;
         self.run(&bound, parameters, in_sequence).await
     }
 
@@ -179,10 +180,13 @@ impl Session {
                 self.note_cursor(declare);
                 Ok(done)
             }
-            Bound::Prepare(prepare) => self.prepare_named(prepare),
+            Bound::Prepare(prepare) => {
+                drop(statement);
+                Box::pin(self.prepare_named(prepare)).await
+            }
             Bound::Execute(execute) => {
                 drop(statement);
-                let (bound, values) = self.named(execute)?;
+                let (bound, values) = Box::pin(self.named(execute)).await?;
                 Box::pin(self.run(&bound, values, in_sequence)).await
             }
             Bound::CreateView(create) => create_view(access, create),
@@ -290,7 +294,7 @@ impl Session {
         {
             return None;
         }
-        let bound = bound_form(access, &prepared.statement).ok()?.into_owned();
+        let bound = current_form(access, &prepared.statement)?.into_owned();
         let allowed = check_writable(access, bound.bound.tag()).is_ok()
             && access.names.check_statement(&bound.privileges).is_ok();
         (allowed && takes_series(access, &bound)).then_some(bound)
@@ -365,6 +369,20 @@ impl Session {
 /// What the protocol awaits, in boxes: it is compiled with the server, and would compile all of a session again.
 /// Each of these entry points converts a panic into an error.
 impl Session {
+    #[inline(never)]
+    fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<sql::Statement>>> {
+        Box::pin(async move { catch_async_panic(parse(&self.access, &self.running, text)).await? })
+    }
+
+    #[inline(never)]
+    fn preparing<'s>(
+        &'s mut self,
+        text: &'s str,
+        parameter_oids: &'s [u32],
+    ) -> BoxFuture<'s, Result<Arc<Prepared<SessionStatement>>>> {
+        Box::pin(async move { catch_async_panic(self.prepare_text(text, parameter_oids)).await? })
+    }
+
     #[inline(never)]
     fn executing<'s>(
         &'s mut self,
@@ -459,12 +477,20 @@ impl SessionApi for Session {
         Ok(statements.into_iter().filter(|statement| !statement.is_empty()).map(unbound).collect())
     }
 
+    async fn parse_cancellable(
+        &mut self,
+        text: &str,
+    ) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
+        let statements = self.parsing(text).await.inspect_err(|_| self.fail_transaction())?;
+        Ok(statements.into_iter().filter(|statement| !statement.is_empty()).map(unbound).collect())
+    }
+
     async fn prepare(
         &mut self,
         text: &str,
         parameter_oids: &[u32],
     ) -> Result<Arc<Prepared<SessionStatement>>> {
-        catch_panic(|| self.prepare_text(text, parameter_oids))?
+        self.preparing(text, parameter_oids).await
     }
 
     fn statements(&mut self) -> &mut Statements<SessionStatement> {

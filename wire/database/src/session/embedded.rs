@@ -42,7 +42,7 @@ impl Session {
 
     async fn run_statements(&mut self, sql: &str, parameters: Vec<Datum>) -> Result<Vec<Reply>> {
         let statements = if parameters.is_empty() {
-            self.parse(sql)?
+            self.parse_cancellable(sql).await?
         } else {
             vec![self.prepare(sql, &[]).await?]
         };

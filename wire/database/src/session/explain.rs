@@ -4,14 +4,15 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::Batch;
 use rotabase_queries::exec::explain::{ExplainOptions, Format, explain};
+use rotabase_queries::exec::{Batch, Cancel};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat};
 use rotabase_queries::types::Datum;
 
 use super::access::Measuring;
 use super::api::{Execution, Rows, RowsTag};
+use super::bind::plan_part;
 use super::bound::BoundStatement;
 use super::client::Session;
 use super::read::{blocking, reading};
@@ -27,11 +28,13 @@ impl Session {
     ) -> Result<Execution> {
         match &**statement {
             Bound::Execute(execute) => {
-                let (bound, values) = self.named(execute)?;
+                let (bound, values) = self.named(execute).await?;
                 self.explain_bound(options, &bound, values, in_sequence).await
             }
             explained => {
-                let bound = Arc::new(bound.with_bound(explained.clone()));
+                let planning = self.running.begin(self.access.settings.statement_timeout());
+                let bound = plan_part(bound, &planning, explained.clone()).await?;
+                planning.carry_time_over();
                 self.explain_bound(options, &bound, parameters, in_sequence).await
             }
         }
@@ -67,7 +70,12 @@ impl Session {
         let context = reading(&mut self.access, &rows.instants, &statement, parameters).await?;
         let plan = Arc::clone(&rows.plan);
         let explained = move || match run {
-            Some((run, microseconds)) => Ok(run.explain(&context, &options, microseconds)),
+            Some((run, microseconds)) => {
+                // The change is already made, so a late cancel request must not cut the report short.
+                let mut context = context;
+                context.eval.cancel = Cancel::default();
+                Ok(run.explain(&context, &options, microseconds))
+            }
             None => explain(&plan, &context, &options),
         };
         let text = blocking(explained).await.map_err(|error| statement.explain(error))?;

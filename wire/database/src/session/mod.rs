@@ -26,6 +26,7 @@ mod notices;
 mod panics;
 pub(crate) mod plans;
 pub mod portals;
+mod preparation;
 mod prepare;
 mod procedures;
 mod read;

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::evaluate;
-use rotabase_queries::plan::OutputColumn;
+use rotabase_queries::plan::{Expr, OutputColumn, is_quick_expression};
 use rotabase_queries::sql::{self, Bound, Execute, Prepare, Statement, Utility};
 use rotabase_queries::types::{Datum, PgType};
 
@@ -13,7 +13,8 @@ use super::api::{Execution, Prepared};
 use super::bind::{bind, bind_prepared, bound_form, is_current};
 use super::bound::{BoundStatement, SessionStatement};
 use super::client::Session;
-use super::read::exec_context;
+use super::preparation::{before_statement, briefly, parse};
+use super::read::{blocking, exec_context};
 use super::settings::SessionSettings;
 use super::transaction::Status;
 
@@ -30,12 +31,12 @@ pub(super) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
 
 impl Session {
     /// Parses and binds one statement, or finds what was prepared from the same text.
-    pub(super) fn prepare_text(
+    pub(super) async fn prepare_text(
         &mut self,
         text: &str,
         parameter_oids: &[u32],
     ) -> Result<Arc<Prepared<SessionStatement>>> {
-        let mut statements = sql::parse(text)?;
+        let mut statements = parse(&self.access, &self.running, text).await?;
         if statements.len() > 1 {
             return Err(SqlError::new(
                 SqlState::SYNTAX_ERROR,
@@ -51,8 +52,9 @@ impl Session {
         if let Some(prepared) = self.prepared_before(text, &declared) {
             return Ok(prepared);
         }
-        let bound = bind_prepared(&self.access, text, &statement, &declared)?;
-        Ok(Arc::new(self.prepared(Arc::new(statement), declared, bound)))
+        let statement = Arc::new(statement);
+        let bound = bind_prepared(&self.access, &self.running, text, &statement, &declared).await?;
+        Ok(Arc::new(self.prepared(statement, declared, bound)))
     }
 
     /// 25P02 for a statement that does not end a transaction which has failed.
@@ -119,10 +121,10 @@ impl Session {
     }
 
     /// PREPARE.
-    pub(super) fn prepare_named(&mut self, prepare: &Prepare) -> Result<Execution> {
+    pub(super) async fn prepare_named(&mut self, prepare: &Prepare) -> Result<Execution> {
         self.statements.check_free(&prepare.name)?;
         let (statement, declared) = (Arc::clone(&prepare.statement), prepare.types.clone());
-        let bound = bind(&self.access, &statement, &declared)?;
+        let bound = bind(&self.access, &self.running, &statement, &declared).await?;
         let mut prepared = self.prepared(statement, declared, bound);
         prepared.statement.from_sql = true;
         self.statements.insert(&prepare.name, Arc::new(prepared))?;
@@ -130,17 +132,38 @@ impl Session {
     }
 
     /// What EXECUTE runs, and the values of its arguments.
-    pub(super) fn named(&mut self, execute: &Execute) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {
+    pub(super) async fn named(
+        &mut self,
+        execute: &Execute,
+    ) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {
         let prepared = Arc::clone(self.statements.get(&execute.name)?);
-        let (catalog, _) = self.access.names.catalog();
-        let settings = self.access.settings.shared();
-        let arguments = sql::bind_arguments(&catalog, &settings, execute, &prepared.parameters)?;
-        let statement = self.running.begin(None);
+        let arguments = self.bind_arguments(execute, &prepared.parameters).await?;
+        let statement = self.running.begin(self.access.settings.statement_timeout());
         let context = exec_context(&mut self.access, &statement, Vec::new())?;
-        let values = arguments.iter().map(|argument| evaluate(argument, &[], &context));
-        let values = values.collect::<Result<Vec<_>>>()?;
-        drop(statement);
-        Ok((bound_form(&self.access, &prepared.statement)?.into_owned(), values))
+        let is_quick = arguments.iter().all(is_quick_expression);
+        let work =
+            move || arguments.iter().map(|argument| evaluate(argument, &[], &context)).collect();
+        let values: Result<Vec<Datum>> = if is_quick { work() } else { blocking(work).await };
+        let values = values.map_err(|error| statement.explain(error))?;
+        statement.carry_time_over();
+        let bound = bound_form(&self.access, &self.running, &prepared.statement).await?;
+        Ok((bound.into_owned(), values))
+    }
+
+    /// Binds the arguments of an EXECUTE.
+    async fn bind_arguments(&mut self, execute: &Execute, types: &[PgType]) -> Result<Vec<Expr>> {
+        let ((catalog, _), settings) = (self.access.names.catalog(), self.access.settings.shared());
+        let bound = briefly(|budget| {
+            sql::bind_arguments_within(&catalog, &settings, execute, types, budget)
+        });
+        if let Some(bound) = bound {
+            return bound;
+        }
+        let (execute, types) = (execute.clone(), types.to_vec());
+        before_statement(&self.access, &self.running, move |budget| {
+            sql::bind_arguments_within(&catalog, &settings, &execute, &types, budget)
+        })
+        .await
     }
 }
 

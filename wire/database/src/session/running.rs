@@ -14,6 +14,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
 use rotabase_raft::Patience;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use crate::database::COMMAND_DEADLINE;
 
@@ -38,6 +39,8 @@ pub(crate) struct Running {
     client: AtomicU8,
     /// The flag of a statement that has ended without being stopped: the next one's.
     spare: Mutex<Option<Arc<Stop>>>,
+    /// The part of the next statement's timeout that parsing and planning it have used.
+    time_used: Mutex<Duration>,
 }
 
 /// The flag of one statement.
@@ -52,13 +55,20 @@ impl Running {
     /// The client has asked for something, or has its answer. What was cancelled before is over.
     pub(crate) fn client_waits(&self, waits: bool) {
         self.client.store(if waits { ASKED } else { 0 }, Ordering::SeqCst);
+        *self.time_used.lock() = Duration::ZERO;
     }
 
     /// Begins a statement; with a timeout, it is stopped when that has passed.
     pub(crate) fn begin(self: &Arc<Self>, timeout: Option<Duration>) -> Statement {
         let stop = self.spare.lock().take().unwrap_or_default();
-        let mut statement =
-            Statement { running: Arc::clone(self), stop, before: None, timer: None, timeout };
+        let mut statement = Statement {
+            running: Arc::clone(self),
+            stop,
+            before: None,
+            timer: None,
+            timeout,
+            timed_since: None,
+        };
         statement.run();
         statement
     }
@@ -100,6 +110,8 @@ pub(crate) struct Statement {
     before: Option<Arc<Stop>>,
     timer: Option<tokio::task::JoinHandle<()>>,
     timeout: Option<Duration>,
+    /// When the timer was started, and the part of the timeout that was used before.
+    timed_since: Option<(Instant, Duration)>,
 }
 
 impl Statement {
@@ -110,12 +122,21 @@ impl Statement {
         }
         self.timer = self.timeout.map(|timeout| {
             let stop = Arc::clone(&self.stop);
+            let used = std::mem::take(&mut *self.running.time_used.lock());
+            self.timed_since = Some((Instant::now(), used));
             tokio::spawn(async move {
-                tokio::time::sleep(timeout).await;
+                tokio::time::sleep(timeout.saturating_sub(used)).await;
                 stop.timed_out.store(true, Ordering::Relaxed);
                 stop.stop();
             })
         });
+    }
+
+    /// Ends one phase of a statement. The time used so far counts towards the timeout of the next phase.
+    pub(crate) fn carry_time_over(self) {
+        if let Some((since, used)) = self.timed_since {
+            *self.running.time_used.lock() = used + since.elapsed();
+        }
     }
 
     /// Begins a part that gives rows of its own; until it ends, it is what is stopped.
@@ -251,6 +272,22 @@ mod tests {
         rows.resume(None);
         running.cancel();
         assert!(rows.check().is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_phases_of_a_statement_share_one_timeout() {
+        let timeout = Some(Duration::from_secs(10));
+        let running = Arc::new(Running::default());
+        for _ in 0..2 {
+            let phase = running.begin(timeout);
+            tokio::time::sleep(Duration::from_secs(4)).await;
+            phase.carry_time_over();
+        }
+        for expected in [2, 10] {
+            let (statement, started) = (running.begin(timeout), Instant::now());
+            statement.wait(std::future::pending::<()>()).await.expect_err("stopped");
+            assert_eq!(started.elapsed().as_secs(), expected);
+        }
     }
 
     #[tokio::test]

@@ -39,7 +39,7 @@ impl Session {
         rows_max: usize,
     ) -> Result<Vec<Reply>> {
         let statements = if parameters.is_empty() {
-            self.parse(sql)?
+            self.parse_cancellable(sql).await?
         } else {
             vec![self.prepare(sql, &[]).await?]
         };

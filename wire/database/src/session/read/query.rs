@@ -42,7 +42,8 @@ pub(crate) async fn query(
     let tag = RowsTag::Counted("SELECT");
     if let Some(direct) = &rows.direct {
         let mut batch = Batch::of_width(columns.len());
-        let (done, unread) = direct.run(context, &mut batch)?;
+        let (done, unread) =
+            direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
             return Ok(Execution::Rows(Rows::complete(columns, tag, batch)));
         }
@@ -66,16 +67,21 @@ pub(crate) async fn collect(
     }
     if let Some(direct) = &planned.direct {
         let mut batch = Batch::of_width(planned.plan.columns.len());
-        let (done, unread) = direct.run(context, &mut batch)?;
+        let (done, unread) =
+            direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
             return Ok((batch.into_rows(), unread));
         }
         context = unread;
     }
     let plan = Arc::clone(&planned.plan);
-    // Literal rows need no thread of their own.
-    let rows = if planned.literal {
-        gather(Cursor::open(plan, context.clone())?)?
+    let rows = if planned.inline {
+        gather(Cursor::open(plan, context.clone())?).map_err(|error| statement.explain(error))?
+    } else if planned.literal {
+        // As in `Stream::open`, a plan that reads nothing needs no permit.
+        let context = context.clone();
+        let rows = Box::pin(blocking(move || gather(Cursor::open(plan, context)?))).await;
+        rows.map_err(|error| statement.explain(error))?
     } else {
         Box::pin(collect_beside(access, plan, context.clone(), statement)).await?
     };

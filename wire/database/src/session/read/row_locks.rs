@@ -25,6 +25,7 @@ use super::snapshot::{exec_context, read_snapshot, wait_until_current};
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::transaction::block::Block;
@@ -44,7 +45,7 @@ struct Wanted {
 pub(crate) async fn query_locking(
     access: &mut Access,
     locking: &RowLocking,
-    bound: &BoundStatement,
+    bound: &Arc<BoundStatement>,
     statement: &running::Statement,
     parameters: &[Datum],
 ) -> Result<Execution> {
@@ -71,7 +72,7 @@ pub(crate) async fn query_locking(
 async fn lock_and_read(
     access: &mut Access,
     locking: &RowLocking,
-    bound: &BoundStatement,
+    bound: &Arc<BoundStatement>,
     statement: &running::Statement,
     parameters: &[Datum],
 ) -> Result<Vec<Vec<Datum>>> {
@@ -80,7 +81,7 @@ async fn lock_and_read(
     loop {
         let plan = locking.plan_without(&others);
         let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
-        let keyed = bound.with_bound(Bound::Query(parts));
+        let keyed = plan_part(bound, statement, Bound::Query(parts)).await?;
         let planned = keyed.rows()?;
         wait_until_current(access, statement).await?;
         let mut context = exec_context(access, statement, parameters.to_vec())?;

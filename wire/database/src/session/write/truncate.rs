@@ -10,6 +10,7 @@ use super::change::update_or_delete;
 use super::recompute::recompute_if_late;
 use crate::session::access::Access;
 use crate::session::api::Execution;
+use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 
@@ -17,12 +18,12 @@ use crate::session::running;
 pub(crate) async fn truncate(
     access: &mut Access,
     truncate: &Truncate,
-    bound: &BoundStatement,
+    bound: &Arc<BoundStatement>,
     statement: &running::Statement,
 ) -> Result<Execution> {
     access.notices.tell(&truncate.notices);
     for delete in &truncate.deletes {
-        let table = Arc::new(bound.with_bound(Bound::Delete(delete.clone())));
+        let table = plan_part(bound, statement, Bound::Delete(delete.clone())).await?;
         let deleted = update_or_delete(access, &table, statement, Vec::new()).await;
         recompute_if_late(access, &table, statement, deleted).await?;
     }

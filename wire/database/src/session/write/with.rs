@@ -15,6 +15,7 @@ use super::change::update_or_delete;
 use super::insert::insert;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::read::{query, read_snapshot, wait_until_current};
 use crate::session::running;
@@ -64,13 +65,13 @@ async fn run_parts(
 ) -> Result<Execution> {
     let mut known: Vec<Known> = Vec::with_capacity(with.writes.len());
     for write in &with.writes {
-        let part = Arc::new(bound.part(&write.statement, &known));
+        let part = plan_part(bound, statement, with_known_rows(&write.statement, &known)).await?;
         let execution = run_part(access, &part, parameters.to_vec(), statement).await?;
         if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
             known.push((write.number, Arc::new(rows_of(rows, &columns).await?)));
         }
     }
-    let body = Arc::new(bound.part(&with.body, &known));
+    let body = plan_part(bound, statement, with_known_rows(&with.body, &known)).await?;
     let execution = run_part(access, &body, parameters.to_vec(), statement).await?;
     let Execution::Rows(mut rows) = execution else { return Ok(execution) };
     // Nothing is committed before the last row is there.
@@ -105,23 +106,21 @@ async fn run_part(
     }
 }
 
-impl BoundStatement {
-    /// A part of a statement, with the rows of the parts before it in sight.
-    fn part(&self, part: &Bound, known: &[Known]) -> Self {
-        let mut part = part.clone();
-        if let Some(source) = source_mut(&mut part)
-            && !known.is_empty()
-        {
-            let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
-            let body = Box::new(std::mem::replace(source, empty));
-            let columns = Arc::clone(&body.columns);
-            *source = Plan { node: PlanNode::With { ctes: known.to_vec(), body }, columns };
-        }
-        if let Some(returning) = returning_mut(&mut part) {
-            returning.ctes.splice(0..0, known.iter().cloned());
-        }
-        self.with_bound(part)
+/// A part of a statement, with the rows of the parts before it in sight.
+fn with_known_rows(part: &Bound, known: &[Known]) -> Bound {
+    let mut part = part.clone();
+    if let Some(source) = source_mut(&mut part)
+        && !known.is_empty()
+    {
+        let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
+        let body = Box::new(std::mem::replace(source, empty));
+        let columns = Arc::clone(&body.columns);
+        *source = Plan { node: PlanNode::With { ctes: known.to_vec(), body }, columns };
     }
+    if let Some(returning) = returning_mut(&mut part) {
+        returning.ctes.splice(0..0, known.iter().cloned());
+    }
+    part
 }
 
 fn source_mut(bound: &mut Bound) -> Option<&mut Plan> {

@@ -1,0 +1,63 @@
+//! Chooses the thread on which a statement is parsed, bound and planned.
+//!
+//! Most statements take microseconds, so the connection's task does the work itself under a brief budget. Work that
+//! outgrows this budget starts again on a blocking thread. There it delays no other connection, and a cancel request or
+//! `statement_timeout` stops it.
+
+use std::sync::Arc;
+
+use rotabase_queries::budget::PlanningBudget;
+use rotabase_queries::error::Result;
+use rotabase_queries::sql::{self, Statement};
+
+use super::access::Access;
+use super::read::blocking;
+use super::running::{self, Running};
+
+/// Runs `work` on the current thread; none if it needs more than a few milliseconds.
+pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Option<Result<T>> {
+    let budget = PlanningBudget::brief();
+    let result = work(&budget);
+    (!budget.is_outgrown()).then_some(result)
+}
+
+/// Runs `work` on a blocking thread as a part of a running statement.
+pub(crate) async fn in_background<T: Send + 'static>(
+    statement: &running::Statement,
+    work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let cancel = statement.cancel();
+    let result = blocking(move || work(&PlanningBudget::cancellable(cancel))).await;
+    result.map_err(|error| statement.explain(error))
+}
+
+/// Runs `work` on a blocking thread before its statement runs. The time counts towards that statement's timeout.
+pub(crate) async fn before_statement<T: Send + 'static>(
+    access: &Access,
+    running: &Arc<Running>,
+    work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let statement = running.begin(access.settings.statement_timeout());
+    let value = in_background(&statement, work).await?;
+    statement.check()?;
+    statement.carry_time_over();
+    Ok(value)
+}
+
+/// Parses a text into its statements.
+pub(crate) async fn parse(
+    access: &Access,
+    running: &Arc<Running>,
+    text: &str,
+) -> Result<Vec<Statement>> {
+    if let Some(parsed) = briefly(|budget| sql::parse_within(text, budget)) {
+        return parsed;
+    }
+    if text.len() > sql::STATEMENT_BYTES_MAX {
+        // This fails at once, which saves copying the text.
+        return sql::parse(text);
+    }
+    let text = text.to_owned();
+    Box::pin(before_statement(access, running, move |budget| sql::parse_within(&text, budget)))
+        .await
+}
