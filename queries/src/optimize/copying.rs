@@ -79,5 +79,6 @@ pub(super) fn may_copy(expr: &Expr, budget: &PlanningBudget) -> bool {
 /// Whether an expression may be part of both an index key and the filter. A copy without a subquery is never copied
 /// again. A subquery may contain such copies itself, which would double the plan at each level.
 pub(super) fn may_repeat_in_key(expr: &Expr, budget: &PlanningBudget) -> bool {
-    !references::has_subquery(expr) || may_copy(expr, budget)
+    !references::has_subquery(expr)
+        || (size::of_expression(expr) <= REPEATED_NODES_MAX && may_copy(expr, budget))
 }
