@@ -367,6 +367,25 @@ mod tests {
     }
 
     #[test]
+    fn only_the_message_of_a_panicking_writer_is_discarded() {
+        let mut output = Output::default();
+        output.parse_complete();
+        output.command_complete("SET");
+        let complete = output.bytes().to_vec();
+        output.discard_incomplete_message();
+        assert_eq!(output.bytes(), complete);
+        let write = || {
+            output.message(b'D', |body| {
+                body.extend_from_slice(&[b'1', 0, 0, 0, 4]);
+                panic!("a value cannot be encoded");
+            });
+        };
+        assert!(crate::session::catch_panic(write).is_err());
+        output.discard_incomplete_message();
+        assert_eq!(output.bytes(), complete);
+    }
+
+    #[test]
     fn a_counted_tag_is_decimal() {
         for rows in [0, 9, 10, 1_000_000, u64::MAX] {
             let mut output = Output::default();

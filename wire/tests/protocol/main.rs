@@ -7,4 +7,5 @@ mod encryption;
 mod fake;
 mod fuzz;
 mod messages;
+mod panics;
 mod start_up;

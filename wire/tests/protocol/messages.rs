@@ -223,12 +223,12 @@ async fn a_client_out_of_step_is_told_and_dropped() {
 }
 
 #[tokio::test]
-async fn a_panic_costs_one_connection() {
+async fn a_panic_fails_only_its_statement() {
     let running = start(Options::default()).await;
     let mut bystander = Client::connect(running.port()).await;
     let mut client = Client::connect(running.port()).await;
-    client.send(&query("panic")).await;
-    assert_eq!(client.until_ready().await, "closed");
+    assert_eq!(client.say(&[query("panic")]).await, "E:XX000 Z:I");
+    assert_eq!(client.say(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
     assert_eq!(bystander.say(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
     drop(bystander);
     assert!(running.server.shutdown(PATIENCE).await);
