@@ -1,7 +1,7 @@
 //! The workspace uses no `#[doc(hidden)]` item of a direct dependency. Semantic versioning does not cover such items, so
 //! a build without our lock file may not find them.
 //!
-//! The check compares names. It skips a name that the dependency also declares publicly or that the workspace declares.
+//! The check compares names. It skips a name that the same file of the dependency also documents, or that the workspace declares.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 const ITEM_KEYWORDS: [&str; 8] =
     ["fn", "mod", "struct", "enum", "trait", "type", "const", "static"];
 
-/// Hidden names that the workspace uses only for an item of another crate.
-const HOMONYMS: &[(&str, &str)] = &[("serde", "from_utf8_lossy"), ("serde", "size_hint")];
+/// Hidden names that the workspace uses only for a documented item of the same name.
+const HOMONYMS: &[(&str, &str)] =
+    &[("serde", "from_utf8_lossy"), ("serde", "size_hint"), ("tokio", "RecvError")];
 
 fn rust_sources(directory: &Path, texts: &mut Vec<String>) {
     for entry in std::fs::read_dir(directory).expect("a readable directory") {
@@ -45,19 +46,17 @@ fn declared_name(line: &str) -> Option<&str> {
     words.next()?.split(|it| !is_name_part(it)).next()
 }
 
-/// The names that the sources declare only as hidden public items.
-fn hidden_names(texts: &[String]) -> BTreeSet<&str> {
+/// The names that a source file declares only as hidden public items.
+fn hidden_names(text: &str) -> BTreeSet<&str> {
     let (mut hidden, mut documented) = (BTreeSet::new(), BTreeSet::new());
-    for text in texts {
-        let mut is_hidden = false;
-        for line in code_lines(text) {
-            is_hidden |= line.starts_with("#[") && line.contains("doc(hidden)");
-            if let Some(name) = declared_name(line).filter(|_| line.starts_with("pub ")) {
-                if is_hidden { &mut hidden } else { &mut documented }.insert(name);
-            }
-            // Attributes can span lines, so the marker lasts until an item or a field begins.
-            is_hidden &= !line.starts_with("pub") && !line.ends_with(['{', ';']);
+    let mut is_hidden = false;
+    for line in code_lines(text) {
+        is_hidden |= line.starts_with("#[") && line.contains("doc(hidden)");
+        if let Some(name) = declared_name(line).filter(|_| line.starts_with("pub ")) {
+            if is_hidden { &mut hidden } else { &mut documented }.insert(name);
         }
+        // Attributes can span lines, so the marker lasts until an item or a field begins.
+        is_hidden &= !line.starts_with("pub") && !line.ends_with(['{', ';']);
     }
     &hidden - &documented
 }
@@ -118,7 +117,7 @@ fn no_hidden_item_of_a_dependency_is_used() {
     for (dependency, directory) in dependencies {
         let mut texts = Vec::new();
         rust_sources(&directory, &mut texts);
-        let hidden = hidden_names(&texts);
+        let hidden: BTreeSet<&str> = texts.iter().flat_map(|text| hidden_names(text)).collect();
         let names = hidden.intersection(&referenced);
         let names = names.filter(|name| !HOMONYMS.contains(&(dependency, name)));
         used.extend(names.map(|name| format!("{dependency}: {name}")));
@@ -128,7 +127,7 @@ fn no_hidden_item_of_a_dependency_is_used() {
 
 #[test]
 fn hidden_items_are_found_behind_other_attributes() {
-    let dependency = [[
+    let dependency = [
         "#[doc(hidden)]",
         "#[deprecated(",
         "    note = \"internal\",",
@@ -136,7 +135,7 @@ fn hidden_items_are_found_behind_other_attributes() {
         "pub const fn internal_one() {}",
         "pub fn documented() {}",
     ]
-    .join("\n")];
+    .join("\n");
     assert_eq!(hidden_names(&dependency), BTreeSet::from(["internal_one"]));
     assert!(referenced_names(&["Number::internal_one(1)".to_owned()]).contains("internal_one"));
 }

@@ -211,6 +211,19 @@ async fn procedure_arguments_and_past_reads_are_checked() {
     assert!(!format!("{:?}", talk.0.batch_execute(read).await.unwrap_err()).contains("JFK"));
 }
 
+#[tokio::test]
+async fn pipelined_inserts_run_as_the_role_that_set_config_has_set() {
+    let server = Server::start();
+    let talk = Talk::to(&server).await;
+    talk.run(SETUP).await;
+    let insert = talk.0.prepare("INSERT INTO rotations (name) VALUES ($1)").await.unwrap();
+    talk.run("SELECT set_config('role', 'anna', false)").await;
+    let runs = (0..8).map(|_| talk.0.execute(&insert, &[&"R1"]));
+    for result in futures::future::join_all(runs).await {
+        assert_eq!(result.unwrap_err().code().map(|it| it.code().to_owned()).unwrap(), "42501");
+    }
+}
+
 /// Earlier releases stored views without `requires_grant` and checked the reader's privileges on the tables.
 #[tokio::test]
 async fn a_view_of_an_earlier_release_keeps_its_readers() {
