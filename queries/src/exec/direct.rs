@@ -70,7 +70,7 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
                 node = &input.node;
             }
             PlanNode::Scan { relation, columns, access, filter, .. } => {
-                if matches!(access, ScanAccess::Full) {
+                if matches!(access, ScanAccess::Full) || relation.is_expensive() {
                     return None;
                 }
                 let source = Source::compile(relation, columns, access, &mut |expr| {
@@ -177,7 +177,11 @@ impl DirectPlan {
             // A cursor says what the transaction is held to.
             DirectRows::Read { .. } if env.keeps_conditions() => Ok(false),
             DirectRows::Read { source, .. } if matches!(source.access, CompiledAccess::Count) => {
-                let count = [Datum::Int8(source.count(env)?)];
+                // A count that is not maintained needs a full scan, which would block the thread that times the statement.
+                let Some(count) = source.relation.count(&env.statement.context)? else {
+                    return Ok(false);
+                };
+                let count = [Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX))];
                 if offset == 0 {
                     self.give(&count, batch, env)?;
                 }
