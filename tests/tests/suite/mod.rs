@@ -16,6 +16,7 @@ mod damaged_files;
 mod disk_full;
 mod drivers;
 mod dump;
+mod exact_verdicts;
 mod foreign_tables;
 mod getting_in;
 mod helping_hands;

@@ -1,0 +1,233 @@
+//! Random histories, in which the oracle is `schedule_violations` before and after each change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_tests::random::SplitMix;
+use rotabase_tests::server::Server;
+
+use super::{INSERT_LEGS, Session, id, leg};
+
+/// The statements of one history.
+const STATEMENTS: usize = 120;
+
+const AIRPORTS: [&str; 3] = ["FRA", "MUC", "LHR"];
+
+/// The relations whose rows at a past time must equal the rows that were read at that time.
+const RELATIONS: [&str; 9] = [
+    "changes",
+    "violation_causes()",
+    "changes_since('2000-01-02')",
+    "schedule_violations",
+    "events",
+    "leg_history",
+    "rotation_history",
+    "airplane_history",
+    "airport_history",
+];
+
+/// The identity of a violation `v`: its kind and legs, or its kind, leg and designator.
+const IDENTITY: &str = "concat_ws(' ', v.kind, v.leg_id, CASE v.kind WHEN 'designator' \
+    THEN split_part(v.detail, 'designator', 2) ELSE v.other_leg_id::text END)";
+
+/// The remaining columns of a violation `v`.
+const DESCRIPTION: &str = "concat_ws('|', v.rotation_id, v.other_leg_id, v.detail, v.registration)";
+
+/// For each identity, the descriptions of its rows. A violation can have one row for each airplane.
+type Violations = BTreeMap<String, BTreeSet<String>>;
+
+async fn violations(session: &Session) -> Violations {
+    let mut violations = Violations::new();
+    let sql = format!("SELECT {IDENTITY}, {DESCRIPTION} FROM schedule_violations v");
+    for row in session.rows(&sql).await {
+        violations.entry(row[0].clone()).or_default().insert(row[1].clone());
+    }
+    violations
+}
+
+/// A change, and the violations that were observed around it.
+struct Observed {
+    sql: String,
+    id: String,
+    before: Violations,
+    after: Violations,
+}
+
+impl Observed {
+    fn only(&self, effect: &str) -> Violations {
+        let (own, other) = match effect {
+            "appeared" => (&self.after, &self.before),
+            _ => (&self.before, &self.after),
+        };
+        own.clone().into_iter().filter(|(identity, _)| !other.contains_key(identity)).collect()
+    }
+
+    fn notice(&self) -> String {
+        let (appeared, ended) = (self.only("appeared").len(), self.only("ended").len());
+        format!(
+            "{appeared} violation{} appeared, {ended} ended",
+            if appeared == 1 { "" } else { "s" }
+        )
+    }
+
+    async fn check(&self, session: &Session, context: &str) {
+        let Self { sql, id, .. } = self;
+        let from = format!("violations_of_change('{id}') v");
+        let query = format!("SELECT effect, {IDENTITY}, {DESCRIPTION} FROM {from} ORDER BY 1, 2");
+        let rows = session.rows(&query).await;
+        for effect in ["appeared", "ended"] {
+            let mut expected = self.only(effect);
+            for row in rows.iter().filter(|row| row[0] == effect) {
+                let descriptions = expected.remove(&row[1]).unwrap_or_default();
+                assert!(
+                    descriptions.contains(&row[2]),
+                    "{context}: {sql}: {row:?} not in {descriptions:?}"
+                );
+            }
+            assert!(expected.is_empty(), "{context}: {sql}: not {effect}: {expected:?}");
+        }
+    }
+}
+
+fn leg_statement(random: &SplitMix) -> String {
+    let (number, rotation) = (random.below(12), 100 + random.below(5));
+    let one = format!("WHERE id = {}", id(number));
+    let airport = random.pick(&AIRPORTS);
+    match random.below(16) {
+        0..=5 => {
+            let (route, departure) = ([*airport, *random.pick(&AIRPORTS)], 45 * random.below(16));
+            let rotation = random.chance(800).then_some(rotation);
+            let row =
+                leg(number, rotation, random.below(3) + 1, route, [departure, departure + 30]);
+            format!("{INSERT_LEGS} VALUES {row}")
+        }
+        6..=8 => format!("UPDATE legs SET rotation_id = {} {one}", id(rotation)),
+        9 => format!("UPDATE legs SET rotation_id = NULL {one}"),
+        10 | 11 => format!("UPDATE legs SET flight_number = {} {one}", random.below(3) + 1),
+        12 => format!("UPDATE legs SET arrival_airport = '{airport}' {one}"),
+        13 => format!("CALL delay_leg({}, '{} minutes')", id(number), random.pick(&[-90, 20, 200])),
+        14 => format!(
+            "UPDATE legs SET rotation_id = {} WHERE rotation_id = {} AND id >= {}",
+            id(rotation),
+            id(100 + random.below(5)),
+            id(number)
+        ),
+        _ => format!("DELETE FROM legs {one}"),
+    }
+}
+
+fn statement(random: &SplitMix, history: &[Observed]) -> String {
+    let (airport, airplane) = (random.pick(&AIRPORTS), random.pick(&["D-A", "D-B", "D-C"]));
+    let (rotation, minutes) = (id(100 + random.below(5)), random.pick(&[0, 20, 70, 200]));
+    let upsert = |table: &str, key: &str, value: &str| {
+        format!(
+            "INSERT INTO {table} ({key}, minimum_ground_time) VALUES ('{value}', '{minutes} minutes') \
+             ON CONFLICT ({key}) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time"
+        )
+    };
+    match random.below(40) {
+        0..=2 => upsert("airports", "code", airport),
+        3 => format!("DELETE FROM airports WHERE code = '{airport}'"),
+        4..=6 => upsert("airplanes", "registration", airplane),
+        7 => format!("DELETE FROM airplanes WHERE registration = '{airplane}'"),
+        8..=13 => format!(
+            "INSERT INTO airplane_rotations (registration, rotation_id) VALUES ('{airplane}', {rotation})"
+        ),
+        14 => format!("DELETE FROM airplane_rotations WHERE rotation_id = {rotation}"),
+        15 => format!(
+            "DELETE FROM rotations WHERE id = {rotation}; INSERT INTO rotations (id) VALUES ({rotation})"
+        ),
+        16 | 17 if !history.is_empty() => {
+            let recent = &history[history.len().saturating_sub(3)..];
+            format!("CALL undo('{}')", random.pick(recent).id)
+        }
+        // One implicit transaction, whose intermediate states must not count.
+        18..=20 => format!("{}; {}", statement(random, &[]), statement(random, &[])),
+        _ => leg_statement(random),
+    }
+}
+
+async fn dump(session: &Session) -> Vec<Vec<String>> {
+    let mut dump = Vec::new();
+    for relation in RELATIONS {
+        dump.push(session.lines(&format!("SELECT t::text FROM {relation} t ORDER BY 1")).await);
+    }
+    dump
+}
+
+async fn check_history(server: &Server, seed: u64) {
+    let (random, mut session) = (SplitMix::new(seed), Session::of(server).await);
+    let rotations: Vec<String> = (100..105).map(|number| format!("({})", id(number))).collect();
+    session.run(&format!("INSERT INTO rotations (id) VALUES {}", rotations.join(", "))).await;
+    session.run("INSERT INTO airplanes (registration) VALUES ('D-A'), ('D-B'), ('D-C')").await;
+    session.run("SET rotabase.verdict = on").await;
+    let (mut history, mut dumps) = (Vec::<Observed>::new(), Vec::new());
+    let (mut before, mut causes) = (Violations::new(), BTreeMap::new());
+    let mut last = session.last_change().await;
+    for step in 0..STATEMENTS {
+        let (sql, context) = (statement(&random, &history), format!("seed {seed}, step {step}"));
+        // Many random statements are refused, and then store nothing.
+        let _ = session.client.simple_query(&sql).await;
+        let change = session.last_change().await;
+        if change == last {
+            assert_eq!(session.verdicts(), [""; 0], "{context}: {sql}");
+            continue;
+        }
+        let after = violations(&session).await;
+        let observed = Observed { sql, id: change.clone(), before, after: after.clone() };
+        assert_eq!(session.verdicts(), [observed.notice()], "{context}: {}", observed.sql);
+        observed.check(&session, &context).await;
+        causes.retain(|identity, _| after.contains_key(identity));
+        causes.extend(observed.only("appeared").into_keys().map(|it| (it, change.clone())));
+        let rows =
+            session.rows(&format!("SELECT {IDENTITY}, change_id FROM violation_causes() v")).await;
+        let found: BTreeMap<_, _> =
+            rows.iter().map(|row| (row[0].clone(), row[1].clone())).collect();
+        assert_eq!(found, causes, "{context}: {}", observed.sql);
+        history.push(observed);
+        if history.len() % 20 == 0 {
+            let now = session.value("SELECT clock_timestamp()").await;
+            dumps.push((now, history.len(), dump(&session).await));
+        }
+        (before, last) = (after, change);
+    }
+    assert!(history.len() > STATEMENTS / 4, "seed {seed} stores too few changes");
+    // Neither later changes nor uncommitted ones alter the effects of a change.
+    session.run("BEGIN; DELETE FROM legs; DELETE FROM airplanes; DELETE FROM airports").await;
+    for observed in &history {
+        observed.check(&session, &format!("seed {seed}, at the end")).await;
+    }
+    session.run("ROLLBACK").await;
+    for (time, changes, expected) in dumps {
+        let context = format!("seed {seed}, as of change {changes}");
+        session.run(&format!("SET rotabase.as_of = '{time}'")).await;
+        for ((relation, rows), expected) in RELATIONS.iter().zip(dump(&session).await).zip(expected)
+        {
+            assert_eq!(rows, expected, "{context}: {relation}");
+        }
+        for observed in history[..changes].iter().step_by(4) {
+            observed.check(&session, &context).await;
+        }
+        for observed in history.iter().skip(changes).take(3) {
+            assert_eq!(session.effects(&observed.id).await, [""; 0], "{context}");
+        }
+    }
+}
+
+/// The seeds of a test: `ROTABASE_VERDICT_SEEDS` of them, or three.
+fn seeds(first: u64) -> std::ops::Range<u64> {
+    first..first + std::env::var("ROTABASE_VERDICT_SEEDS").map_or(3, |it| it.parse().unwrap())
+}
+
+#[tokio::test]
+async fn verdicts_and_causes_equal_observed_differences() {
+    for seed in seeds(0) {
+        check_history(&Server::start(), seed).await;
+    }
+}
+
+#[tokio::test]
+async fn verdicts_and_causes_equal_observed_differences_across_shards() {
+    for seed in seeds(1_000_000) {
+        check_history(&Server::start_sharded(), seed).await;
+    }
+}
