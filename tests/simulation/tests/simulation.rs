@@ -112,7 +112,7 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::DeadlockUndetected, 7),
     (Bug::CascadeSkipped, 7),
     (Bug::KeyLocksSkipped, 7),
-    (Bug::KeyFencesSkipped, 0),
+    (Bug::KeyFencesSkipped, 1),
 ];
 
 #[test]

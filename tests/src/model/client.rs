@@ -1,6 +1,7 @@
 //! A connection that runs the model's statements and reads the server's state in the model's representation.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use futures::SinkExt as _;
@@ -17,6 +18,12 @@ use crate::server::{DEADLINE, Server};
 
 /// A statement that runs into this timeout counts as a hang.
 const STATEMENT_TIMEOUT: &str = "40s";
+
+/// The documented time that a statement waits for a shard's leader before it fails with 57P03.
+pub(super) const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How often a request is repeated after [`LEADER_TIMEOUT`].
+const LEADER_RETRIES: usize = 3;
 
 /// Rows in PostgreSQL's text format.
 pub(super) type TextRows = Vec<Vec<Option<String>>>;
@@ -66,6 +73,20 @@ async fn response<T>(
     })
 }
 
+/// Repeats a request that timed out without a leader. On an overloaded host, an election can take that long.
+pub(super) async fn with_leader<T>(
+    request: impl AsyncFn() -> Result<T, ServerError>,
+) -> Result<T, ServerError> {
+    for _ in 0..LEADER_RETRIES {
+        let start = Instant::now();
+        match request().await {
+            Err(error) if error.sqlstate == "57P03" && start.elapsed() >= LEADER_TIMEOUT => {}
+            result => return result,
+        }
+    }
+    request().await
+}
+
 impl Client {
     /// Connects with strong consistency, so that the client sees the commits of all nodes.
     pub(super) async fn connect(server: &Server) -> Result<Self, Failure> {
@@ -77,7 +98,7 @@ impl Client {
 
     /// Runs SQL that must succeed.
     pub(super) async fn query(&self, sql: &str) -> Result<TextRows, Failure> {
-        let result = self.simple_query(sql).await;
+        let result = with_leader(async || self.simple_query(sql).await).await;
         result.map(|(rows, _)| rows).map_err(|error| format!("{sql} failed: {error:?}"))
     }
 

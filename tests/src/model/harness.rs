@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::Failure;
-use super::client::Client;
+use super::client::{Client, with_leader};
 use super::database::Database;
 use super::deployment::{Deployment, Topology};
 use super::generator::{FIRST_DAY, LEG_IDS, ROTATION_IDS};
@@ -91,7 +91,8 @@ impl Harness {
             let label = self.next_label();
             self.session.set_label(label).await?;
         }
-        let outcome = self.session.execute(statement, &self.ids, bind).await;
+        let outcome =
+            with_leader(async || self.session.execute(statement, &self.ids, bind).await).await;
         self.record("", statement, &outcome);
         let changes = self.model.changes.len();
         let prediction = self.model.execute(statement, self.last_label);

@@ -1,15 +1,11 @@
 //! Checks the results of a round: its errors must be justified, and a serial order must explain the rest.
 
-use std::time::Duration;
-
 use super::interleaving::Attempt;
 use crate::model::Failure;
+use crate::model::client::LEADER_TIMEOUT;
 use crate::model::database::Database;
 use crate::model::schedule::Schedule;
 use crate::model::statement::{Label, Statement, Write, agree};
-
-/// The documented time that a statement waits for a shard's leader before it fails with 57P03.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The SQLSTATEs that the model predicts. All others result from concurrency or are faults.
 const PREDICTABLE: [&str; 8] =

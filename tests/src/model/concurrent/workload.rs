@@ -80,18 +80,12 @@ impl Workload {
     /// Returns one client's transaction.
     pub(super) fn script(self, generator: &Generator<'_>, label: Label) -> Script {
         let random = generator.random;
-        let any_level = |statement: &dyn Fn() -> Statement| {
-            if random.chance(500) {
-                return vec![statement()];
-            }
-            transaction(*random.pick(&ISOLATION_LEVELS), generator.several(2, statement))
-        };
         let statements = match self {
-            Self::Keys => any_level(&|| key_statement(generator)),
-            Self::References => any_level(&|| reference_statement(generator)),
+            Self::Keys => any_level(generator, &|| key_statement(generator)),
+            Self::References => any_level(generator, &|| reference_statement(generator)),
             Self::RowLocks => return locking_script(generator, label),
             Self::ChangeGuards => {
-                let job = generator.step;
+                let job = 2 * generator.step + u32::from(random.chance(500));
                 let work = set_ground_time(&generator.value(Code), label);
                 let body = vec![Statement::Correlate(job), Statement::CountChanges(job), work];
                 transaction(Isolation::Serializable, body)
@@ -102,6 +96,28 @@ impl Workload {
             }
         };
         Script { label, statements, is_protected: false }
+    }
+}
+
+/// Returns a single statement, or a transaction at any isolation level that guarantees a serial order for it.
+fn any_level(generator: &Generator<'_>, statement: &dyn Fn() -> Statement) -> Vec<Statement> {
+    let is_single = generator.random.chance(500);
+    let body = generator.several(if is_single { 1 } else { 2 }, statement);
+    // As in PostgreSQL, only SERIALIZABLE protects an existing row that an insert leaves unchanged. That matters
+    // if the transaction also writes another row.
+    let needs_serializable = |statement: &Statement| match statement {
+        Statement::Write(Write::Insert { rows, on_conflict, .. }) => {
+            *on_conflict != OnConflict::Fail && (body.len() > 1 || rows.len() > 1)
+        }
+        Statement::Write(Write::CopyAssignments(_) | Write::CopyLegRotations(_)) => body.len() > 1,
+        _ => false,
+    };
+    if body.iter().any(needs_serializable) {
+        transaction(Isolation::Serializable, body)
+    } else if is_single {
+        body
+    } else {
+        transaction(*generator.random.pick(&ISOLATION_LEVELS), body)
     }
 }
 
