@@ -135,12 +135,15 @@ impl Binder<'_> {
         }
         let mut matches = Vec::with_capacity(list.len());
         for item in list {
-            let Expr::Row(row) = self.bind_expr(item)? else {
-                return Err(syntax("unequal number of entries in row expressions")
-                    .at(self.text.at_expr(item)));
-            };
+            let bound = self.bind_expr(item)?;
             let fields = fields.iter().map(|field| self.again(field)).collect();
-            matches.push(self.compare_rows("=", fields, input_ast, row, item)?);
+            matches.push(self.binary(
+                &BinaryOperator::Eq,
+                Expr::Row(fields),
+                input_ast,
+                bound,
+                item,
+            )?);
         }
         Ok(operands.around(if matches.len() == 1 { matches.remove(0) } else { Expr::Or(matches) }))
     }
