@@ -1,10 +1,11 @@
 //! Aggregates that a statement holds while it is being decided elsewhere.
 //!
 //! A statement over several shards, or one that comes in pieces, holds each aggregate from the moment it is decided
-//! there until its events are proposed everywhere or it is aborted. Others wait. Two rules exclude deadlocks:
+//! there until its events are proposed everywhere or it is aborted. Others wait. Three rules exclude deadlocks:
 //!
 //! - All aggregates that one request names in a shard are granted together or not at all.
 //! - Shards are asked in ascending order. Whoever holds aggregates of a later shard already may not wait.
+//! - A statement that asks one shard several times may not wait for a statement that waits for it.
 //!
 //! A statement for one shard needs to hold nothing, as it is decided in one step. Where others hold its aggregates it
 //! waits among those who want them next ([`PendingReservation`]): outside that queue it might wait for ever.
@@ -15,7 +16,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::oneshot;
 
 /// The statements that may wait for aggregates of one shard.
@@ -47,7 +48,7 @@ pub(crate) enum Reserved {
     Granted,
     /// They will be, once this says so.
     Waiting(oneshot::Receiver<()>),
-    /// Another statement holds one of them, and waiting was not asked for.
+    /// Another statement holds one of them, and waiting was not asked for or would be a deadlock.
     Busy,
     /// Too many wait already.
     Full,
@@ -114,7 +115,7 @@ impl<D: Domain> Reservations<D> {
             self.held.store(table.holders.len(), Ordering::Release);
             return Reserved::Granted;
         }
-        if !may_wait {
+        if !may_wait || (overtakes && table.would_deadlock(write, &ids)) {
             return Reserved::Busy;
         }
         table.waiting.retain(|waiter| !waiter.grant.is_closed());
@@ -262,6 +263,28 @@ impl<D: Domain> Table<D> {
         self.waiting.iter().any(|waiter| waiter.shares(ids))
     }
 
+    /// Whether `write` would wait for itself, through holders and earlier waiters, if it queued for these aggregates.
+    fn would_deadlock(&self, write: WriteId, ids: &[D::Id]) -> bool {
+        let end = self.waiting.len();
+        let (mut seen, mut next) = (vec![false; end], vec![(end, ids)]);
+        while let Some((position, ids)) = next.pop() {
+            let holders: FxHashSet<WriteId> =
+                ids.iter().filter_map(|id| self.holders.get(id).copied()).collect();
+            if position < end && holders.contains(&write) {
+                return true;
+            }
+            for (at, waiter) in self.waiting.iter().enumerate() {
+                let is_awaited =
+                    || holders.contains(&waiter.write) || (at < position && waiter.shares(ids));
+                if !seen[at] && !waiter.grant.is_closed() && is_awaited() {
+                    seen[at] = true;
+                    next.push((at, &waiter.ids));
+                }
+            }
+        }
+        false
+    }
+
     fn grant(&mut self, write: WriteId, ids: Vec<D::Id>) {
         let holder = write.holder();
         for id in ids {
@@ -369,6 +392,20 @@ mod tests {
         assert!(granted(&mut reserve(&table, 1, &["MUC"], true)), "else both would wait for ever");
         table.release(WriteId(1));
         assert!(granted(&mut waiting));
+    }
+
+    #[test]
+    fn a_holder_is_refused_instead_of_closing_a_cycle() {
+        let table = Reservations::default();
+        for (write, code) in [(1, "FRA"), (2, "MUC"), (3, "HAM")] {
+            assert!(granted(&mut reserve(&table, write, &[code], true)));
+        }
+        let mut first = reserve(&table, 1, &["MUC"], true);
+        let mut second = reserve(&table, 2, &["HAM"], true);
+        assert!(matches!((&first, &second), (Reserved::Waiting(_), Reserved::Waiting(_))));
+        assert!(matches!(reserve(&table, 3, &["FRA"], true), Reserved::Busy));
+        table.release(WriteId(3));
+        assert!(granted(&mut second) && !granted(&mut first));
     }
 
     #[test]
