@@ -23,6 +23,7 @@ mod statement;
 mod utility;
 
 pub use bind::privileges::{RequiredPrivileges, Requirement};
+pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
 pub use bind::{bind, bind_arguments, bind_arguments_within, bind_with_privileges};
 pub use bound::*;

@@ -31,6 +31,7 @@ mod limits;
 mod listen;
 mod local_time;
 mod lock_conflicts;
+mod locking_queries;
 mod logging;
 mod lost_disk;
 mod main_job;

@@ -40,7 +40,7 @@ use binder::{Binder, unsupported};
 use parameters::Parameters;
 use privileges::RequiredPrivileges;
 use query::cte::WithPlace;
-use query::row_locking::with_locking;
+use query::lock_marker::with_locking;
 use scope::{Clause, Level, NamedRelation, Namespace};
 use text::StatementText;
 
@@ -154,16 +154,8 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
                 binder.with.expect(WithPlace::Top);
                 let plan = binder.bind_query(query, true)?;
                 let locks = binder.locks;
-                let again = locks.map(|_| {
-                    Binder::new(binder.catalog, binder.settings, binder.budget, binder.text.clone())
-                });
-                let parameters = Vec::new();
-                let bound = BoundQuery { plan, parameters, locks, locking: None };
-                let bound = finished(binder, Bound::Query(bound))?;
-                match again {
-                    Some(binder) => with_locking(bound, query, binder),
-                    None => Ok(bound),
-                }
+                let bound = BoundQuery { plan, parameters: Vec::new(), locks, locking: None };
+                with_locking(finished(binder, Bound::Query(bound))?)
             }
         },
         Node::Insert(insert) => {

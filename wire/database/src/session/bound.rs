@@ -52,6 +52,8 @@ pub(crate) struct BoundStatement {
     pub(crate) privileges: Arc<RequiredPrivileges>,
     /// The rows of a query, or those that a command works on.
     pub(crate) rows: Option<Planned>,
+    /// Whether it contains locking queries, which run before the rest of it.
+    pub(crate) has_locking_queries: bool,
     /// How many microseconds the optimiser took.
     pub(crate) planning_microseconds: i64,
     /// Whether it was too large to be planned on the connection's task.
@@ -140,8 +142,17 @@ impl BoundStatement {
         let rows = plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?;
         let planning_microseconds = now().saturating_sub(started);
         let with = BoundWith::new(settings, generation, declared);
+        let has_locking_queries = bound.has_locking_queries();
         let (privileges, is_large) = (Arc::new(privileges), !budget.is_brief());
-        Ok(Self { bound, privileges, rows, planning_microseconds, is_large, with })
+        Ok(Self {
+            bound,
+            privileges,
+            rows,
+            has_locking_queries,
+            planning_microseconds,
+            is_large,
+            with,
+        })
     }
 
     /// Whether nothing has changed of what it was bound with.
@@ -160,6 +171,7 @@ impl BoundStatement {
     pub(crate) fn with_bound(&self, bound: Bound, budget: &PlanningBudget) -> Result<Self> {
         Ok(Self {
             rows: plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?,
+            has_locking_queries: bound.has_locking_queries(),
             bound,
             privileges: Arc::clone(&self.privileges),
             planning_microseconds: self.planning_microseconds,

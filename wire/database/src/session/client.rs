@@ -31,7 +31,7 @@ use super::portals::Portals;
 use super::preparation::parse;
 use super::prepare::unbound;
 use super::procedures::call;
-use super::read::{declare_cursor, query, query_locking};
+use super::read::{declare_cursor, query, query_locking, run_locking_queries};
 use super::redaction::redact_violation;
 use super::registry::SessionEntry;
 use super::running::Running;
@@ -40,7 +40,7 @@ use super::utility::create_view;
 use super::visibility::tells_of_others;
 use super::wakeup::Wakeup;
 use super::write::{
-    StatementParts, in_one_write, insert, insert_series, recompute_if_late, returns_computed,
+    StatementParts, in_one_write, insert, insert_series, returns_computed, recompute_if_late,
     run_all_parts, takes_series, truncate, update_or_delete,
 };
 
@@ -129,15 +129,23 @@ impl Session {
         self.access.follow_role();
         check_may_write(&self.access, &bound.bound)?;
         self.access.names.check_statement(&bound.privileges)?;
-        self.begin_implicit(&bound.bound, in_sequence);
+        // A transaction keeps the locks until the writes are stored, and checks that none was lost.
+        let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
+        self.begin_implicit(&bound.bound, in_sequence || locks_and_writes);
         let access = &mut self.access;
         if let Some(block) = access.transaction.block_mut() {
             block.queried |= looks_at_data(&bound.bound);
         }
-        let has_parts = matches!(bound.bound, Bound::With(_));
-        let in_one_piece = has_parts || returns_computed(&bound.bound);
         let statement = self.running.begin(access.settings.statement_timeout());
-        if in_one_piece && access.transaction.block().is_none() {
+        let resolved;
+        let bound = if bound.has_locking_queries {
+            resolved =
+                Box::pin(run_locking_queries(access, bound, &statement, &parameters)).await?;
+            &resolved
+        } else {
+            bound
+        };
+        if (matches!(bound.bound, Bound::With(_)) || returns_computed(&bound.bound)) && access.transaction.block().is_none() {
             return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
         }
         match &bound.bound {
@@ -459,6 +467,7 @@ fn looks_at_data(bound: &Bound) -> bool {
             | Bound::Insert(_)
             | Bound::Update(_)
             | Bound::Delete(_)
+            | Bound::With(_)
             | Bound::Truncate(_)
             | Bound::Call(_)
             | Bound::CopyFrom(_)

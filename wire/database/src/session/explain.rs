@@ -47,7 +47,13 @@ impl Session {
         parameters: Vec<Datum>,
         in_sequence: bool,
     ) -> Result<Execution> {
-        let Some(rows) = &bound.rows else {
+        let mut shown = Arc::clone(bound);
+        if bound.has_locking_queries {
+            let planning = self.running.begin(self.access.settings.statement_timeout());
+            shown = plan_part(bound, &planning, bound.bound.clone().without_locking()).await?;
+            planning.carry_time_over();
+        }
+        let Some(rows) = &shown.rows else {
             return Err(SqlError::unsupported("this statement has no plan to explain"));
         };
         self.access.names.check_statement(&bound.privileges)?;

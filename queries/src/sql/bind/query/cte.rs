@@ -65,7 +65,7 @@ impl WithQueries {
         self.writes
     }
 
-    fn take_number(&mut self) -> usize {
+    pub(super) fn take_number(&mut self) -> usize {
         self.next_number += 1;
         self.next_number - 1
     }

@@ -2,15 +2,39 @@
 //!
 //! The clause is held to PostgreSQL's rules here; [`super::row_locking`] says which rows it locks.
 
-use sqlparser::ast::{self, LockClause, LockType, SetExpr, TableFactor, TableWithJoins};
+use sqlparser::ast::{self, LockClause, LockType, NonBlock, SetExpr, TableFactor, TableWithJoins};
 
+use super::lock_marker::{dependent_query, mark};
+use super::row_locking::{LockWait, LockedItems, RowLocking, append_keys};
 use crate::error::{Result, SqlError, SqlState};
+use crate::plan::references::outer_references;
 use crate::plan::{Plan, PlanNode};
 use crate::sql::bind::binder::Binder;
 
 impl Binder<'_> {
-    /// Checks the locking clauses of a query that is bound to `plan`.
-    pub(crate) fn bind_locks(&mut self, query: &ast::Query, plan: &Plan) -> Result<()> {
+    /// Checks the locking clauses of a query that is bound to `plan`, and marks the plan if it locks rows.
+    pub(crate) fn bind_locks(&mut self, query: &ast::Query, mut plan: Plan) -> Result<Plan> {
+        let Some(first) = query.locks.first() else { return Ok(plan) };
+        self.check_locks(query, &plan)?;
+        let visible = plan.columns.len();
+        let items = LockedItems::of(&query.body, &query.locks);
+        let tables = append_keys(&mut plan, &items, name(first))?;
+        if tables.is_empty() {
+            return Ok(plan);
+        }
+        if !outer_references(&plan).is_empty() {
+            return Err(dependent_query());
+        }
+        let has = |wanted: NonBlock| query.locks.iter().any(|it| it.nonblock == Some(wanted));
+        let wait = match (has(NonBlock::Nowait), has(NonBlock::SkipLocked)) {
+            (true, _) => LockWait::Fail,
+            (false, true) => LockWait::Skip,
+            (false, false) => LockWait::Wait,
+        };
+        Ok(mark(RowLocking { plan, visible, tables, wait }, self.with.take_number()))
+    }
+
+    fn check_locks(&mut self, query: &ast::Query, plan: &Plan) -> Result<()> {
         for lock in &query.locks {
             let name = name(lock);
             self.locks = Some(name);

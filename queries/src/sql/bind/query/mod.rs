@@ -5,6 +5,7 @@ mod distinct_on;
 pub(crate) mod from;
 mod group;
 mod join_columns;
+pub(crate) mod lock_marker;
 mod locking;
 mod null_extension;
 mod recursive_term;
@@ -121,6 +122,9 @@ impl Binder<'_> {
         if limit.is_some() && fetch.is_some() {
             return Err(syntax("multiple LIMIT clauses not allowed"));
         }
+        // Locked rows are materialised, so their types cannot be decided later.
+        let is_locking = !query.locks.is_empty() && untyped == Untyped::Kept;
+        let untyped = if is_locking { Untyped::Text } else { untyped };
         let tail = Tail { order, limit, offset, fetch: fetch.as_ref(), untyped };
         if tail.with_ties() && order.is_empty() {
             return Err(syntax("WITH TIES cannot be specified without ORDER BY clause"));
@@ -128,15 +132,13 @@ impl Binder<'_> {
         let place = self.with.take_place();
         let Some(with) = with else {
             let plan = self.bind_body(body, &tail)?;
-            self.bind_locks(query, &plan)?;
-            return Ok(plan);
+            return self.bind_locks(query, plan);
         };
         let height = self.with.height();
         let ctes = self.bind_with(with, place)?;
         let body = self.bind_body(body, &tail);
         self.with.hide_beyond(height);
-        let body = body?;
-        self.bind_locks(query, &body)?;
+        let body = self.bind_locks(query, body?)?;
         let columns = Arc::clone(&body.columns);
         Ok(Plan { node: PlanNode::With { ctes, body: Box::new(body) }, columns })
     }

@@ -1,24 +1,19 @@
-//! Which rows a query with `FOR UPDATE` or a weaker clause locks.
+//! The rows that a query with `FOR UPDATE` or a weaker clause locks.
 //!
-//! The query is bound once more, with what tells the rows of its tables apart behind what it gives. Rows of views, of
-//! subqueries and of an instant in the past are not locked.
+//! The keys of the locked tables are appended to the rows of the query's plan, through its joins, views and subqueries in
+//! `FROM`. Derived relations, `WITH` queries and past states have no rows to lock.
 
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, FlightId, FlightNumber, Registration, RotationId,
 };
-use sqlparser::ast::{
-    self, Expr as Ast, Ident, LockClause, LockType, NonBlock, SelectItem, SetExpr, TableFactor,
-    TableWithJoins,
-};
+use sqlparser::ast::{self, Ident, LockClause, LockType, SetExpr, TableFactor, TableWithJoins};
 
-use super::cte::WithPlace;
+use crate::catalog::PUBLIC;
 use crate::error::{Result, SqlError};
-use crate::plan::{Expr, Plan, PlanNode};
-use crate::sql::bind::binder::Binder;
-use crate::sql::bind::parameters::Parameters;
-use crate::sql::bound::{Bound, BoundQuery};
+use crate::plan::references::renumber;
+use crate::plan::{Expr, OutputColumn, Plan, PlanNode, walk};
 use crate::tables::Target;
 use crate::types::Datum;
 
@@ -54,7 +49,7 @@ pub struct LockedTable {
     /// Whether others may lock them in the same way: `FOR SHARE`.
     pub shared: bool,
     /// The first of its columns in the plan's rows.
-    first: usize,
+    pub(super) first: usize,
 }
 
 /// The columns that tell a table's rows apart, and say which aggregate each is of.
@@ -119,118 +114,210 @@ impl RowLocking {
         let mut plan = self.plan.clone();
         for (table, keys) in self.tables.iter().zip(others) {
             if !keys.is_empty() {
-                pass_over(&mut plan, table.target, keys);
+                pass_over(&mut plan, table.first, keys);
             }
         }
         plan
     }
 }
 
-/// Leaves rows out wherever a query reads their table, subqueries in expressions apart.
-fn pass_over(plan: &mut Plan, target: Target, keys: &[Datum]) {
+/// Removes the rows that have one of the keys in a column, before they count towards a `LIMIT`.
+fn pass_over(plan: &mut Plan, column: usize, keys: &[Datum]) {
     match &mut plan.node {
-        PlanNode::Scan { relation, columns, .. } if relation.schema().name == target.table() => {
-            let ty = plan.columns[0].ty;
-            debug_assert_eq!(columns.first(), Some(&0), "the binder reads all columns");
-            let items = keys.iter().map(|key| Expr::Literal(key.clone(), ty)).collect();
-            let input = Box::new(Expr::Column(0, ty));
-            let predicate = Expr::InList { input, items, negated: true };
-            let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
-            let columns = Arc::clone(&plan.columns);
-            let input = Box::new(std::mem::replace(plan, empty));
-            *plan = Plan { node: PlanNode::Filter { input, predicate }, columns };
+        PlanNode::Project { input, expressions } => {
+            if let Expr::Column(below, _) = expressions[column] {
+                return pass_over(input, below, keys);
+            }
         }
-        PlanNode::Project { input, .. }
-        | PlanNode::Filter { input, .. }
-        | PlanNode::Sort { input, .. }
-        | PlanNode::Limit { input, .. } => pass_over(input, target, keys),
-        PlanNode::With { body, .. } => pass_over(body, target, keys),
-        PlanNode::Join { left, right, .. } => {
-            pass_over(left, target, keys);
-            pass_over(right, target, keys);
-        }
+        PlanNode::Sort { input, .. }
+        | PlanNode::Limit { input, .. }
+        | PlanNode::With { body: input, .. } => return pass_over(input, column, keys),
         _ => {}
     }
+    let ty = plan.columns[column].ty;
+    let key = || Box::new(Expr::Column(column, ty));
+    let items = keys.iter().map(|key| Expr::Literal(key.clone(), ty)).collect();
+    let is_free = Expr::InList { input: key(), items, negated: true };
+    // An outer join gives null where the table has no row.
+    let predicate = Expr::Or(vec![Expr::IsNull(key()), is_free]);
+    let columns = Arc::clone(&plan.columns);
+    *plan = Plan { node: PlanNode::Filter { input: Box::new(take(plan)), predicate }, columns };
 }
 
-/// Finds out which rows a query locks that is bound already. `binder` is a new one.
-pub(crate) fn with_locking(
-    mut bound: Bound,
-    query: &ast::Query,
-    mut binder: Binder<'_>,
-) -> Result<Bound> {
-    let Bound::Query(BoundQuery { plan, parameters, locking, .. }) = &mut bound else {
-        return Ok(bound);
-    };
-    let SetExpr::Select(select) = &*query.body else { return Ok(bound) };
-    let mut found = Vec::new();
-    for table in &select.from {
-        find_tables(table, query, &mut found);
-    }
-    if found.is_empty() {
-        return Ok(bound);
-    }
-    let (visible, mut keyed) = (plan.columns.len(), query.clone());
-    let SetExpr::Select(select) = &mut *keyed.body else { return Ok(bound) };
-    let (mut tables, mut first) = (Vec::with_capacity(found.len()), visible);
-    for Found { target, name, shared } in found {
-        tables.push(LockedTable { target, shared, first });
-        first += keys(target).len();
-        select.projection.extend(keys(target).iter().map(|column| {
-            let parts = vec![name.clone(), Ident::new(*column)];
-            SelectItem::UnnamedExpr(Ast::CompoundIdentifier(parts))
-        }));
-    }
-    binder.parameters = Parameters::declared(parameters);
-    binder.with.expect(WithPlace::Top);
-    let plan = binder.bind_query(&keyed, true)?;
-    let has = |wanted: &NonBlock| query.locks.iter().any(|it| it.nonblock.as_ref() == Some(wanted));
-    let wait = match (has(&NonBlock::Nowait), has(&NonBlock::SkipLocked)) {
-        (true, _) => LockWait::Fail,
-        (false, true) => LockWait::Skip,
-        (false, false) => LockWait::Wait,
-    };
-    *locking = Some(Arc::new(RowLocking { plan, visible, tables, wait }));
-    Ok(bound)
+/// Takes a plan out, and leaves an empty one.
+pub(super) fn take(plan: &mut Plan) -> Plan {
+    std::mem::replace(plan, Plan::new(PlanNode::Values(Vec::new()), Vec::new()))
 }
 
-/// A table of `FROM` whose rows are locked.
-struct Found {
-    target: Target,
-    /// What it is called in the query.
-    name: Ident,
-    shared: bool,
+/// A plan that gives some columns of another one.
+pub(super) fn select_columns(input: Plan, positions: impl Iterator<Item = usize>) -> Plan {
+    let column = |at: usize| (Expr::Column(at, input.columns[at].ty), input.columns[at].clone());
+    let (expressions, columns): (Vec<Expr>, Vec<OutputColumn>) = positions.map(column).unzip();
+    Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
 }
 
-fn find_tables(table: &TableWithJoins, query: &ast::Query, found: &mut Vec<Found>) {
-    let joined = table.joins.iter().map(|join| &join.relation);
-    for factor in std::iter::once(&table.relation).chain(joined) {
-        match factor {
-            TableFactor::Table { name, alias, args: None, version: None, .. } => {
-                let Some(table) = name.0.last().and_then(|part| part.as_ident()) else { continue };
-                let Some(target) = Target::of_table(&table.value) else { continue };
-                let name = alias.as_ref().map_or(table, |alias| &alias.name);
-                let is_cte = query.with.iter().flat_map(|with| &with.cte_tables);
-                if is_cte.clone().any(|cte| cte.alias.name.value == table.value) {
-                    continue;
-                }
-                if let Some(shared) = strength(&query.locks, name) {
-                    found.push(Found { target, name: name.clone(), shared });
-                }
+/// The items of `FROM` that locking clauses apply to. It has the shape of the joins in the plan.
+#[derive(Debug)]
+pub(super) enum LockedItems {
+    /// No clause applies to this item.
+    None,
+    /// All tables in this item are locked, in shared mode or exclusively.
+    All {
+        shared: bool,
+    },
+    Join(Box<Self>, Box<Self>),
+}
+
+impl LockedItems {
+    /// The items of a query's body.
+    pub(super) fn of(body: &SetExpr, locks: &[LockClause]) -> Self {
+        match body {
+            SetExpr::Select(select) => {
+                let items = select.from.iter().map(|item| Self::of_joins(item, locks));
+                items.reduce(Self::join).unwrap_or(Self::None)
             }
-            TableFactor::NestedJoin { table_with_joins, alias: None } => {
-                find_tables(table_with_joins, query, found);
-            }
-            _ => {}
+            SetExpr::Query(inner) => Self::of(&inner.body, locks),
+            _ => Self::of_name(None, locks),
         }
     }
+
+    fn join(self, right: Self) -> Self {
+        Self::Join(Box::new(self), Box::new(right))
+    }
+
+    fn of_joins(item: &TableWithJoins, locks: &[LockClause]) -> Self {
+        let joined = item.joins.iter().map(|join| Self::of_factor(&join.relation, locks));
+        joined.fold(Self::of_factor(&item.relation, locks), Self::join)
+    }
+
+    fn of_factor(factor: &TableFactor, locks: &[LockClause]) -> Self {
+        match factor {
+            TableFactor::Table { name, alias: None, args: None, .. } => {
+                Self::of_name(name.0.last().and_then(ast::ObjectNamePart::as_ident), locks)
+            }
+            TableFactor::Table { alias, args: None, .. } | TableFactor::Derived { alias, .. } => {
+                Self::of_name(alias.as_ref().map(|alias| &alias.name), locks)
+            }
+            TableFactor::NestedJoin { table_with_joins, .. } => {
+                Self::of_joins(table_with_joins, locks)
+            }
+            _ => Self::None,
+        }
+    }
+
+    fn of_name(name: Option<&Ident>, locks: &[LockClause]) -> Self {
+        strength(locks, name).map_or(Self::None, |shared| Self::All { shared })
+    }
+}
+
+/// The table whose current rows a plan scans.
+fn scanned_table(plan: &Plan) -> Option<Target> {
+    let PlanNode::Scan { relation, .. } = &plan.node else { return None };
+    let schema = relation.schema();
+    Target::of_table(schema.name)
+        .filter(|_| schema.schema == PUBLIC && relation.instant().is_none())
+}
+
+/// Appends the keys of the locked tables to the rows of a plan. The existing columns keep their positions. `clause` names
+/// the locking clause in errors.
+pub(super) fn append_keys(
+    plan: &mut Plan,
+    items: &LockedItems,
+    clause: &str,
+) -> Result<Vec<LockedTable>> {
+    if matches!(items, LockedItems::None) {
+        return Ok(Vec::new());
+    }
+    let width = plan.columns.len();
+    if let (Some(target), LockedItems::All { shared }) = (scanned_table(plan), items) {
+        let position = |key: &&str| target.columns().iter().position(|column| column == key);
+        let positions = (0..width).chain(keys(target).iter().filter_map(position));
+        *plan = select_columns(take(plan), positions);
+        return Ok(vec![LockedTable { target, shared: *shared, first: width }]);
+    }
+    match &mut plan.node {
+        PlanNode::Project { input, expressions } => {
+            let input_width = input.columns.len();
+            let mut tables = append_keys(input, items, clause)?;
+            let appended = input.columns.iter().enumerate().skip(input_width);
+            expressions.extend(appended.map(|(at, column)| Expr::Column(at, column.ty)));
+            plan.columns =
+                plan.columns.iter().chain(&input.columns[input_width..]).cloned().collect();
+            for table in &mut tables {
+                table.first = table.first - input_width + width;
+            }
+            Ok(tables)
+        }
+        PlanNode::Filter { input, .. }
+        | PlanNode::Sort { input, .. }
+        | PlanNode::Limit { input, .. }
+        | PlanNode::With { body: input, .. } => {
+            let tables = append_keys(input, items, clause)?;
+            plan.columns = plan.columns.iter().chain(&input.columns[width..]).cloned().collect();
+            Ok(tables)
+        }
+        PlanNode::Join { .. } => append_join_keys(plan, items, clause),
+        _ => refuse_combined(plan, clause).map(|()| Vec::new()),
+    }
+}
+
+/// The same for a join. The keys of the left side move behind the columns of the right side.
+fn append_join_keys(
+    plan: &mut Plan,
+    items: &LockedItems,
+    clause: &str,
+) -> Result<Vec<LockedTable>> {
+    let PlanNode::Join { left, right, on, .. } = &mut plan.node else { return Ok(Vec::new()) };
+    let (left_items, right_items) = match items {
+        LockedItems::Join(left, right) => (&**left, &**right),
+        both => (both, both),
+    };
+    let (left_width, right_width) = (left.columns.len(), right.columns.len());
+    let mut tables = append_keys(left, left_items, clause)?;
+    let right_tables = append_keys(right, right_items, clause)?;
+    let right_start = left.columns.len();
+    if let Some(on) = on {
+        renumber(on, &|at| if at < left_width { at } else { at - left_width + right_start });
+    }
+    for table in &mut tables {
+        table.first += right_width;
+    }
+    tables
+        .extend(right_tables.iter().map(|it| LockedTable { first: it.first + right_start, ..*it }));
+    plan.columns = left.columns.iter().chain(right.columns.iter()).cloned().collect();
+    let right_end = right_start + right_width;
+    let original = (0..left_width).chain(right_start..right_end);
+    let appended = (left_width..right_start).chain(right_end..plan.columns.len());
+    *plan = select_columns(take(plan), original.chain(appended));
+    Ok(tables)
+}
+
+/// Returns 0A000 for a view or subquery whose rows combine rows of tables, so that they cannot be traced back.
+fn refuse_combined(plan: &Plan, clause: &str) -> Result<()> {
+    let construct = match &plan.node {
+        PlanNode::Aggregate { group, .. } if !group.is_empty() => "GROUP BY clause",
+        PlanNode::Aggregate { .. } => "aggregate functions",
+        PlanNode::Window { .. } => "window functions",
+        PlanNode::ProjectSet { .. } => "set-returning functions in the target list",
+        PlanNode::Distinct { .. } => "DISTINCT clause",
+        PlanNode::SetOperation { .. } => "UNION/INTERSECT/EXCEPT",
+        _ => return Ok(()),
+    };
+    let mut reads_table = false;
+    walk::each_plan(plan, &mut |plan| reads_table |= scanned_table(plan).is_some());
+    if !reads_table {
+        return Ok(());
+    }
+    Err(SqlError::unsupported(format!("{clause} is not allowed with {construct}"))
+        .with_detail("A view or subquery in FROM combines rows of a table.")
+        .with_hint(format!("Name the tables to lock with {clause} OF.")))
 }
 
 /// Whether the clauses lock a table's rows, and then whether only so that others may do the same.
-fn strength(locks: &[LockClause], name: &Ident) -> Option<bool> {
+fn strength(locks: &[LockClause], name: Option<&Ident>) -> Option<bool> {
     let is_meant = |lock: &&LockClause| {
         let of = lock.of.as_ref().and_then(|of| of.0.last()).and_then(|part| part.as_ident());
-        of.is_none_or(|of| of.value == name.value)
+        of.is_none_or(|of| name.is_some_and(|name| of.value == name.value))
     };
     let mut meant = locks.iter().filter(is_meant).peekable();
     meant.peek()?;

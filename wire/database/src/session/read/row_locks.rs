@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_engine::schedule::{LegId, Schedule};
+use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Batch, Part};
@@ -29,6 +30,7 @@ use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::transaction::block::Block;
+use crate::session::transaction::check_writable;
 use crate::sqlstate;
 
 /// The rows that a statement has locked.
@@ -49,10 +51,6 @@ pub(crate) async fn query_locking(
     statement: &running::Statement,
     parameters: &[Datum],
 ) -> Result<Execution> {
-    for table in &locking.tables {
-        let schema = rotabase_queries::catalog::PUBLIC;
-        access.names.check_privilege(Privilege::Update, schema, table.target.table())?;
-    }
     let rows = lock_and_read(access, locking, bound, statement, parameters).await;
     if access.transaction.block().is_none() {
         // Nothing follows that could rest on them.
@@ -68,6 +66,31 @@ pub(crate) async fn query_locking(
     Ok(Execution::Rows(Rows::complete(columns, RowsTag::Counted("SELECT"), batch)))
 }
 
+/// Runs the locking queries inside a statement, and returns the statement with their rows in their place.
+pub(crate) async fn run_locking_queries(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Arc<BoundStatement>> {
+    let mut resolved = bound.bound.clone();
+    let locking = async {
+        while let Some((id, locking)) = resolved.next_locking_query()? {
+            statement.check()?;
+            let rows = lock_and_read(access, &locking, bound, statement, parameters).await?;
+            resolved.resolve_locking_query(id, &rows);
+        }
+        Ok(())
+    };
+    let locked: Result<()> = locking.await;
+    if access.transaction.block().is_none() {
+        // A statement that writes has a transaction, so nothing depends on these locks.
+        access.transaction.unlock_rows();
+    }
+    locked?;
+    plan_part(bound, statement, resolved).await
+}
+
 /// Reads rows and locks them, until all that was read is locked and has not changed since.
 async fn lock_and_read(
     access: &mut Access,
@@ -76,6 +99,13 @@ async fn lock_and_read(
     statement: &running::Statement,
     parameters: &[Datum],
 ) -> Result<Vec<Vec<Datum>>> {
+    for table in &locking.tables {
+        check_writable(
+            access,
+            if table.shared { "SELECT FOR SHARE" } else { "SELECT FOR UPDATE" },
+        )?;
+        access.names.check_privilege(Privilege::Update, PUBLIC, table.target.table())?;
+    }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
     let mut locked = Locked::new();
     loop {
@@ -233,7 +263,7 @@ fn lock_timeout(access: &Access) -> Option<Duration> {
 }
 
 /// Has the next statement see everything that was decided before now, on whichever node.
-async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
+pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
     let newest = access.database.settled_barrier();
     let newest = statement.wait(newest).await??;
     access.visibility.note_seen(&newest);
