@@ -190,6 +190,11 @@ pub fn touched(
     judged: &Judged<'_>,
     cancel: &Cancel,
 ) -> Result<Option<AggregateId>> {
+    let (of_changes, conditions): (Vec<&Condition>, Vec<&Condition>) =
+        conditions.iter().map(|it| &**it).partition(|it| it.tracked == Tracked::Changes);
+    if let Some(id) = touched_changes(&of_changes, judged, cancel)? {
+        return Ok(Some(id));
+    }
     for condition in conditions.iter().filter(|condition| !condition.tracked.has_own_rows()) {
         if let Some(id) = condition.touched_by_any(judged)? {
             return Ok(Some(id));
@@ -204,7 +209,7 @@ pub fn touched(
     ];
     for tracked in with_rows {
         let of_relation: Vec<&Condition> =
-            conditions.iter().map(|it| &**it).filter(|it| it.tracked == tracked).collect();
+            conditions.iter().copied().filter(|it| it.tracked == tracked).collect();
         let Some(first) = of_relation.first() else { continue };
         let keys = changed_keys(tracked, &of_relation, judged)?;
         let all: Vec<usize> = (0..first.relation.schema().columns.len()).collect();
@@ -216,6 +221,47 @@ pub fn touched(
                     return Ok(Some(id));
                 }
             }
+        }
+    }
+    Ok(None)
+}
+
+/// An aggregate of the first new row of `changes` that one of the conditions selects.
+///
+/// Each row is tested, so that a guard such as `NOT EXISTS (… WHERE correlation_id = 'x')` can commit beside other writers.
+fn touched_changes(
+    conditions: &[&Condition],
+    judged: &Judged<'_>,
+    cancel: &Cancel,
+) -> Result<Option<AggregateId>> {
+    let Some(first) = conditions.first() else { return Ok(None) };
+    let (changes, columns) = (judged.changes, &first.relation.schema().columns);
+    // An undo also modifies older rows.
+    let mut read = conditions.iter().flat_map(|condition| &condition.columns);
+    let sees_undo = changes.has_undo && read.any(|column| columns[*column].name == "undone_by");
+    if sees_undo || changes.transactions.len() >= Changes::TRANSACTIONS_MAX {
+        return Ok(changes.aggregates.first().copied());
+    }
+    let all: Vec<usize> = (0..columns.len()).collect();
+    let context = ExecContext { snapshot: judged.after.clone(), ..first.context.clone() };
+    let mut rows: Vec<Change> = Vec::with_capacity(changes.transactions.len());
+    for (transaction, aggregate) in &changes.transactions {
+        cancel.check()?;
+        let by_id = Access::Index {
+            index: 0,
+            prefix: vec![Datum::Uuid(*transaction)],
+            lower: Bound::Open,
+            upper: Bound::Open,
+            backward: false,
+        };
+        let mut row = Vec::with_capacity(all.len());
+        first.relation.scan(&context, &by_id, &all)?.next(1, &mut row)?;
+        rows.push((*aggregate, None, (!row.is_empty()).then_some(row)));
+    }
+    for condition in conditions {
+        cancel.check()?;
+        if let Some(id) = condition.touched_by(&rows, judged)? {
+            return Ok(Some(id));
         }
     }
     Ok(None)

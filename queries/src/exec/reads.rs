@@ -77,6 +77,10 @@ pub enum Part {
     NoLegs,
     /// A leg that it holds, or a rotation that an airplane flies, by its id.
     Leg(LegId),
+    /// The time zone of an airport.
+    TimeZone,
+    /// All rows of the aggregate, including absent ones.
+    Whole,
 }
 
 /// What was read of one aggregate.
@@ -92,6 +96,8 @@ pub struct PartsRead {
     pub no_legs: bool,
     /// The legs that were read, each with the version at which it was first.
     pub legs: BTreeMap<LegId, Version>,
+    /// Whether the time zone of the airport was read.
+    pub time_zone: bool,
     /// Whether it had no legs when its own row was read.
     bare: bool,
 }
@@ -117,6 +123,8 @@ pub struct ReadSet {
     conditions: Vec<Arc<Condition>>,
     /// Whether the versions of the aggregates do not stand for all conditions.
     beyond_versions: bool,
+    /// The kinds that a SERIALIZABLE transaction has read without a condition.
+    unconditional: [bool; KINDS],
     /// Whether there were too many conditions.
     everything: bool,
 }
@@ -167,6 +175,16 @@ impl Reads {
         }
         if !set.everything {
             set.conditions.push(Arc::clone(condition));
+        }
+    }
+
+    /// Records that a SERIALIZABLE transaction has read aggregates of these kinds outside a query, so that no condition
+    /// describes the read. Any concurrent change to one of them is a conflict.
+    pub fn note_unconditional(&self, kinds: &[AggregateKind]) {
+        let mut set = self.set.lock();
+        set.beyond_versions = true;
+        for kind in kinds {
+            set.unconditional[kind.place()] = true;
         }
     }
 
@@ -224,6 +242,11 @@ impl ReadSet {
         self.whole[kind.place()]
     }
 
+    /// Whether a SERIALIZABLE transaction has read aggregates of a kind without a condition.
+    pub fn reads_unconditionally(&self, kind: AggregateKind) -> bool {
+        self.unconditional[kind.place()]
+    }
+
     /// Whether there were more conditions than are remembered.
     pub fn reads_everything(&self) -> bool {
         self.everything
@@ -261,6 +284,8 @@ impl ReadSet {
                 read.bare |= part == Part::Bare;
             }
             Part::NoLegs => read.no_legs = true,
+            Part::TimeZone => read.time_zone = true,
+            Part::Whole => read.whole = true,
             Part::Leg(leg) => {
                 let before = read.legs.entry(leg).or_insert_with(|| {
                     self.rows += 1;

@@ -21,6 +21,8 @@ pub(crate) enum Tracked {
     GroundTimeViolations,
     DesignatorViolations,
     ScheduleViolations,
+    /// The relation `changes`, in either schema.
+    Changes,
     /// What has happened, or follows from rows of several relations: every change may matter to it.
     Happened,
 }
@@ -37,7 +39,8 @@ const AIRPLANE_ROTATION: usize = 3;
 impl Tracked {
     /// That of a relation; none for one that is no part of the schedule.
     pub(crate) fn of(schema: &RelationSchema) -> Option<Self> {
-        if schema.schema != crate::catalog::PUBLIC {
+        // Relations and functions of other schemas that show the schedule require the privileges of one of its tables.
+        if schema.schema != crate::catalog::PUBLIC && schema.read_as.is_none() {
             return None;
         }
         Some(match schema.name {
@@ -50,14 +53,9 @@ impl Tracked {
             "ground_time_violations" => Self::GroundTimeViolations,
             "designator_violations" => Self::DesignatorViolations,
             "schedule_violations" => Self::ScheduleViolations,
-            "events"
-            | "leg_history"
-            | "rotation_history"
-            | "airplane_history"
-            | "airport_history"
-            | "filed_legs"
-            | "unregistered_airports" => Self::Happened,
-            _ => return None,
+            "changes" => Self::Changes,
+            // The default is the safe one, so that a new relation cannot escape SERIALIZABLE.
+            _ => Self::Happened,
         })
     }
 
@@ -76,7 +74,7 @@ impl Tracked {
             Self::GroundTimeViolations => &[1, 2, 3],
             Self::DesignatorViolations => &[5],
             Self::ScheduleViolations => &[2, 3],
-            Self::Happened => &[],
+            Self::Changes | Self::Happened => &[],
         }
     }
 

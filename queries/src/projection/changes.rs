@@ -8,6 +8,7 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Event, LegId, Schedule, leg_of_event};
+use uuid::Uuid;
 
 use super::history::read::{TOGETHER_MAX, records};
 use super::history::{Record, Row, Subject};
@@ -30,14 +31,28 @@ pub struct Changes {
     pub aggregates: BTreeSet<AggregateId>,
     /// The legs that these are about, each with the aggregate of the last one.
     pub legs: BTreeMap<LegId, AggregateId>,
+    /// The first [`Changes::TRANSACTIONS_MAX`] transactions, each with one of its aggregates.
+    pub transactions: BTreeMap<Uuid, AggregateId>,
+    /// Whether one of the transactions is an undo.
+    pub has_undo: bool,
 }
 
 impl Changes {
+    /// The number of transactions that are listed. A full list may be incomplete.
+    pub const TRANSACTIONS_MAX: usize = 10_000;
+
     fn add(&mut self, committed: &CommittedEntry) -> Result<()> {
         for event in committed.entry.events.iter() {
             let id = Schedule::decode_id(event.aggregate);
             let id = id.map_err(|error| undecoded(committed, &error))?;
             self.aggregates.insert(id);
+            if let Some(metadata) = committed.entry.metadata.get(usize::from(event.metadata)) {
+                self.has_undo |= !metadata.undoes.is_empty();
+                let has_capacity = self.transactions.len() < Self::TRANSACTIONS_MAX;
+                if let Some(transaction) = metadata.transaction.filter(|_| has_capacity) {
+                    self.transactions.entry(transaction).or_insert(id);
+                }
+            }
             if let Some(leg) = leg_of_event(event.kind, event.payload) {
                 self.legs.insert(leg, id);
             }
