@@ -40,7 +40,7 @@ use super::utility::create_view;
 use super::visibility::tells_of_others;
 use super::wakeup::Wakeup;
 use super::write::{
-    StatementParts, in_one_write, insert, insert_series, returns_computed, recompute_if_late,
+    StatementParts, in_one_write, insert, insert_series, needs_open_write, recompute_if_late,
     run_all_parts, takes_series, truncate, update_or_delete,
 };
 
@@ -145,7 +145,7 @@ impl Session {
         } else {
             bound
         };
-        if (matches!(bound.bound, Bound::With(_)) || returns_computed(&bound.bound)) && access.transaction.block().is_none() {
+        if needs_open_write(&bound.bound) && access.transaction.block().is_none() {
             return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
         }
         match &bound.bound {

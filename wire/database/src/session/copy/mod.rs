@@ -29,6 +29,7 @@ mod rotation_names;
 mod rotations;
 mod spool;
 mod ssim;
+mod store;
 mod subscribe;
 mod table;
 

@@ -1,6 +1,8 @@
 //! Rotations by the names that files give them: what differs in blanks and capitals alone is no other rotation.
 
-use rotabase_engine::schedule::RotationId;
+use ring::digest::{SHA256, digest};
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{AggregateId, RotationId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rustc_hash::FxHashMap;
@@ -81,6 +83,44 @@ fn add(all: &mut FxHashMap<String, Alike>, id: RotationId, name: &str) {
             }
         })
         .or_insert_with(|| Alike::One(id, name.to_owned()));
+}
+
+/// The id for a new rotation with this name: the first one in a sequence derived from the name that has never had events.
+///
+/// Two loads that create a rotation with the same name therefore address the same aggregate, and its shard accepts only the
+/// first. The other load is recomputed and finds that rotation. Later ids are for a name whose rotation was deleted or renamed.
+pub(super) fn unused_id(name: &str, snapshot: &Snapshot) -> Result<RotationId> {
+    let name = folded(name);
+    let is_used = |generation: u64| -> Result<bool> {
+        let id = AggregateId::Rotation(derived_id(&name, generation));
+        Ok(snapshot.version(&id)? != Version::default())
+    };
+    // Generations are used in order, so an exponential and then a binary search find the first free one.
+    let (mut low, mut free) = (0, 0);
+    while is_used(free)? {
+        (low, free) = (free + 1, 2 * free + 1);
+    }
+    while low < free {
+        let middle = low.midpoint(free);
+        if is_used(middle)? {
+            low = middle + 1;
+        } else {
+            free = middle;
+        }
+    }
+    Ok(derived_id(&name, free))
+}
+
+/// A UUID of version 8. It begins with the first bytes of the name, so that similar names are neighbours in the indexes.
+/// Nodes of different releases have to derive the same ids.
+fn derived_id(folded_name: &str, generation: u64) -> RotationId {
+    const NAME_BYTES: usize = 4;
+    let hash = digest(&SHA256, &[&generation.to_be_bytes(), folded_name.as_bytes()].concat());
+    let mut bytes = [0; 16];
+    let (prefix, rest) = bytes.split_at_mut(NAME_BYTES);
+    prefix.iter_mut().zip(folded_name.bytes()).for_each(|(to, from)| *to = from);
+    rest.iter_mut().zip(hash.as_ref()).for_each(|(to, from)| *to = *from);
+    RotationId(uuid::Builder::from_custom_bytes(bytes).into_uuid())
 }
 
 /// Whether a character shows nothing.

@@ -1,25 +1,30 @@
 //! `COPY leg_rotations`: which legs are flown one after the other, which SSIM does not say.
 //!
 //! A rotation is named by its UUID or by its name. Loading legs into a rotation that does not exist creates it.
+//!
+//! Overlaps count at the end of the file: a leg enters a rotation that already has legs only after all legs have left theirs.
 
+use std::collections::hash_map::Entry;
 use std::thread::JoinHandle;
 
+use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, Carrier, Command, DayOfOrigin, FlightDesignator, FlightId,
-    FlightNumber, RotationId, Schedule, Suffix, ValueError,
+    FlightNumber, Leg, RotationId, Schedule, Suffix, ValueError,
 };
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::{DesignatorLegs, Snapshot};
 use rotabase_queries::sql::LEG_ROTATIONS_COLUMNS;
 use rotabase_queries::tables::legs::move_leg;
 use rotabase_queries::types::{Datum, PgType};
-use rotabase_raft::Request;
-use rustc_hash::FxHashSet;
+use rotabase_raft::node::STATEMENT_BYTES_MAX;
+use rotabase_raft::{Request, WriteError};
+use rustc_hash::{FxHashMap, FxHashSet};
 use uuid::Uuid;
 
 use super::input::Converter;
 use super::record::Record;
-use super::rotation_names::{RotationNames, is_blank, plain};
+use super::rotation_names::{RotationNames, is_blank, plain, unused_id};
 use crate::sqlstate;
 
 /// Legs and their rotations, as they are read.
@@ -38,6 +43,43 @@ pub(crate) struct LegRotations {
     together: usize,
     /// Those before, which are being looked up.
     looked_up: Option<LookUp>,
+    arrivals: Arrivals,
+}
+
+/// The commands that add legs to rotations which other legs may still have to leave.
+#[derive(Default)]
+struct Arrivals {
+    /// Whether each rotation had legs before the COPY.
+    had_legs: FxHashMap<RotationId, bool>,
+    /// The commands, each with its line.
+    deferred: Vec<(u64, Request<Schedule>)>,
+}
+
+/// The number of deferred commands. No transaction can hold more legs.
+const DEFERRED_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
+
+impl Arrivals {
+    /// Sends the command that adds a leg to a rotation, or defers it to the end of the file.
+    fn add(
+        &mut self,
+        converter: &mut Converter,
+        Waiting { line, rotation, .. }: &Waiting,
+        request: Request<Schedule>,
+    ) -> Result<()> {
+        let had_legs = match self.had_legs.entry(*rotation) {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(unknown) => *unknown
+                .insert(converter.snapshot.rotation(*rotation)?.is_some_and(|it| it.legs > 0)),
+        };
+        if !had_legs {
+            return converter.send(*line, [request]);
+        }
+        if self.deferred.len() >= DEFERRED_MAX {
+            return Err(sqlstate::write_error(WriteError::TooLarge));
+        }
+        self.deferred.push((*line, request));
+        Ok(())
+    }
 }
 
 /// A record whose leg is not looked up yet.
@@ -108,6 +150,7 @@ impl LegRotations {
             waiting: Vec::new(),
             together: LOOKED_UP_FIRST,
             looked_up: None,
+            arrivals: Arrivals::default(),
         }
     }
 
@@ -116,7 +159,7 @@ impl LegRotations {
         let taken = self.take(converter, record);
         if taken.is_err() {
             // The faults of records before come first.
-            self.flush(converter)?;
+            self.send_waiting(converter)?;
         }
         taken
     }
@@ -145,11 +188,19 @@ impl LegRotations {
         let before = self.looked_up.take().map(LookUp::end).transpose()?;
         let waiting = std::mem::take(&mut self.waiting);
         self.looked_up = Some(LookUp::begin(waiting, &converter.snapshot));
-        before.map_or(Ok(()), |(waiting, found)| send(converter, waiting, found))
+        before
+            .map_or(Ok(()), |(waiting, found)| send(converter, &mut self.arrivals, waiting, found))
     }
 
-    /// Looks up the legs of the records that wait, and hands over their commands.
+    /// Sends all remaining commands, after the last record.
     pub(crate) fn flush(&mut self, converter: &mut Converter) -> Result<()> {
+        self.send_waiting(converter)?;
+        let mut deferred = std::mem::take(&mut self.arrivals.deferred).into_iter();
+        deferred.try_for_each(|(line, request)| converter.send(line, [request]))
+    }
+
+    /// Looks up the legs of the waiting records, and sends their commands.
+    fn send_waiting(&mut self, converter: &mut Converter) -> Result<()> {
         if self.looked_up.is_some() {
             self.look_up(converter)?;
         }
@@ -161,7 +212,7 @@ impl LegRotations {
                 (waiting, found)
             }
         };
-        send(converter, waiting, found)
+        send(converter, &mut self.arrivals, waiting, found)
     }
 
     fn designator(&mut self, converter: &Converter, record: &Record) -> Result<FlightDesignator> {
@@ -220,8 +271,9 @@ impl LegRotations {
         if let Some(id) = self.names.find(text, &converter.snapshot)? {
             return Ok(id);
         }
-        let id = RotationId(converter.new_id());
-        converter.send(line, [create(id, Some(plain(trimmed)))])?;
+        let id = unused_id(text, &converter.snapshot)?;
+        let request = create(id, Some(plain(trimmed))).expecting(Some(Version::default()));
+        converter.send(line, [request])?;
         self.names.create(text, id);
         Ok(id)
     }
@@ -230,6 +282,7 @@ impl LegRotations {
 /// Hands over the commands of records whose legs were looked up.
 fn send(
     converter: &mut Converter,
+    arrivals: &mut Arrivals,
     mut waiting: Vec<Waiting>,
     mut found: Vec<DesignatorLegs>,
 ) -> Result<()> {
@@ -239,7 +292,10 @@ fn send(
     while let Some((waiting, legs)) = waiting.pop().zip(found.pop()) {
         match assign(&waiting, legs) {
             Ok(None) => {}
-            Ok(Some(requests)) => converter.send(waiting.line, requests)?,
+            Ok(Some([removal, addition])) => {
+                converter.send(waiting.line, [removal])?;
+                arrivals.add(converter, &waiting, addition)?;
+            }
             Err(error) => converter.fault(error, TABLE, waiting.line),
         }
         if found.len().is_multiple_of(GIVEN_BACK_TOGETHER) {

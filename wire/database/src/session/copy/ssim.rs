@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use rotabase_engine::schedule::{FlightId, Leg, LegId, UtcTime};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{Evaluator, ExecContext};
+use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::relation::{self, Bound, Relation};
 use rotabase_queries::tables::legs;
@@ -38,6 +38,7 @@ pub(crate) async fn copy_ssim_out(
     statement: running::Statement,
 ) -> Result<Execution> {
     access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    access.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
     let context = reading(access, &[], &statement, Vec::new()).await?;
     let legs = access.database.shared().relation("legs")?;
     let entry = access.database.shared().copies.begin(

@@ -1,10 +1,12 @@
 //! `CALL delay_leg(leg_id, by interval)`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{AggregateId, Leg, LegId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::planning::{Delay, delay};
+use rotabase_queries::exec::{Part, Reads};
+use rotabase_queries::planning::{Delay, Delayed, delay};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::compare::span;
 use rotabase_queries::types::{Datum, Interval, PgType};
@@ -15,6 +17,7 @@ use crate::roles::Privilege::{Select, Update};
 use crate::session::access::Access;
 use crate::session::copy::{Output, store_planned};
 use crate::session::running;
+use crate::session::transaction::block::Block;
 use crate::sqlstate;
 
 /// Moves a leg, and those behind it as far as minimum ground times need.
@@ -32,11 +35,15 @@ pub(super) async fn delay_leg(
     let microseconds = i64::try_from(span(*by))
         .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
     let asked = Delay { leg: LegId(*leg), by: microseconds };
+    let reads = access.transaction.block().and_then(Block::serializable_reads);
     let plan = move |snapshot: &Snapshot, output: &mut Output| {
         let Some(delayed) = delay(snapshot, asked)? else {
             let message = format!("leg {} does not exist", asked.leg);
             return Err(SqlError::new(NO_DATA_FOUND, message));
         };
+        if let Some(reads) = &reads {
+            note_rotations(reads, &delayed, snapshot)?;
+        }
         output.send(0, delayed.commands().map(|it| Request::new(it.id, it.command)))?;
         let mut legs = delayed.legs();
         let Some((leg, _)) = legs.next() else { return Ok(()) };
@@ -56,6 +63,24 @@ pub(super) async fn delay_leg(
         Ok(())
     };
     store_planned(access, "legs", Arc::new(plan), statement).await
+}
+
+/// Records the rotations that determine which legs are pushed: those of the moved legs, and all others of their airplanes.
+fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Result<()> {
+    let moved: BTreeSet<AggregateId> = delayed.commands().map(|request| request.id).collect();
+    let mut read = BTreeSet::new();
+    for id in moved {
+        let AggregateId::Rotation(rotation) = id else { continue };
+        read.insert(id);
+        for airplane in snapshot.airplanes_of_rotation(rotation)? {
+            let flown = snapshot.rotations_of_airplane(airplane.registration)?;
+            read.extend(flown.into_iter().map(|it| AggregateId::Rotation(it.rotation)));
+        }
+    }
+    for id in read {
+        reads.note([(id, snapshot.version(&id)?, Part::Whole)]);
+    }
+    Ok(())
 }
 
 /// `P0002`.

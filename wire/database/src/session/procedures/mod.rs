@@ -11,7 +11,7 @@ mod undo;
 
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::Evaluator;
+use rotabase_queries::exec::{AggregateKind, Evaluator};
 use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
 
@@ -37,6 +37,7 @@ pub(crate) async fn call(
     let mut arguments = Vec::with_capacity(call.arguments.len());
     Evaluator::new(&call.arguments, &context)?.evaluate(&[], &mut arguments)?;
     drop(context);
+    access.transaction.note_unconditional_reads(kinds_read(call.procedure.name));
     match call.procedure.name {
         "undo" => undo::undo(access, &arguments, statement).await?,
         "delay_leg" => delay::delay_leg(access, &arguments, statement).await?,
@@ -45,6 +46,18 @@ pub(crate) async fn call(
         name => return Err(SqlError::internal(format!("nothing is known of procedure {name}"))),
     }
     Ok(Execution::Done("CALL".to_owned()))
+}
+
+/// The kinds of aggregates of which a procedure may read any.
+fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
+    use AggregateKind::{Airplane, Airport, Flight, Rotation};
+    match procedure {
+        // It records the rotations that it reads one by one.
+        "delay_leg" => &[Airport, Airplane],
+        "chain_open_legs" => &[Airport, Rotation, Flight],
+        "assign_open_rotations" => &[Airport, Airplane, Rotation],
+        _ => &[Airport, Airplane, Rotation, Flight],
+    }
 }
 
 /// 42501 unless the session's role may do what a procedure does to tables of the schedule.

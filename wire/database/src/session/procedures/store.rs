@@ -21,9 +21,9 @@ use crate::leg_ids::{self, LegIdSource};
 use crate::session::access::Access;
 use crate::session::read::{blocking, lock_wait_ended, newest_snapshot};
 use crate::session::running;
-use crate::session::transaction::block::Block;
+use crate::session::transaction::block::{Block, References};
 use crate::session::undecided::Undecided;
-use crate::session::write::send;
+use crate::session::write::{missing_cascade, send};
 use crate::sqlstate;
 
 /// The longest that deciding some commands may wait for other statements.
@@ -112,6 +112,7 @@ impl<T: Send + 'static> Procedure<'_, T> {
         for request in &commands {
             ids.note_command(&request.command);
         }
+        let references = References::of_commands(commands.iter().map(|it| (it.id, &it.command)));
         let mut commands = commands.into_iter();
         loop {
             let piece = commands.by_ref().take(PIECE_REQUESTS_MAX);
@@ -132,6 +133,11 @@ impl<T: Send + 'static> Procedure<'_, T> {
                 ) => return Err(Unstored::Late(subjects)),
                 Err(error) => return Err(unstored(error)),
             }
+        }
+        // An airplane has got a rotation that is to be removed. The next computation reports that.
+        let cascade = missing_cascade(self.access, &references, self.statement).await;
+        if !cascade.map_err(Unstored::Failed)?.is_empty() {
+            return Err(Unstored::Late(subjects));
         }
         let checked = leg_ids::check(&mut write, self.access.database.projections(), ids);
         match self.statement.wait(checked).await.map_err(Unstored::Failed)? {

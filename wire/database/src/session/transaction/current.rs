@@ -1,6 +1,7 @@
 //! The transaction that a session is in: its status, its block, and what it holds of others.
 
 use rotabase_engine::schedule::Schedule;
+use rotabase_queries::exec::AggregateKind;
 use rotabase_raft::{HeldRows, Node};
 use uuid::Uuid;
 
@@ -104,6 +105,15 @@ impl Transaction {
     pub(crate) fn end(&mut self) -> Option<Block> {
         self.status = Status::Idle;
         self.block.take()
+    }
+
+    /// Records that a statement reads aggregates of these kinds outside a query. Only SERIALIZABLE checks such reads.
+    pub(crate) fn note_unconditional_reads(&self, kinds: &[AggregateKind]) {
+        if let Some(reads) = self.block().and_then(Block::serializable_reads)
+            && !kinds.is_empty()
+        {
+            reads.note_unconditional(kinds);
+        }
     }
 
     /// The rows that it locks.

@@ -33,6 +33,11 @@ pub(super) fn flown_changes(
     for mut row in rows {
         name_rotation(&mut row, &snapshot)?;
         let (registration, rotation) = key_of(&row)?;
+        if let (Some(reads), Some(Datum::Text(_))) = (&reads, &row[ROTATION]) {
+            // The statement has read the rotation's name.
+            let id = AggregateId::Rotation(rotation);
+            reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
+        }
         let missing = |id| sqlstate::refused_row(&Refusal::Missing(id), "airplane_rotations");
         if snapshot.airplane(registration)?.is_none() {
             return Err(missing(AggregateId::Airplane(registration)));

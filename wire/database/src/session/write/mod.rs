@@ -5,6 +5,7 @@
 //! changed by the time the aggregate decides. Then the aggregate says so, and the statement is computed again
 //! ([`recompute`]): an UPDATE never overwrites what it has not seen.
 
+mod cascade;
 mod change;
 mod flown;
 mod insert;
@@ -17,6 +18,7 @@ mod target;
 mod truncate;
 mod with;
 
+pub(crate) use cascade::missing_cascade;
 pub(crate) use change::update_or_delete;
 pub(crate) use flown::{SEVERAL, keep_flown};
 pub(crate) use insert::insert;
@@ -25,4 +27,4 @@ pub(crate) use recompute::{in_one_write, recompute_if_late};
 pub(crate) use series::{insert_series, takes_series};
 pub(crate) use submit::send;
 pub(crate) use truncate::truncate;
-pub(crate) use with::{returns_computed, run_all_parts};
+pub(crate) use with::{needs_open_write, run_all_parts};

@@ -15,6 +15,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::remote::Moves;
 use rotabase_raft::{Computed, Request, Subject, Unstored, Write, WriteError};
 
+use super::cascade::missing_cascade;
 use super::parts::{Late, OpenWrite};
 use super::with::run_all_parts;
 use crate::database::COMMAND_DEADLINE;
@@ -24,6 +25,7 @@ use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::read::lock_wait_ended;
 use crate::session::running;
+use crate::session::transaction::block::References;
 use crate::session::undecided::Undecided;
 use crate::sqlstate;
 
@@ -94,6 +96,11 @@ async fn decide_parts(
     let execution = execution.map_err(unstored)?;
     if let Some(mut open) = open {
         moves.get_on();
+        let commands = open.decided.iter().filter_map(|it| Some((it.id, it.command.as_ref()?)));
+        let references = References::of_commands(commands);
+        if references.removes_rotations() {
+            Box::pin(decide_cascade(access, &mut open, &references, statement)).await?;
+        }
         if open.leg_ids.needs_check() {
             Box::pin(check_leg_ids(access, &mut open, statement)).await?;
         }
@@ -121,6 +128,28 @@ async fn check_leg_ids(
         }
         unstored(sqlstate::write_error(error))
     })
+}
+
+/// Takes the rotations that a statement deletes from the airplanes that its snapshot did not show with them.
+async fn decide_cascade(
+    access: &mut Access,
+    open: &mut OpenWrite,
+    references: &References,
+    statement: &running::Statement,
+) -> std::result::Result<(), Unstored<Schedule, SqlError>> {
+    let requests = missing_cascade(access, references, statement).await.map_err(unstored)?;
+    if requests.is_empty() {
+        return Ok(());
+    }
+    open.decided.extend_from_slice(&requests);
+    let decided = statement.wait(open.write.decide(requests, COMMAND_DEADLINE)).await;
+    match decided.map_err(Unstored::Failed)? {
+        Ok(_) => Ok(()),
+        Err(WriteError::Conflict | WriteError::Refused { .. }) => {
+            Err(Unstored::Late(open.decided.iter().map(Request::subject).collect()))
+        }
+        Err(error) => Err(unstored(sqlstate::write_error(error))),
+    }
 }
 
 /// Why a statement was not stored, from what its client would be told.

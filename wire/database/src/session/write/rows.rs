@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Refusal, Schedule};
+use rotabase_engine::schedule::{AggregateId, LegId, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{Batch, Evaluator, ExecContext, evaluate};
+use rotabase_queries::exec::{Batch, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation;
@@ -21,6 +21,7 @@ use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 use crate::leg_ids::LegIdSource;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::transaction::block::Block;
 use crate::session::undecided::Undecided;
 
 /// The commands of a statement, row by row.
@@ -328,5 +329,35 @@ pub(super) fn find_row(
     };
     let mut row = Vec::new();
     table.scan(context, &by_key, &columns)?.next(1, &mut row)?;
-    Ok((!row.is_empty()).then_some(row))
+    if row.is_empty() {
+        return Ok(None);
+    }
+    if let Some(reads) = access.transaction.block().and_then(Block::serializable_reads) {
+        note_found(&reads, target, key, &context.snapshot)?;
+    }
+    Ok(Some(row))
+}
+
+/// Records a row that `ON CONFLICT` has found. If the row stays unchanged, no command protects that read.
+fn note_found(reads: &Reads, target: Target, key: &Datum, snapshot: &Snapshot) -> Result<()> {
+    let itself = |id: AggregateId| (id, Part::Itself);
+    let read = match (target, key) {
+        (Target::Airports, Datum::Text(code)) => {
+            code.parse().ok().map(AggregateId::Airport).map(itself)
+        }
+        (Target::Airplanes, Datum::Text(it)) => {
+            it.parse().ok().map(AggregateId::Airplane).map(itself)
+        }
+        (Target::Rotations, Datum::Uuid(id)) => {
+            Some(itself(AggregateId::Rotation(RotationId(*id))))
+        }
+        (Target::Legs, Datum::Uuid(id)) => {
+            snapshot.leg(LegId(*id))?.map(|row| (row.owner.aggregate(), Part::Leg(row.leg.id)))
+        }
+        _ => None,
+    };
+    if let Some((id, part)) = read {
+        reads.note([(id, snapshot.version(&id)?, part)]);
+    }
+    Ok(())
 }

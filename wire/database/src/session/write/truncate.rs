@@ -7,7 +7,8 @@ use rotabase_queries::error::Result;
 use rotabase_queries::sql::{Bound, Truncate};
 
 use super::change::update_or_delete;
-use super::recompute::recompute_if_late;
+use super::recompute::{in_one_write, recompute_if_late};
+use super::with::needs_open_write;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bind::plan_part;
@@ -24,6 +25,10 @@ pub(crate) async fn truncate(
     access.notices.tell(&truncate.notices);
     for delete in &truncate.deletes {
         let table = plan_part(bound, statement, Bound::Delete(delete.clone())).await?;
+        if needs_open_write(&table.bound) && access.transaction.block().is_none() {
+            in_one_write(access, &table, Vec::new(), statement).await?;
+            continue;
+        }
         let deleted = update_or_delete(access, &table, statement, Vec::new()).await;
         recompute_if_late(access, &table, statement, deleted).await?;
     }

@@ -9,8 +9,10 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::plan::{Expr, OutputColumn, Plan, PlanNode};
 use rotabase_queries::sql::{Bound, Returning, WritingWith};
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 
+use super::cascade::cascade_in_transaction;
 use super::change::update_or_delete;
 use super::insert::insert;
 use crate::session::access::Access;
@@ -19,12 +21,23 @@ use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::read::{query, read_snapshot, wait_until_current};
 use crate::session::running;
+use crate::session::transaction::block::Block;
 
 /// A common table expression whose rows are known.
 type Known = (usize, Arc<Plan>);
 
+/// Whether a statement outside a transaction has work left between deciding its commands and committing them.
+pub(crate) fn needs_open_write(bound: &Bound) -> bool {
+    match bound {
+        Bound::With(_) => true,
+        // It has to look for assignments that its snapshot did not show.
+        Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
+        _ => returns_computed(bound),
+    }
+}
+
 /// Whether the rows that a statement returns are computed, so that they may fail after it has been decided.
-pub(crate) fn returns_computed(bound: &Bound) -> bool {
+fn returns_computed(bound: &Bound) -> bool {
     let plain = |expr: &Expr| matches!(expr, Expr::Column(..) | Expr::Literal(..));
     returning(bound).is_some_and(|returning| !returning.expressions.iter().all(plain))
 }
@@ -51,9 +64,12 @@ pub(crate) async fn run_all_parts(
     wait_until_current(access, statement).await?;
     let snapshot = read_snapshot(access)?;
     access.parts.begin(snapshot);
+    let events = access.transaction.block().map_or(0, Block::events);
     let execution = run_parts(access, with, bound, parameters, statement).await;
     access.parts.end();
-    execution
+    let execution = execution?;
+    cascade_in_transaction(access, events)?;
+    Ok(execution)
 }
 
 async fn run_parts(

@@ -10,6 +10,7 @@ use rotabase_queries::projection::Snapshot;
 
 use super::Finished;
 use super::aggregate::is_overtaken;
+use super::references::References;
 
 /// What a block conflicts with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,13 +29,24 @@ impl Finished {
         let overtaken = |(id, base): (&AggregateId, &Version)| {
             self.reads.of(id).is_some_and(|read| read.version < *base)
         };
-        self.reads.has_ranges() || self.bases.iter().any(overtaken)
+        self.reads.has_ranges() || self.bases.iter().any(overtaken) || self.removes_rotations()
+    }
+
+    /// Whether it deletes a rotation. An airplane can get a rotation without changing the rotation's version.
+    fn removes_rotations(&self) -> bool {
+        self.events.iter().any(|(_, _, event)| matches!(event, Event::RotationRemoved))
     }
 
     /// What it conflicts with in a state that has everything that was decided before it, if there is anything.
     pub(crate) fn conflict(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
         if let Some(conflict) = self.overtaken(newest)? {
             return Ok(Some(conflict));
+        }
+        if self.removes_rotations()
+            && let Some((_, airplane)) =
+                References::of_events(&self.events).dangling(newest)?.first()
+        {
+            return Ok(Some(Conflict::Aggregate(AggregateId::Airplane(*airplane))));
         }
         for (id, read) in self.reads.aggregates() {
             if let Some(conflict) = self.changed(id, read, newest)? {
@@ -102,6 +114,13 @@ impl Finished {
         if read.whole || itself() {
             return Ok(Some(Conflict::Aggregate(*id)));
         }
+        if read.time_zone
+            && let AggregateId::Airport(code) = id
+            && self.base.airport(*code)?.and_then(|row| row.time_zone)
+                != newest.airport(*code)?.and_then(|row| row.time_zone)
+        {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
         if self.reads.saw_no_legs(read)
             && let AggregateId::Rotation(rotation) = id
             && newest.rotation(*rotation)?.is_some_and(|row| row.legs > 0)
@@ -143,6 +162,10 @@ impl Finished {
         };
         if self.reads.reads_everything() {
             return Ok(changes.aggregates.first().copied().map(Conflict::Aggregate));
+        }
+        let is_read = |id: &&AggregateId| self.reads.reads_unconditionally(AggregateKind::of(id));
+        if let Some(id) = changes.aggregates.iter().find(is_read) {
+            return Ok(Some(Conflict::Aggregate(*id)));
         }
         let judged =
             Judged { changes: &changes, own: &self.bases, before: &self.base, after: newest };

@@ -19,13 +19,14 @@ mod aggregate;
 mod conflicts;
 mod draft;
 mod memory;
+mod references;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use rotabase_engine::position::{Positions, Version};
-use rotabase_engine::schedule::{AggregateId, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Part, ReadSet, Reads};
 use rotabase_queries::projection::Snapshot;
@@ -37,6 +38,7 @@ pub(crate) use aggregate::command_of;
 pub(crate) use conflicts::Conflict;
 pub(crate) use draft::Pending;
 pub(crate) use memory::BlockMemory;
+pub(crate) use references::References;
 
 use self::draft::Draft;
 use self::memory::Charge;
@@ -164,6 +166,16 @@ impl Block {
         self.reads.get_or_init(|| Arc::new(reads()))
     }
 
+    /// The reads of a SERIALIZABLE transaction; none at other levels.
+    pub(crate) fn serializable_reads(&self) -> Option<Arc<Reads>> {
+        self.reads().filter(|_| self.is_serializable())
+    }
+
+    /// The references that its events from the `first` one on add and remove.
+    pub(crate) fn references_since(&self, first: usize) -> References {
+        References::of_events(self.draft.events().get(first..).unwrap_or_default())
+    }
+
     /// Whether `ROLLBACK TO` can recover it from an error.
     pub(crate) fn has_savepoints(&self) -> bool {
         !self.savepoints.is_empty()
@@ -250,11 +262,31 @@ impl Block {
             self.note_refused(&requests[*request].id, &base)?;
         }
         let decided = decided?;
+        self.note_time_zones(requests, &base)?;
         if let Err(error) = self.charge.set(self.draft.bytes() + self.view.bytes()) {
             self.truncate(mark);
             return Err(error.into());
         }
         Ok(decided)
+    }
+
+    /// The UTC offsets of a leg may be derived from the time zones of its airports, which SERIALIZABLE counts as a read.
+    fn note_time_zones(&self, requests: &[Request<Schedule>], base: &Snapshot) -> Result<()> {
+        let Some(reads) = self.serializable_reads() else { return Ok(()) };
+        let mut airports = BTreeSet::new();
+        for command in requests.iter().filter_map(|request| request.command.as_ref()) {
+            if let Command::AddLeg(leg)
+            | Command::ScheduleOpenLeg(leg)
+            | Command::RescheduleLeg { leg, .. }
+            | Command::RescheduleOpenLeg { leg, .. } = command
+            {
+                airports.extend([leg.designator.departure_airport, leg.arrival_airport]);
+            }
+        }
+        for id in airports.into_iter().map(AggregateId::Airport) {
+            reads.note([(id, base.version(&id)?, Part::TimeZone)]);
+        }
+        Ok(())
     }
 
     /// A refusal says what an aggregate is, and the statement may go on without it.
