@@ -25,14 +25,19 @@ pub(crate) async fn missing_cascade(
         return Ok(Vec::new());
     }
     read_newest(access, statement).await?;
-    references.cascade(&access.database.shared().projections.snapshot())
+    cascade(references, &access.database.shared().projections.snapshot())
+}
+
+fn cascade(references: &References, snapshot: &Snapshot) -> Result<Vec<Request<Schedule>>> {
+    let commands = references.cascade(snapshot)?.into_iter();
+    Ok(commands.map(|it| Request::new(it.id, it.command)).collect())
 }
 
 /// Removes the assignments that one part of a statement has added to a rotation that a later part has deleted. The statement's
 /// events begin at `first`. COMMIT checks for concurrent assignments.
 pub(super) fn cascade_in_transaction(access: &mut Access, first: usize) -> Result<()> {
     let Some(block) = access.transaction.block_mut() else { return Ok(()) };
-    let requests = block.references_since(first).cascade(&Snapshot::empty())?;
+    let requests = cascade(&block.references_since(first), &Snapshot::empty())?;
     if requests.is_empty() {
         return Ok(());
     }

@@ -10,7 +10,7 @@ use rotabase_queries::projection::Snapshot;
 
 use super::Finished;
 use super::aggregate::is_overtaken;
-use super::references::References;
+use super::references::references_of;
 
 /// What a block conflicts with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,8 +43,7 @@ impl Finished {
             return Ok(Some(conflict));
         }
         if self.removes_rotations()
-            && let Some((_, airplane)) =
-                References::of_events(&self.events).dangling(newest)?.first()
+            && let Some((_, airplane)) = references_of(&self.events).dangling(newest)?.first()
         {
             return Ok(Some(Conflict::Aggregate(AggregateId::Airplane(*airplane))));
         }

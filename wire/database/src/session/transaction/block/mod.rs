@@ -173,7 +173,7 @@ impl Block {
 
     /// The references that its events from the `first` one on add and remove.
     pub(crate) fn references_since(&self, first: usize) -> References {
-        References::of_events(self.draft.events().get(first..).unwrap_or_default())
+        references::references_of(self.draft.events().get(first..).unwrap_or_default())
     }
 
     /// Whether `ROLLBACK TO` can recover it from an error.

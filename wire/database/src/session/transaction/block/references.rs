@@ -1,117 +1,16 @@
-//! The references from airplanes to rotations that a write adds and removes.
-//!
-//! | reference | enforced by |
-//! | --- | --- |
-//! | `legs.rotation_id` | the rotation, which contains its legs |
-//! | `airplane_rotations.registration` | the airplane, which contains its assignments |
-//! | `airplane_rotations.rotation_id`, `airplanes.rotation_id` | both writers, as described here |
-//!
-//! A write that assigns a rotation holds that rotation with [`Command::RequireRotation`] until it is stored, so it fails after
-//! a deletion. It leaves no event in the rotation, so no version warns a later deletion. A write that deletes a rotation must
-//! therefore hold the rotation, bring the projections up to date, and look for [`References::dangling`] assignments.
+//! The [`References`] that a transaction's events add and remove.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use rotabase_engine::schedule::{AggregateId, Command, Event, Registration, RotationId, Schedule};
-use rotabase_queries::error::Result;
-use rotabase_queries::projection::Snapshot;
-use rotabase_raft::Request;
+use rotabase_engine::schedule::{AggregateId, Event};
+pub(crate) use rotabase_queries::tables::references::References;
 
 use super::{Pending, command_of};
 
-/// A row of `airplane_rotations`.
-type Assignment = (RotationId, Registration);
-
-/// The effect of a write's commands on the references from airplanes to rotations.
-#[derive(Debug, Default)]
-pub(crate) struct References {
-    removed_rotations: BTreeSet<RotationId>,
-    removed_airplanes: BTreeSet<Registration>,
-    /// The assignments that the write itself adds or removes. Their stored state does not matter.
-    written: BTreeSet<Assignment>,
-    /// The airplanes to which the write has assigned each rotation since it last removed that rotation.
-    assigned: BTreeMap<RotationId, BTreeSet<Registration>>,
-    /// The assignments that the write adds before it removes their rotation.
-    orphaned: BTreeSet<Assignment>,
-}
-
-impl References {
-    /// Follows commands in the order in which they are decided. A write that removes no rotation needs no check, and
-    /// gets an empty result.
-    pub(crate) fn of_commands<'c>(
-        commands: impl Iterator<Item = (AggregateId, &'c Command)> + Clone,
-    ) -> Self {
-        let mut references = Self::default();
-        if commands.clone().any(|(_, command)| matches!(command, Command::RemoveRotation)) {
-            commands.for_each(|(id, command)| references.note(id, command));
-        }
-        references
-    }
-
-    /// The same for the events of a transaction.
-    pub(super) fn of_events(events: &[Pending]) -> Self {
-        let is_relevant = |(id, _, event): &&Pending| {
-            matches!(id, AggregateId::Airplane(_)) || matches!(event, Event::RotationRemoved)
-        };
-        let relevant = events.iter().filter(is_relevant);
-        let commands: Vec<_> = relevant.map(|(id, _, it)| (*id, command_of(it.clone()))).collect();
-        Self::of_commands(commands.iter().map(|(id, command)| (*id, command)))
-    }
-
-    /// Whether the write removes a rotation.
-    pub(crate) fn removes_rotations(&self) -> bool {
-        !self.removed_rotations.is_empty()
-    }
-
-    fn note(&mut self, id: AggregateId, command: &Command) {
-        match (id, command) {
-            (AggregateId::Rotation(rotation), Command::RemoveRotation) => {
-                self.removed_rotations.insert(rotation);
-                let airplanes = self.assigned.remove(&rotation).unwrap_or_default();
-                self.orphaned.extend(airplanes.into_iter().map(|airplane| (rotation, airplane)));
-            }
-            (AggregateId::Airplane(airplane), Command::RemoveAirplane) => {
-                self.removed_airplanes.insert(airplane);
-            }
-            (AggregateId::Airplane(airplane), Command::UnassignRotation(Some(rotation))) => {
-                self.written.insert((*rotation, airplane));
-                self.orphaned.remove(&(*rotation, airplane));
-                self.assigned.entry(*rotation).or_default().remove(&airplane);
-            }
-            (
-                AggregateId::Airplane(airplane),
-                Command::AddRotation(rotation)
-                | Command::AssignRotation(rotation)
-                | Command::ChangeAirplane { rotation: Some(Some(rotation)), .. },
-            ) => {
-                self.written.insert((*rotation, airplane));
-                self.orphaned.remove(&(*rotation, airplane));
-                self.assigned.entry(*rotation).or_default().insert(airplane);
-            }
-            _ => {}
-        }
-    }
-
-    /// The assignments that would refer to a removed rotation if the write were stored on top of `snapshot`.
-    pub(crate) fn dangling(&self, snapshot: &Snapshot) -> Result<BTreeSet<Assignment>> {
-        let mut dangling = self.orphaned.clone();
-        for rotation in &self.removed_rotations {
-            for airplane in snapshot.airplanes_of_rotation(*rotation)? {
-                let assignment = (*rotation, airplane.registration);
-                if !self.written.contains(&assignment) {
-                    dangling.insert(assignment);
-                }
-            }
-        }
-        dangling.retain(|(_, airplane)| !self.removed_airplanes.contains(airplane));
-        Ok(dangling)
-    }
-
-    /// The commands that remove the [`References::dangling`] assignments, as `ON DELETE CASCADE` does.
-    pub(crate) fn cascade(&self, snapshot: &Snapshot) -> Result<Vec<Request<Schedule>>> {
-        let unassign = |(rotation, airplane): Assignment| {
-            Request::new(AggregateId::Airplane(airplane), Command::UnassignRotation(Some(rotation)))
-        };
-        Ok(self.dangling(snapshot)?.into_iter().map(unassign).collect())
-    }
+/// Follows the events in order, as [`References::of_commands`] follows commands.
+pub(super) fn references_of(events: &[Pending]) -> References {
+    let is_relevant = |(id, _, event): &&Pending| {
+        matches!(id, AggregateId::Airplane(_)) || matches!(event, Event::RotationRemoved)
+    };
+    let relevant = events.iter().filter(is_relevant);
+    let commands: Vec<_> = relevant.map(|(id, _, it)| (*id, command_of(it.clone()))).collect();
+    References::of_commands(commands.iter().map(|(id, command)| (*id, command)))
 }
