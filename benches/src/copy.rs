@@ -75,7 +75,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
 }
 
 /// Makes the files of a season; whether there is a program for it.
-fn generate(options: &Options, schedule: &Path) -> bool {
+pub(crate) fn generate(options: &Options, schedule: &Path) -> bool {
     let mut generator = Command::new(tool::python());
     generator.arg(&options.generator).args(["--legs", &options.legs.to_string()]);
     generator.args(["--airplanes", &(options.legs / 800).max(4).to_string()]);

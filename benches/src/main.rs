@@ -13,6 +13,7 @@
 #![expect(clippy::print_stdout, reason = "the table is what it is for")]
 
 mod bare;
+mod baseline;
 mod cluster;
 mod commands;
 mod console;
@@ -95,6 +96,9 @@ struct Options {
     /// of through sockets in the file system.
     #[arg(long)]
     tcp: bool,
+    /// Compares commands, lookups and SSIM loads with this other Rotabase binary, instead of running the parts.
+    #[arg(long, conflicts_with = "only")]
+    baseline: Option<PathBuf>,
     /// Where to write the figures as JSON.
     #[arg(long)]
     json: Option<PathBuf>,
@@ -117,7 +121,7 @@ impl Options {
     }
 
     fn wants(&self, part: &str) -> bool {
-        self.only.iter().any(|it| it == part)
+        self.baseline.is_none() && self.only.iter().any(|it| it == part)
     }
 
     fn wants_any(&self, parts: &[&str]) -> bool {
@@ -142,6 +146,9 @@ fn main() {
         "clients of commands to validate",
         if options.tcp { "through TCP" } else { "through Unix sockets" },
     );
+    if let Some(baseline) = &options.baseline {
+        baseline::run(&options, baseline, &mut report);
+    }
     if options.wants("footprint") {
         footprint::run(&options, &mut report);
     }

@@ -10,6 +10,8 @@ pub(crate) struct Report {
     notes: Vec<(String, String)>,
     definitions: Vec<(&'static str, &'static str)>,
     rows: Vec<Row>,
+    /// The name of the second column, if that is not PostgreSQL.
+    other: Option<&'static str>,
 }
 
 #[derive(Debug)]
@@ -47,6 +49,11 @@ impl Report {
     /// Something to know about the run.
     pub(crate) fn note(&mut self, what: &str, value: &str) {
         self.notes.push((what.to_owned(), value.to_owned()));
+    }
+
+    /// Names the system whose figures take PostgreSQL's column.
+    pub(crate) fn compare_with(&mut self, other: &'static str) {
+        self.other = Some(other);
     }
 
     /// What a named workload is, and what is measured of it.
@@ -112,7 +119,7 @@ impl Report {
             "",
             "Rotabase",
             "worst",
-            "PostgreSQL",
+            self.other.unwrap_or("PostgreSQL"),
             "worst",
             "ratio",
             beside("DuckDB")
@@ -149,7 +156,7 @@ impl Report {
                     "what": row.what,
                     "unit": row.unit,
                     "rotabase": row.rotabase.json(),
-                    "postgres": row.postgres.map(Figure::json),
+                    self.other.unwrap_or("postgres"): row.postgres.map(Figure::json),
                     "duckdb": row.duckdb.map(Figure::json),
                     "ratio": row.ratio(),
                 })

@@ -268,14 +268,18 @@ fn verify(data: &Path) -> tool::Printed {
 /// The fixture is described in `tests/data/released/README.md`.
 #[tokio::test]
 async fn an_upgrade_reveals_hidden_legs_under_new_ids() {
-    let directory = tempfile::tempdir().unwrap();
-    super::released::unpack("duplicate_leg_ids.tar.gz", directory.path());
-    let data = directory.path().join("duplicate_leg_ids");
+    let unpack = || {
+        let directory = tempfile::tempdir().unwrap();
+        super::released::unpack("duplicate_leg_ids.tar.gz", directory.path());
+        (directory.path().join("duplicate_leg_ids"), directory)
+    };
+    let (data, _verified) = unpack();
     for _ in 0..2 {
         let printed = verify(&data);
         assert!(!printed.success);
         assert_eq!(printed.out.matches("duplicate leg id").count(), 3, "{}", printed.out);
     }
+    let (data, _upgraded) = unpack();
     let legs = "SELECT flight_number, name, legs.id::text LIKE '00000000-%' FROM legs \
                 LEFT JOIN rotations ON rotations.id = rotation_id ORDER BY 1";
     for repaired in [3, 0] {
