@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
@@ -16,7 +17,9 @@ use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::System;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::{ProjectionOptions, Projections, Retention, delete_projections};
+use rotabase_queries::projection::{
+    Folded, ProjectionOptions, Projections, Retention, delete_projections,
+};
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::router::Router;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeError};
@@ -39,6 +42,12 @@ use crate::session::plans::Plans;
 use crate::session::transaction::block::BlockMemory;
 use crate::sqlstate::utc;
 use crate::system::RunningSystem;
+
+/// How often an offline check looks at the progress of the projections.
+const PROGRESS_POLL: Duration = Duration::from_millis(20);
+
+/// How long an offline check waits for projections that lack part of a transaction.
+const STALLED_MAX: Duration = Duration::from_secs(3);
 
 /// What a database is put together from.
 struct Parts {
@@ -63,9 +72,24 @@ impl Database {
         Ok(database)
     }
 
-    /// Opens a database without repairing the duplicate leg ids of older releases, so that they can be reported.
+    /// Opens a database for an offline check, and waits until its projections have caught up with its log. Duplicate leg ids
+    /// of older releases are not repaired, so that they can be reported.
     pub async fn open_for_inspection(config: DatabaseConfig) -> Result<Self> {
-        Self::opening(config).await
+        let database = Self::opening(config).await?;
+        let (projections, applied) = (database.projections(), database.node().applied());
+        let (mut folded, mut stalled) = (Folded::default(), Duration::ZERO);
+        // The log of a stopped member or replica may lack part of a transaction. Its projections never get past that.
+        while !projections.reached(&applied) && stalled < STALLED_MAX {
+            tokio::time::sleep(PROGRESS_POLL).await;
+            let status = projections.status();
+            if status.failure.is_some() {
+                break;
+            }
+            let is_stalled = status.open_transactions > 0 && status.folded == folded;
+            stalled = if is_stalled { stalled + PROGRESS_POLL } else { Duration::ZERO };
+            folded = status.folded;
+        }
+        Ok(database)
     }
 
     /// In a box, as everything that other crates await: they would compile what stands in it again.

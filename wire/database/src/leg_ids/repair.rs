@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{Leg, LegId, Schedule};
 use rotabase_queries::projection::HiddenLeg;
 use rotabase_queries::tables::legs::{add_leg, change_leg, remove_leg};
 use rotabase_raft::{Request, WriteError};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use super::{Result, wait_for_projections};
 use crate::database::{COMMAND_DEADLINE, Database};
@@ -22,26 +22,28 @@ const BATCH_LEGS_MAX: usize = 4096;
 /// The pause after a failed attempt, for example while a cluster has no quorum.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// How long the repair may delay the start of a single node. It takes longer only while large projections are rebuilt.
+const START_DELAY_MAX: Duration = Duration::from_secs(2);
+
 /// The role and application that the history records for a repair.
 const AUTHOR: &str = "rotabase";
 const APPLICATION: &str = "duplicate leg id repair";
 
-/// Starts the repair. A single node whose projections show hidden legs finishes it before it serves clients. Other nodes repair
-/// in the background, because they may have to wait for a quorum or for their projections.
+/// Starts the repair in the background. A single node waits for it briefly, so that its first clients see the result. A cluster
+/// member does not, because the repair needs a quorum.
 pub(crate) fn start(database: &Database) -> BoxFuture<'_, ()> {
     Box::pin(async move {
         if database.replica().is_some() {
             return;
         }
-        if database.shared().is_alone()
-            && database.projections().reached(&database.node().applied())
-        {
-            let hidden = database.projections().snapshot().hidden_legs(1);
-            if hidden.is_ok_and(|legs| legs.is_empty()) || repair_all(database).await.is_ok() {
-                return;
-            }
+        let (running, ended) = oneshot::channel::<()>();
+        database.spawn_task(|database, stop| async move {
+            retry_until_repaired(database, stop).await;
+            drop(running);
+        });
+        if database.shared().is_alone() {
+            let _ = tokio::time::timeout(START_DELAY_MAX, ended).await;
         }
-        database.spawn_task(retry_until_repaired);
     })
 }
 
