@@ -151,9 +151,7 @@ async fn every_clause_of_a_statement_is_checked() {
     compare(
         "rotabase: GRANT INSERT ON airports TO anna
          anna: INSERT INTO airports (code) VALUES ('HAM') RETURNING 1
-         anna: INSERT INTO airports (code) VALUES ('CGN') RETURNING code
          anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING
-         anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO NOTHING
          anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO UPDATE SET minimum_ground_time = '2 hours'
          rotabase: GRANT SELECT ON airports TO anna
          anna: INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT (code) DO UPDATE SET minimum_ground_time = '2 hours'
@@ -170,6 +168,17 @@ async fn every_clause_of_a_statement_is_checked() {
          anna: WITH d AS (DELETE FROM airports RETURNING code) SELECT * FROM d",
     )
     .await;
+}
+
+#[tokio::test]
+async fn an_insert_returns_its_own_rows_without_select() {
+    let server = Server::start();
+    let talk = Talk::to(&server).await;
+    talk.run(SETUP).await;
+    talk.run("GRANT INSERT ON airports TO anna; SET ROLE anna").await;
+    let insert =
+        "INSERT INTO airports (code) VALUES ('FRA'), ('CGN') ON CONFLICT (code) DO NOTHING";
+    assert_eq!(talk.rows(&format!("{insert} RETURNING code")).await, ["CGN"]);
 }
 
 #[tokio::test]

@@ -9,7 +9,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::catalog::{PUBLIC, View};
-use crate::plan::references::uses_row;
 use crate::relation::{Relation, RelationSchema};
 use crate::sql::bound::{Bound, ConflictAction, Insert};
 use crate::sql::utility::Privilege;
@@ -80,16 +79,12 @@ impl RequiredPrivileges {
     }
 }
 
-/// As in PostgreSQL, a conflict target and columns in `RETURNING` count as reads of the table.
+/// An upsert reads and changes stored rows. Any other INSERT returns only the caller's own rows, so unlike in PostgreSQL its
+/// `RETURNING` needs no SELECT: released programs rely on that.
 fn privileges_of_insert(insert: &Insert) -> &'static [Privilege] {
     let conflict = insert.on_conflict.as_ref();
     if conflict.is_some_and(|it| matches!(it.action, ConflictAction::Update { .. })) {
         return &[Privilege::Insert, Privilege::Update, Privilege::Select];
-    }
-    let returns_columns =
-        insert.returning.as_ref().is_some_and(|it| it.expressions.iter().any(uses_row));
-    if returns_columns || conflict.is_some_and(|it| it.index.is_some()) {
-        return &[Privilege::Insert, Privilege::Select];
     }
     &[Privilege::Insert]
 }
