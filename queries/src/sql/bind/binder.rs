@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::parameters::Parameters;
 use super::privileges::PrivilegeRecorder;
-use super::query::cte::WithQueries;
+use super::query::with_queries::WithQueries;
 use super::scope::{Clause, Level, Scopes};
 use super::text::StatementText;
 use crate::budget::PlanningBudget;

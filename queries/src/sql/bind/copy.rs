@@ -6,8 +6,8 @@ use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
 use super::parameters::Parameters;
-use super::query::cte::WithPlace;
 use super::query::from::scan;
+use super::query::with_queries::WithPlace;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use super::write::writable::check_insertable;
 use crate::catalog::Entry;

@@ -39,8 +39,8 @@ use crate::types::functions::CoercionContext;
 use binder::{Binder, unsupported};
 use parameters::Parameters;
 use privileges::RequiredPrivileges;
-use query::cte::WithPlace;
 use query::lock_marker::with_locking;
+use query::with_queries::WithPlace;
 use scope::{Clause, Level, NamedRelation, Namespace};
 use text::StatementText;
 

@@ -7,6 +7,7 @@ use sqlparser::ast::{self, Cte, SetExpr, SetOperator, SetQuantifier, With};
 
 use super::recursive_term::check_recursive_term;
 use super::search_cycle::{Traversal, split_clauses};
+use super::with_queries::{CteState, WithPlace};
 use super::{Tail, Untyped};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{OutputColumn, Plan, PlanNode};
@@ -14,126 +15,6 @@ use crate::sql::bind::binder::{Binder, QueryColumns, unsupported};
 use crate::sql::bind::scope::NamedRelation;
 use crate::sql::bound::WritingCte;
 use crate::types::PgType;
-use crate::types::functions::row_fields::RowFields;
-
-/// The `WITH` clauses of a statement.
-#[derive(Debug, Default)]
-pub(crate) struct WithQueries {
-    /// The common table expressions in sight, innermost last.
-    in_sight: Vec<CteEntry>,
-    /// The next number of a common table expression.
-    next_number: usize,
-    /// What the next clause may have.
-    place: WithPlace,
-    /// The statements that change data of the outermost clause.
-    writes: Vec<WritingCte>,
-}
-
-impl WithQueries {
-    /// Says where the next clause stands.
-    pub(crate) fn expect(&mut self, place: WithPlace) {
-        self.place = place;
-    }
-
-    /// Where it stands; all within it is nested.
-    pub(super) fn take_place(&mut self) -> WithPlace {
-        std::mem::take(&mut self.place)
-    }
-
-    /// How many expressions are in sight.
-    pub(super) fn height(&self) -> usize {
-        self.in_sight.len()
-    }
-
-    /// Takes all but so many out of sight.
-    pub(super) fn hide_beyond(&mut self, height: usize) {
-        self.in_sight.truncate(height);
-    }
-
-    /// Clauses of a query that sees none of these, and whose numbers go on from theirs.
-    pub(super) fn apart(&self) -> Self {
-        Self { next_number: self.next_number, ..Self::default() }
-    }
-
-    /// Goes on with the numbers of such a query.
-    pub(super) fn go_on_after(&mut self, other: &Self) {
-        self.next_number = other.next_number;
-    }
-
-    /// The statements that change data.
-    pub(crate) fn into_writes(self) -> Vec<WritingCte> {
-        self.writes
-    }
-
-    pub(super) fn take_number(&mut self) -> usize {
-        self.next_number += 1;
-        self.next_number - 1
-    }
-
-    fn show(&mut self, name: String, state: CteState) {
-        self.in_sight.push(CteEntry { name, state, reads: 0 });
-    }
-}
-
-/// Where a WITH stands: only the outermost one may change data.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum WithPlace {
-    /// The outermost one of a query or of a statement that changes data.
-    Top,
-    /// One within something else.
-    #[default]
-    Nested,
-    /// That of a cursor's query.
-    Cursor,
-    /// That of a view's query.
-    View,
-    /// That of a query that is copied.
-    Copy,
-}
-
-impl WithPlace {
-    /// Fails where no data may be changed.
-    fn check(self, at: Option<usize>) -> Result<()> {
-        let message = match self {
-            Self::Top => return Ok(()),
-            Self::Nested => {
-                "WITH clause containing a data-modifying statement must be at the top level"
-            }
-            Self::Cursor => "DECLARE CURSOR must not contain data-modifying statements in WITH",
-            Self::View => "views must not contain data-modifying statements in WITH",
-            Self::Copy => "a data-modifying statement in WITH is not supported in COPY",
-        };
-        let at = at.filter(|_| self == Self::Nested);
-        Err(SqlError::unsupported(message).at(at))
-    }
-}
-
-/// A common table expression in sight.
-#[derive(Debug)]
-pub(crate) struct CteEntry {
-    name: String,
-    state: CteState,
-    /// How often it is read.
-    reads: usize,
-}
-
-#[derive(Debug)]
-enum CteState {
-    /// Its rows can be read as those of a number.
-    Ready {
-        number: usize,
-        columns: Arc<[OutputColumn]>,
-        fields: Vec<RowFields>,
-        /// How many of the last columns `*` leaves out.
-        unexpanded: usize,
-    },
-    /// It follows the query that is being bound in a `WITH RECURSIVE`, and hides tables of its name.
-    Later,
-    /// It changes data and returns nothing.
-    Silent,
-    /// It is being bound, at a place where it must not refer to itself.
-    Forbidden { why: &'static str, position: Option<usize> },
-}
 
 const NOT_A_UNION: &str = "does not have the form non-recursive-term UNION [ALL] recursive-term";
 

@@ -1,6 +1,6 @@
 //! Queries: what stands around `SELECT` — `WITH`, set operations, `VALUES`, `ORDER BY`, `LIMIT`.
 
-pub(crate) mod cte;
+mod cte;
 mod distinct_on;
 pub(crate) mod from;
 mod group;
@@ -16,6 +16,7 @@ mod set_operation;
 pub(crate) mod system_time;
 mod table_function;
 pub(crate) mod target;
+pub(crate) mod with_queries;
 
 use std::sync::Arc;
 
