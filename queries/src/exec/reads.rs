@@ -85,6 +85,7 @@ pub enum Part {
 
 /// What was read of one aggregate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent kind of read")]
 pub struct PartsRead {
     /// The oldest version that any of it was read at.
     pub version: Version,

@@ -230,7 +230,9 @@ impl Draft {
             if flown.len() > 1 {
                 self.errors.insert("55000");
             }
-            flown.into_iter().for_each(|old| self.unassign(registration, old));
+            for old in flown {
+                self.unassign(registration, old);
+            }
             self.assign(registration, rotation);
         }
         1

@@ -90,9 +90,8 @@ fn exists(inputs: &Inputs, violation: Identity, probe: &mut Probe) -> bool {
         }
         Identity::Continuity(leg, next) => Connection::of(inputs, leg, next, probe)
             .is_some_and(|it| check_continuity(&it.leg, &it.next).is_some()),
-        Identity::GroundTime(leg, next) => {
-            Connection::of(inputs, leg, next, probe).is_some_and(|it| it.is_short(inputs, probe))
-        }
+        Identity::GroundTime(leg, next) => Connection::of(inputs, leg, next, probe)
+            .is_some_and(|it| it.has_short_ground_time(inputs, probe)),
         Identity::Airplane(leg, None) => begun_by(inputs, leg, probe)
             .is_some_and(|(leg, _)| inputs.fleet.assigned(leg.rotation, probe).len() > 1),
         Identity::Airplane(leg, Some(other)) => {
@@ -146,7 +145,7 @@ impl Connection {
     }
 
     /// Whether the ground time is below the minimum of the airport or of an airplane.
-    fn is_short(self, inputs: &Inputs, probe: &mut Probe) -> bool {
+    fn has_short_ground_time(self, inputs: &Inputs, probe: &mut Probe) -> bool {
         let Self { leg, next, step_airplanes } = self;
         let airport = Some(inputs.airports.minimum(leg.arrival_airport, probe));
         let is_short = |airplane| check_ground_time(&leg, &next, airport, airplane).is_some();

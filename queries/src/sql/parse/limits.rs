@@ -116,7 +116,7 @@ impl TokenLimits {
                 self.level = Level::default();
             }
             Token::Word(_) if previous == Previous::NameIntroducer => {
-                self.previous = Previous::Word
+                self.previous = Previous::Word;
             }
             Token::Word(word) => self.count_word(word, previous),
             Token::Period => self.previous = Previous::NameIntroducer,
@@ -162,7 +162,7 @@ impl TokenLimits {
             K::AND if chain.open_betweens > 0 => chain.open_betweens -= 1,
             K::FROM if previous == Previous::Distinct => {}
             K::NOT | K::IS | K::LIKE | K::ILIKE | K::SIMILAR | K::IN | K::AT => {
-                chain.operators += 1
+                chain.operators += 1;
             }
             K::COLLATE | K::OPERATOR | K::OVERLAPS => chain.operators += 1,
             keyword if separates_expressions(keyword) => self.level.end_expression(),
@@ -227,8 +227,10 @@ fn node_bytes(token: &Token, previous: Previous) -> usize {
         Token::LParen if previous == Previous::Word => CALL_BYTES,
         Token::LParen | Token::LBracket => LIST_BYTES,
         Token::SemiColon => EXPRESSION_BYTES,
-        Token::Word(Word { keyword: K::SELECT | K::VALUES | K::TABLE | K::JOIN, .. })
-        | Token::Word(Word { keyword: K::UPDATE | K::DELETE | K::FROM, .. }) => QUERY_BYTES,
+        Token::Word(Word {
+            keyword: K::SELECT | K::VALUES | K::TABLE | K::JOIN | K::UPDATE | K::DELETE | K::FROM,
+            ..
+        }) => QUERY_BYTES,
         _ => EXPRESSION_BYTES,
     }
 }

@@ -324,7 +324,7 @@ fn check_group_calls(key: &Expr, sets: &[SetCall]) -> Result<()> {
         }
         let mut has_grouping = false;
         visit(expr, 0, &mut |it, level| {
-            has_grouping |= level == 0 && matches!(it, Expr::Grouping(_))
+            has_grouping |= level == 0 && matches!(it, Expr::Grouping(_));
         });
         if has_grouping || has_placeholder(expr, AGGREGATES..WINDOWS) {
             let message = "aggregate functions are not allowed in GROUP BY";

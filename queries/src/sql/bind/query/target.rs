@@ -87,7 +87,7 @@ impl Binder<'_> {
             (strip(ast), unannotated(&target.expr))
             && let Some(column) = subquery.plan.columns.first()
         {
-            target.name = column.name.clone();
+            target.name.clone_from(&column.name);
         }
         Ok(target)
     }
