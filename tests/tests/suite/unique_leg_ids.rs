@@ -286,6 +286,8 @@ async fn an_upgrade_reveals_hidden_legs_under_new_ids() {
         let mut server = Server::start_on(&data, &[]);
         let talk = Talk::to(&server).await;
         assert_eq!(talk.rows(legs).await, ["1|A|f", "2||f", "3|B|t", "4||f", "5||t"]);
+        let repair = talk.one("SELECT id FROM changes WHERE application LIKE '%repair'").await;
+        talk.refused(&format!("CALL undo('{repair}')"), "55000").await;
         assert!(server.terminate().success());
         assert_eq!(server.log().matches("visible under a new id").count(), repaired);
         verify(&data).expect_success();

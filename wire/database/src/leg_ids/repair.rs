@@ -29,6 +29,11 @@ const START_DELAY_MAX: Duration = Duration::from_secs(2);
 const AUTHOR: &str = "rotabase";
 const APPLICATION: &str = "duplicate leg id repair";
 
+/// Whether a change is such a repair.
+pub(crate) fn is_repair(metadata: &Metadata) -> bool {
+    metadata.user == AUTHOR && metadata.application == APPLICATION
+}
+
 /// Starts the repair in the background. A single node waits for it briefly, so that its first clients see the result. A cluster
 /// member does not, because the repair needs a quorum.
 pub(crate) fn start(database: &Database) -> BoxFuture<'_, ()> {

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_queries::undo::{self, Obstacle, Statement};
 use uuid::Uuid;
 
 use super::store::store;
+use crate::leg_ids::repair::is_repair;
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::running;
@@ -38,6 +40,7 @@ pub(super) async fn undo(
         match undo::undo(snapshot, &ids, &stopped)? {
             Ok(undoing) => {
                 privileges.check(&undoing.statements)?;
+                refuse_repairs(snapshot, &ids)?;
                 Ok((undoing.commands, ()))
             }
             Err(obstacle) => {
@@ -102,6 +105,17 @@ impl UndoPrivileges {
                 "The details require the SELECT privilege on changes and on the changed tables.",
             )
     }
+}
+
+/// Refuses to undo a repair of duplicate leg ids. The old ids are taken, so the undo could only delete the repaired legs.
+fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
+    for id in ids {
+        if snapshot.change(*id)?.is_some_and(|change| is_repair(&change.metadata)) {
+            return Err(refused(id, "It gave new ids to legs whose ids were duplicates.")
+                .with_hint("Delete the legs if they are not needed."));
+        }
+    }
+    Ok(())
 }
 
 /// The ids that were given.
