@@ -4,6 +4,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
 use crate::error::{Result, SqlError};
+use crate::exec::large_values::LargeValues;
 use crate::exec::memory::{Budget, DiskBudget, DiskShare, Reservation};
 use crate::exec::{BATCH_ROWS, ExecContext};
 use crate::types::Datum;
@@ -18,6 +19,8 @@ pub(crate) struct Statement {
     budget: OnceLock<Arc<Budget>>,
     /// The disk budget, likewise.
     disk: OnceLock<Arc<DiskBudget>>,
+    /// The large values that its expressions have computed.
+    pub(crate) large_values: LargeValues,
     /// Counts the rounds of recursive unions: what depends on a round's rows is not kept beyond it.
     pub(crate) round: AtomicU64,
 }
@@ -31,7 +34,13 @@ impl Statement {
     /// One that no operator holds on to.
     pub(crate) fn of_one(context: ExecContext) -> Self {
         let (budget, disk) = (OnceLock::new(), OnceLock::new());
-        Self { context, budget, disk, round: AtomicU64::new(0) }
+        Self {
+            context,
+            budget,
+            disk,
+            large_values: LargeValues::default(),
+            round: AtomicU64::new(0),
+        }
     }
 
     /// Whether the transaction notes the rows and keys that it looks at.

@@ -37,6 +37,7 @@ pub mod explain;
 pub(crate) mod expression;
 mod judge;
 mod key;
+mod large_values;
 mod memory;
 mod nesting;
 mod operators;

@@ -354,3 +354,46 @@ async fn every_copy_format_limits_its_records() {
     let sql = "COPY airports (code) FROM STDIN";
     assert_eq!(capped.copy(sql, b"FRA\n\\.\n", b'a', megabytes).await, "");
 }
+
+#[tokio::test]
+async fn large_values_are_limited_in_total() {
+    let capped = Capped::start().await;
+    for (seed, doubled) in [
+        ("repeat('a', 1000000)", "x || x"),
+        ("array_fill(1, ARRAY[10000])", "x || x"),
+        ("to_jsonb(repeat('a', 1000000))", "jsonb_build_array(x, x)"),
+    ] {
+        let template = format!("(SELECT {doubled} AS x FROM @ t)");
+        let query = nested(&template, &format!("(SELECT {seed} AS x)"), 40);
+        capped.expect(&format!("SELECT x IS NULL FROM {query} t"), "54000").await;
+    }
+    let many = numbered("repeat('a', 300000000 + #)", 20, ", ");
+    capped.expect(&format!("SELECT ARRAY[{many}] IS NULL"), "54000").await;
+    // Values that are no longer in use do not count.
+    let streamed =
+        "SELECT count(*) FROM generate_series(1, 30) n WHERE repeat('a', 100000000 + n) <> ''";
+    capped.expect(streamed, "30").await;
+}
+
+#[tokio::test]
+async fn calls_with_long_arguments_finish_or_can_be_interrupted() {
+    let capped = Capped::start().await;
+    let numbers = "array(SELECT generate_series(1, 300000))";
+    for (call, expected) in [
+        (format!("{numbers} @> {numbers}"), "t"),
+        (format!("{numbers} @> ({numbers} || NULL::int)"), "f"),
+        (format!("{numbers} && array(SELECT -generate_series(1, 300000))"), "f"),
+        ("translate(repeat('ab', 1000000), repeat('c', 1000000) || 'bb', 'd') = repeat('a', 1000000)".into(), "t"),
+        ("btrim(repeat('a', 3000000) || 'c', repeat('b', 3000000) || 'a')".into(), "c"),
+    ] {
+        capped.expect(&format!("SELECT {call}"), expected).await;
+    }
+    capped.expect("SET statement_timeout = '1s'", "").await;
+    for call in [
+        "repeat('a', 2000000) LIKE '%' || repeat('a_', 500000) || 'b'".to_owned(),
+        format!("to_jsonb({numbers}) @> to_jsonb({numbers})"),
+        format!("to_jsonb({numbers}::text[]) ?& {numbers}::text[]"),
+    ] {
+        capped.expect(&format!("SELECT {call}"), "57014").await;
+    }
+}

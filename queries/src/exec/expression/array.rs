@@ -27,7 +27,13 @@ pub(super) fn construct(
     for it in elements {
         values.push(it.eval(row, env)?.into_owned());
     }
-    if nested { nest(element, values) } else { Ok(vector(element, values)) }
+    if !nested {
+        return Ok(vector(element, values));
+    }
+    env.statement.large_values.check_arguments(&values)?;
+    let array = nest(element, values)?;
+    env.statement.large_values.admit(&array)?;
+    Ok(array)
 }
 
 /// An array of arrays: one dimension more. Null and empty inner arrays count only if all are so, as in PostgreSQL.

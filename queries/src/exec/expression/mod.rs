@@ -20,7 +20,6 @@ use crate::exec::environment::Env;
 use crate::exec::key::{compare, equal};
 use crate::exec::row_table::RowTable;
 use crate::types::functions::ScalarFunction;
-use crate::types::functions::limit::{is_within, too_long};
 use crate::types::{Datum, PgType};
 
 pub(crate) use compile::{Host, comparable, compile, too_complex};
@@ -267,9 +266,11 @@ impl CompiledCall {
             return Ok(Datum::Null);
         }
         env.check()?;
-        let value = (self.function.call)(env.eval(), values);
-        let value = value.map_err(|error| error.at(self.position))?;
-        if is_within(&value) { Ok(value) } else { Err(too_long().at(self.position)) }
+        let (large_values, at) = (&env.statement.large_values, |it: SqlError| it.at(self.position));
+        large_values.check_arguments(values).map_err(at)?;
+        let value = (self.function.call)(env.eval(), values).map_err(at)?;
+        large_values.admit(&value).map_err(at)?;
+        Ok(value)
     }
 }
 

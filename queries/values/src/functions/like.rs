@@ -4,6 +4,7 @@ use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
+use crate::context::Cancel;
 use crate::error::{Result, SqlError, SqlState};
 use crate::text::case::lower;
 
@@ -32,7 +33,7 @@ fn width(text: &[u8], at: usize, characters: bool) -> usize {
 /// Whether a text matches a pattern: `%` is any string, `_` any one character, `\` takes the next one literally.
 ///
 /// It goes back to the last `%` only, which is enough: what an earlier one could swallow, the last one can too.
-pub(crate) fn matches(text: &[u8], pattern: &[u8], characters: bool) -> Result<bool> {
+fn matches(cancel: &Cancel, text: &[u8], pattern: &[u8], characters: bool) -> Result<bool> {
     let (mut t, mut p) = (0, 0);
     let mut retry: Option<(usize, usize)> = None;
     loop {
@@ -68,25 +69,27 @@ pub(crate) fn matches(text: &[u8], pattern: &[u8], characters: bool) -> Result<b
         if from >= text.len() {
             return Ok(false);
         }
+        cancel.check()?;
         t = from + width(text, from, characters);
         p = after;
         retry = Some((t, p));
     }
 }
 
-fn like(arguments: &[Datum], wanted: bool) -> Result<Datum> {
-    let found = matches(arguments.text(0)?.as_bytes(), arguments.text(1)?.as_bytes(), true)?;
+fn like(cancel: &Cancel, arguments: &[Datum], wanted: bool) -> Result<Datum> {
+    let found =
+        matches(cancel, arguments.text(0)?.as_bytes(), arguments.text(1)?.as_bytes(), true)?;
     Ok(Datum::Bool(found == wanted))
 }
 
-fn bytea_like(arguments: &[Datum], wanted: bool) -> Result<Datum> {
-    Ok(Datum::Bool(matches(arguments.bytea(0)?, arguments.bytea(1)?, false)? == wanted))
+fn bytea_like(cancel: &Cancel, arguments: &[Datum], wanted: bool) -> Result<Datum> {
+    Ok(Datum::Bool(matches(cancel, arguments.bytea(0)?, arguments.bytea(1)?, false)? == wanted))
 }
 
-fn ilike(arguments: &[Datum], wanted: bool) -> Result<Datum> {
+fn ilike(cancel: &Cancel, arguments: &[Datum], wanted: bool) -> Result<Datum> {
     let fold = |text: &str| -> String { text.chars().map(|it| lower(it).unwrap_or(it)).collect() };
     let (text, pattern) = (fold(arguments.text(0)?), fold(arguments.text(1)?));
-    Ok(Datum::Bool(matches(text.as_bytes(), pattern.as_bytes(), true)? == wanted))
+    Ok(Datum::Bool(matches(cancel, text.as_bytes(), pattern.as_bytes(), true)? == wanted))
 }
 
 fn escape_character(escape: &str) -> Result<Option<char>> {
@@ -200,26 +203,26 @@ fn similar_or_null(arguments: &[Datum], default: bool) -> Result<Datum> {
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(850, "textlike", &[Text, Text], Bool, |_, a| like(a, true)),
-    f(851, "textnlike", &[Text, Text], Bool, |_, a| like(a, false)),
-    f(1569, "like", &[Text, Text], Bool, |_, a| like(a, true)),
-    f(1570, "notlike", &[Text, Text], Bool, |_, a| like(a, false)),
-    f(858, "namelike", &[Name, Text], Bool, |_, a| like(a, true)),
-    f(859, "namenlike", &[Name, Text], Bool, |_, a| like(a, false)),
-    f(1571, "like", &[Name, Text], Bool, |_, a| like(a, true)),
-    f(1572, "notlike", &[Name, Text], Bool, |_, a| like(a, false)),
-    f(1631, "bpcharlike", &[Bpchar, Text], Bool, |_, a| like(a, true)),
-    f(1632, "bpcharnlike", &[Bpchar, Text], Bool, |_, a| like(a, false)),
-    f(2005, "bytealike", &[Bytea, Bytea], Bool, |_, a| bytea_like(a, true)),
-    f(2006, "byteanlike", &[Bytea, Bytea], Bool, |_, a| bytea_like(a, false)),
-    f(2007, "like", &[Bytea, Bytea], Bool, |_, a| bytea_like(a, true)),
-    f(2008, "notlike", &[Bytea, Bytea], Bool, |_, a| bytea_like(a, false)),
-    f(1633, "texticlike", &[Text, Text], Bool, |_, a| ilike(a, true)),
-    f(1634, "texticnlike", &[Text, Text], Bool, |_, a| ilike(a, false)),
-    f(1635, "nameiclike", &[Name, Text], Bool, |_, a| ilike(a, true)),
-    f(1636, "nameicnlike", &[Name, Text], Bool, |_, a| ilike(a, false)),
-    f(1660, "bpchariclike", &[Bpchar, Text], Bool, |_, a| ilike(a, true)),
-    f(1661, "bpcharicnlike", &[Bpchar, Text], Bool, |_, a| ilike(a, false)),
+    f(850, "textlike", &[Text, Text], Bool, |c, a| like(&c.cancel, a, true)),
+    f(851, "textnlike", &[Text, Text], Bool, |c, a| like(&c.cancel, a, false)),
+    f(1569, "like", &[Text, Text], Bool, |c, a| like(&c.cancel, a, true)),
+    f(1570, "notlike", &[Text, Text], Bool, |c, a| like(&c.cancel, a, false)),
+    f(858, "namelike", &[Name, Text], Bool, |c, a| like(&c.cancel, a, true)),
+    f(859, "namenlike", &[Name, Text], Bool, |c, a| like(&c.cancel, a, false)),
+    f(1571, "like", &[Name, Text], Bool, |c, a| like(&c.cancel, a, true)),
+    f(1572, "notlike", &[Name, Text], Bool, |c, a| like(&c.cancel, a, false)),
+    f(1631, "bpcharlike", &[Bpchar, Text], Bool, |c, a| like(&c.cancel, a, true)),
+    f(1632, "bpcharnlike", &[Bpchar, Text], Bool, |c, a| like(&c.cancel, a, false)),
+    f(2005, "bytealike", &[Bytea, Bytea], Bool, |c, a| bytea_like(&c.cancel, a, true)),
+    f(2006, "byteanlike", &[Bytea, Bytea], Bool, |c, a| bytea_like(&c.cancel, a, false)),
+    f(2007, "like", &[Bytea, Bytea], Bool, |c, a| bytea_like(&c.cancel, a, true)),
+    f(2008, "notlike", &[Bytea, Bytea], Bool, |c, a| bytea_like(&c.cancel, a, false)),
+    f(1633, "texticlike", &[Text, Text], Bool, |c, a| ilike(&c.cancel, a, true)),
+    f(1634, "texticnlike", &[Text, Text], Bool, |c, a| ilike(&c.cancel, a, false)),
+    f(1635, "nameiclike", &[Name, Text], Bool, |c, a| ilike(&c.cancel, a, true)),
+    f(1636, "nameicnlike", &[Name, Text], Bool, |c, a| ilike(&c.cancel, a, false)),
+    f(1660, "bpchariclike", &[Bpchar, Text], Bool, |c, a| ilike(&c.cancel, a, true)),
+    f(1661, "bpcharicnlike", &[Bpchar, Text], Bool, |c, a| ilike(&c.cancel, a, false)),
     f(1637, "like_escape", &[Text, Text], Text, |_, a| like_escape(a.text(0)?, a.text(1)?)),
     f(1623, "similar_escape", &[Text, Text], Text, |_, a| similar_or_null(a, true)).lax(),
     f(1987, "similar_to_escape", &[Text], Text, |_, a| similar(a.text(0)?, None)),

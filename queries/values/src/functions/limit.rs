@@ -6,7 +6,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::size::heap_bytes;
 
 /// The bytes of a value at most (`MaxAllocSize`).
-pub(crate) const VALUE_BYTES_MAX: usize = 0x3fff_ffff;
+pub const VALUE_BYTES_MAX: usize = 0x3fff_ffff;
 
 /// The bytes of a template of `to_char` and its kin at most; each is read into dozens.
 pub(crate) const TEMPLATE_BYTES_MAX: usize = 1 << 20;

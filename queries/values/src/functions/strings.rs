@@ -2,6 +2,8 @@
 
 use smallvec::SmallVec;
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::define::f;
 use super::limit::{VALUE_BYTES_MAX, too_long};
 use super::{Arguments, FunctionTable, ScalarFunction};
@@ -11,6 +13,9 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::text::case::{lower, upper};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
+
+/// A set of characters up to this length is searched as a string. A longer one is indexed first.
+const SCANNED_BYTES_MAX: usize = 256;
 
 /// The bytes up to which texts are put together on the stack.
 const SHORT_BYTES: usize = 128;
@@ -136,7 +141,10 @@ fn pad(text: &str, length: i32, fill: &str, at_left: bool) -> Result<Datum> {
 
 /// Without any of a set of characters at the ends.
 fn trim(text: &str, set: &str, at_left: bool, at_right: bool) -> Datum {
-    let within = |it: char| set.contains(it);
+    let long_set: Option<BTreeSet<char>> =
+        (set.len() > SCANNED_BYTES_MAX).then(|| set.chars().collect());
+    let within =
+        |it: char| long_set.as_ref().map_or_else(|| set.contains(it), |set| set.contains(&it));
     let text = if at_left { text.trim_start_matches(within) } else { text };
     Datum::text(if at_right { text.trim_end_matches(within) } else { text })
 }
@@ -201,10 +209,11 @@ fn overlay(text: &str, replacement: &str, start: i32, length: i32) -> Result<Dat
 }
 
 fn translate(text: &str, from: &str, to: &str) -> Datum {
-    let map = |it: char| match from.chars().position(|other| other == it) {
-        None => Some(it),
-        Some(place) => to.chars().nth(place),
-    };
+    let (mut replacements, mut to) = (BTreeMap::new(), to.chars());
+    for character in from.chars() {
+        replacements.entry(character).or_insert(to.next());
+    }
+    let map = |it: char| replacements.get(&it).copied().unwrap_or(Some(it));
     text.chars().filter_map(map).collect::<String>().into()
 }
 

@@ -86,19 +86,34 @@ fn replace(a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Array(ArrayValue { element, dimensions, elements }.into()))
 }
 
-/// Whether an array has an element; null is in none.
-fn has(array: &ArrayValue, order: CompareFn, wanted: &Datum) -> bool {
-    !wanted.is_null() && array.elements.iter().any(|it| !it.is_null() && order(it, wanted).is_eq())
+/// Up to this many searches scan the array. For more, sorting it first is cheaper.
+const SCANS_MAX: usize = 16;
+
+/// Returns, for each element of `wanted`, whether `array` has it. No array has null.
+fn found<'a>(
+    array: &'a ArrayValue,
+    wanted: &'a ArrayValue,
+) -> Result<impl Iterator<Item = bool> + 'a> {
+    let order = order(array)?;
+    let present = || array.elements.iter().filter(|it| !it.is_null());
+    let sorted = (wanted.elements.len() > SCANS_MAX).then(|| {
+        let mut sorted: Vec<&Datum> = present().collect();
+        sorted.sort_unstable_by(|one, other| order(one, other));
+        sorted
+    });
+    Ok(wanted.elements.iter().map(move |wanted| match &sorted {
+        _ if wanted.is_null() => false,
+        Some(sorted) => sorted.binary_search_by(|it| order(it, wanted)).is_ok(),
+        None => present().any(|it| order(it, wanted).is_eq()),
+    }))
 }
 
 fn contains(all: &ArrayValue, part: &ArrayValue) -> Result<Datum> {
-    let order = order(all)?;
-    Ok(Datum::Bool(part.elements.iter().all(|it| has(all, order, it))))
+    Ok(Datum::Bool(found(all, part)?.all(|is_found| is_found)))
 }
 
 fn overlap(left: &ArrayValue, right: &ArrayValue) -> Result<Datum> {
-    let order = order(left)?;
-    Ok(Datum::Bool(right.elements.iter().any(|it| has(left, order, it))))
+    Ok(Datum::Bool(found(left, right)?.any(|is_found| is_found)))
 }
 
 /// The bucket of a value among thresholds in order.

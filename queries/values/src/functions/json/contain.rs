@@ -1,6 +1,7 @@
 //! What a `jsonb` contains: `@>`, `?`, `?|`, `?&`.
 
 use crate::PgType::{Bool, Jsonb as JsonbType, Text, TextArray};
+use crate::context::Cancel;
 use crate::error::Result;
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -13,14 +14,17 @@ fn same(left: &Jsonb, right: &Jsonb) -> bool {
 }
 
 /// Whether the right value's structure is found in the left one. At the top an array contains a scalar.
-fn contains(left: &Jsonb, right: &Jsonb, top: bool) -> bool {
+///
+/// Arrays take quadratic time. After a cancellation the result is meaningless, and the caller must check for that.
+fn contains(cancel: &Cancel, left: &Jsonb, right: &Jsonb, top: bool) -> bool {
     match (left, right) {
-        (Jsonb::Object(left), Jsonb::Object(right)) => right
-            .iter()
-            .all(|(key, wanted)| left.get(key).is_some_and(|found| contains(found, wanted, false))),
+        (Jsonb::Object(left), Jsonb::Object(right)) => right.iter().all(|(key, wanted)| {
+            left.get(key).is_some_and(|found| contains(cancel, found, wanted, false))
+        }),
         (Jsonb::Array(left), Jsonb::Array(right)) => right.iter().all(|wanted| match wanted {
+            _ if cancel.check().is_err() => false,
             Jsonb::Array(_) | Jsonb::Object(_) => {
-                left.iter().any(|found| contains(found, wanted, false))
+                left.iter().any(|found| contains(cancel, found, wanted, false))
             }
             scalar => left.iter().any(|found| same(found, scalar)),
         }),
@@ -30,6 +34,23 @@ fn contains(left: &Jsonb, right: &Jsonb, top: bool) -> bool {
         (Jsonb::Array(_) | Jsonb::Object(_), _) | (_, Jsonb::Array(_) | Jsonb::Object(_)) => false,
         _ => same(left, right),
     }
+}
+
+fn contains_at_top(cancel: &Cancel, left: &Jsonb, right: &Jsonb) -> Result<Datum> {
+    let is_contained = contains(cancel, left, right, true);
+    cancel.check().map(|()| Datum::Bool(is_contained))
+}
+
+/// Whether one of the keys exists in the value, or with `is_present` false, whether one is missing.
+fn has_key_where(cancel: &Cancel, a: &[Datum], is_present: bool) -> Result<bool> {
+    let value = a.jsonb(0)?;
+    for key in keys(a)? {
+        cancel.check()?;
+        if exists(value, key) == is_present {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn exists(value: &Jsonb, key: &str) -> bool {
@@ -53,9 +74,9 @@ fn keys(a: &[Datum]) -> Result<Vec<&str>> {
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(4046, "jsonb_contains", &[JsonbType, JsonbType], Bool, |_, a| Ok(Datum::Bool(contains(a.jsonb(0)?, a.jsonb(1)?, true)))),
-    f(4050, "jsonb_contained", &[JsonbType, JsonbType], Bool, |_, a| Ok(Datum::Bool(contains(a.jsonb(1)?, a.jsonb(0)?, true)))),
+    f(4046, "jsonb_contains", &[JsonbType, JsonbType], Bool, |c, a| contains_at_top(&c.cancel, a.jsonb(0)?, a.jsonb(1)?)),
+    f(4050, "jsonb_contained", &[JsonbType, JsonbType], Bool, |c, a| contains_at_top(&c.cancel, a.jsonb(1)?, a.jsonb(0)?)),
     f(4047, "jsonb_exists", &[JsonbType, Text], Bool, |_, a| Ok(Datum::Bool(exists(a.jsonb(0)?, a.text(1)?)))),
-    f(4048, "jsonb_exists_any", &[JsonbType, TextArray], Bool, |_, a| { let value = a.jsonb(0)?; Ok(Datum::Bool(keys(a)?.iter().any(|it| exists(value, it)))) }),
-    f(4049, "jsonb_exists_all", &[JsonbType, TextArray], Bool, |_, a| { let value = a.jsonb(0)?; Ok(Datum::Bool(keys(a)?.iter().all(|it| exists(value, it)))) }),
+    f(4048, "jsonb_exists_any", &[JsonbType, TextArray], Bool, |c, a| has_key_where(&c.cancel, a, true).map(Datum::Bool)),
+    f(4049, "jsonb_exists_all", &[JsonbType, TextArray], Bool, |c, a| has_key_where(&c.cancel, a, false).map(|is_missing| Datum::Bool(!is_missing))),
 ];

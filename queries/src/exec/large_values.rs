@@ -1,0 +1,111 @@
+//! Limits the total size of the large values that a statement has computed and still holds.
+//!
+//! The limit on one value does not bound a statement, which can hold any number of them in its expressions and batches. Values
+//! are reference-counted, so this module keeps one reference to each large result. A value whose only remaining reference is
+//! that one is no longer in use.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::error::{Result, SqlError, SqlState};
+use crate::types::Datum;
+use crate::types::functions::limit::{VALUE_BYTES_MAX, too_long};
+use crate::types::size::heap_bytes;
+
+/// Smaller values are not tracked.
+const LARGE_BYTES_MIN: usize = 256 << 10;
+
+/// The total size of a statement's large values. It allows one value of the greatest size beside smaller ones.
+const HELD_BYTES_MAX: usize = VALUE_BYTES_MAX + (128 << 20);
+
+/// A `jsonb` tree takes up to this multiple of its estimated size while a function copies it.
+const JSONB_WEIGHT: usize = 3;
+
+/// The large values of one statement, each with its size.
+#[derive(Debug, Default)]
+pub(crate) struct LargeValues {
+    held: Mutex<Vec<(Allocation, usize)>>,
+    /// Whether the statement has computed any large value. Most statements never do.
+    is_used: AtomicBool,
+}
+
+/// A reference to the allocation of a value.
+#[derive(Debug)]
+enum Allocation {
+    Text(Arc<str>),
+    Bytes(Arc<[u8]>),
+    Other(Arc<dyn std::any::Any + Send + Sync>),
+}
+
+impl LargeValues {
+    /// Rejects a call whose arguments are too large to be combined, before the function allocates its result.
+    #[inline]
+    pub(crate) fn check_arguments(&self, arguments: &[Datum]) -> Result<()> {
+        if arguments.len() < 2 || !self.is_used.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let bytes: usize = arguments.iter().map(|it| weight(it, heap_bytes(it))).sum();
+        if bytes > VALUE_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
+    }
+
+    /// Accounts for the result of a function, or fails with 54000.
+    #[inline]
+    pub(crate) fn admit(&self, value: &Datum) -> Result<()> {
+        match heap_bytes(value) {
+            bytes if bytes < LARGE_BYTES_MIN => Ok(()),
+            bytes if bytes > VALUE_BYTES_MAX => Err(too_long()),
+            bytes => self.track(value, weight(value, bytes)),
+        }
+    }
+
+    fn track(&self, value: &Datum, bytes: usize) -> Result<()> {
+        let Some(shared) = Allocation::of(value) else { return Ok(()) };
+        self.is_used.store(true, Ordering::Relaxed);
+        let mut held = self.held.lock();
+        held.retain(|(it, _)| it.references() > 1 && it.address() != shared.address());
+        held.push((shared, bytes));
+        let total: usize = held.iter().map(|(_, bytes)| bytes).sum();
+        if total > HELD_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
+    }
+}
+
+fn weight(value: &Datum, bytes: usize) -> usize {
+    if matches!(value, Datum::Jsonb(_)) { bytes.saturating_mul(JSONB_WEIGHT) } else { bytes }
+}
+
+fn exceeded() -> SqlError {
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "statement holds too many large values")
+        .with_detail("The large values that one statement computes can take about 1 GB in total.")
+        .with_hint("Compute fewer or smaller values in one statement.")
+}
+
+impl Allocation {
+    fn of(value: &Datum) -> Option<Self> {
+        Some(match value {
+            Datum::Text(text) => Self::Text(text.clone().into()),
+            Datum::Json(text) => Self::Text(Arc::clone(text)),
+            Datum::Bytea(bytes) => Self::Bytes(Arc::clone(bytes)),
+            Datum::Jsonb(json) => Self::Other(Arc::<crate::types::Jsonb>::clone(json)),
+            Datum::Array(array) => Self::Other(Arc::<crate::types::ArrayValue>::clone(array)),
+            _ => return None,
+        })
+    }
+
+    fn references(&self) -> usize {
+        match self {
+            Self::Text(it) => Arc::strong_count(it),
+            Self::Bytes(it) => Arc::strong_count(it),
+            Self::Other(it) => Arc::strong_count(it),
+        }
+    }
+
+    fn address(&self) -> usize {
+        match self {
+            Self::Text(it) => Arc::as_ptr(it).addr(),
+            Self::Bytes(it) => Arc::as_ptr(it).addr(),
+            Self::Other(it) => Arc::as_ptr(it).addr(),
+        }
+    }
+}
