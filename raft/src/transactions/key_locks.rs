@@ -34,7 +34,7 @@ use super::write::Write;
 use crate::error::WriteError;
 use crate::leader::reply::ShardAnswer;
 use crate::node::Node;
-use crate::remote::{LEADER_PATIENCE, LeaderHandle};
+use crate::remote::{LEADER_PATIENCE, LeaderHandle, Moves};
 use crate::request::Request;
 
 /// Keys share `2^BUCKET_BITS` locks, which bounds the locks of a bulk load. All nodes of a cluster must use the same value.
@@ -88,9 +88,13 @@ impl<D: Domain> Write<D> {
         if planted::has(Bug::KeyLocksSkipped) {
             return self.fence_and_probe(&[]).await;
         }
-        // The queue has its own write id. A write that holds aggregates may overtake waiters, which would starve bulk loads.
-        let mut queue = self.node().begin(Metadata::default());
-        queue.reserve_only(QUEUE_SHARD, locks.queue).await?;
+        let node = self.node();
+        let queue = following_leader(node, || async {
+            // The queue has its own write id. A write that holds aggregates may overtake waiters, which would starve bulk loads.
+            let mut queue = node.begin(Metadata::default());
+            queue.reserve_only(QUEUE_SHARD, locks.queue.clone()).await.map(|()| queue)
+        });
+        let queue = queue.await?;
         self.keep_until_ended(queue);
         let fences = if planted::has(Bug::KeyFencesSkipped) { &[][..] } else { &locks.fences };
         let fenced = tokio::time::timeout(FENCE_TIMEOUT, self.fence_and_probe(fences)).await;
@@ -104,13 +108,30 @@ impl<D: Domain> Write<D> {
         try_join_all(own.map(|leader| leader.reserve(self.id(), fences.to_vec(), true))).await?;
         let probes = shards().map(|shard| {
             let is_fenced = self.deciding_leader(shard).is_some();
-            probe(node, shard, if is_fenced { &[] } else { fences })
+            following_leader(node, move || probe(node, shard, if is_fenced { &[] } else { fences }))
         });
         let mut positions = Positions::start(node.shards());
         for (shard, position) in shards().zip(try_join_all(probes).await?) {
             positions.advance(shard, position);
         }
         Ok(positions)
+    }
+}
+
+/// Repeats a request while its shard changes leader. If the write has lost commands there, its commit fails.
+async fn following_leader<D: Domain, T, F>(
+    node: &Node<D>,
+    request: impl Fn() -> F,
+) -> Result<T, WriteError<D>>
+where
+    F: Future<Output = Result<T, WriteError<D>>>,
+{
+    let mut moves = Moves::default();
+    loop {
+        match request().await {
+            Err(error) if error.is_passing(false) && moves.wait(node).await => {}
+            result => return result,
+        }
     }
 }
 

@@ -428,6 +428,10 @@ impl<D: Domain> Write<D> {
             return Ok(Outcome { transaction: self.transaction, timestamp, ..Outcome::default() });
         };
         self.let_undecided_go();
+        // A former leader could only refuse, or shut down without a response, which would leave the outcome unknown.
+        if let Some(shard) = self.shard_with_new_leader() {
+            return Err(WriteError::Unavailable { shard });
+        }
         // From here on it is the shards' business, whoever may stop waiting.
         self.stage = Stage::Ended;
         let commit = Commit {
@@ -458,6 +462,14 @@ impl<D: Domain> Write<D> {
             // The others end it without this machine.
             () = self.node.cut_off_for(CUT_OFF_PATIENCE) => Err(WriteError::OutcomeUnknown),
         }
+    }
+
+    /// Returns a shard that is known to have another leader than the one that decided its commands.
+    fn shard_with_new_leader(&self) -> Option<ShardId> {
+        let has_moved = |(shard, leader): &(&ShardId, &LeaderHandle<D>)| {
+            self.node.inner.known_leader(**shard).is_some_and(|it| it.machine() != leader.machine())
+        };
+        self.leaders.iter().find(has_moved).map(|(shard, _)| *shard)
     }
 
     /// Lets go what was held, and then not needed.

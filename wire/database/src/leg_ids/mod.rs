@@ -102,9 +102,10 @@ pub(crate) async fn execute(
         let mut write = node.begin(metadata.clone()).nowait(nowait);
         let checked = tokio::time::timeout_at(until, async {
             let decided = write.decide(requests.clone(), patience.taken_up).await?;
-            moves.get_on();
             let checked = check(&mut write, projections, changes.clone()).await;
-            checked.map(|()| decided).map_err(|error| with_request(error, &requests))
+            checked.map_err(|error| with_request(error, &requests))?;
+            moves.get_on();
+            Ok(decided)
         });
         let error = match checked.await.unwrap_or(Err(WriteError::Deadline)) {
             Ok(decided) => match write.commit(patience.ended).await {
