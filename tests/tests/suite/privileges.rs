@@ -171,6 +171,20 @@ async fn every_clause_of_a_statement_is_checked() {
 }
 
 #[tokio::test]
+async fn a_locking_clause_needs_update_from_the_role_that_wrote_it() {
+    compare(
+        "rotabase: CREATE VIEW shared AS SELECT code FROM airports WHERE code = 'FRA' FOR SHARE
+         rotabase: GRANT SELECT ON shared, airports TO anna
+         anna: SELECT * FROM shared
+         anna: SELECT code FROM airports WHERE code = 'FRA' FOR SHARE
+         anna: SELECT * FROM (SELECT code FROM airports WHERE code = 'FRA' FOR UPDATE) a
+         rotabase: GRANT UPDATE ON airports TO anna
+         anna: SELECT code FROM airports WHERE code = 'FRA' FOR UPDATE",
+    )
+    .await;
+}
+
+#[tokio::test]
 async fn an_insert_returns_its_own_rows_without_select() {
     let server = Server::start();
     let talk = Talk::to(&server).await;

@@ -113,6 +113,11 @@ impl PrivilegeRecorder {
         }
     }
 
+    /// Records that a locking clause locks rows of a table. For a clause inside a view, the view's owner needs the privilege.
+    pub(crate) fn lock(&self, table: &Arc<dyn Relation>) {
+        self.record(Requirement::Relation(Privilege::Update, Arc::clone(table.schema())));
+    }
+
     /// Records a read of a view, and returns the recorder for the view's query.
     pub(crate) fn enter_view(&self, view: &Arc<View>) -> Self {
         self.record(Requirement::View(Arc::clone(view)));

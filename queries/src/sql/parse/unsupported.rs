@@ -35,6 +35,7 @@ const CONSTRUCTS: &[(&str, &str, Option<&str>)] = &[
     ("as/:: setof ^NAME", "SETOF in a cast", None),
     ("operator ^GROUP", "OPERATOR() as a prefix operator", Some("Write the operator without a schema.")),
     ("substring ( ... for ... ^from", "FOR before FROM in SUBSTRING", Some("Write FROM before FOR.")),
+    ("in ( QUERY ^,/SYMBOL", "an IN list that begins with a subquery", Some("Use = ANY (ARRAY[…]).")),
     ("like/ilike all ^QUERY", "LIKE ALL with a subquery", Some("Use ARRAY(subquery).")),
     ("( QUERY ^union/intersect/except/order/limit/offset/fetch", "a subquery expression that begins with a parenthesized query", Some("Select from the query in FROM.")),
     ("rollup/cube/sets ( ... GROUP ^SYMBOL", "a grouping expression that begins with a parenthesis", Some("Put the whole expression in parentheses.")),

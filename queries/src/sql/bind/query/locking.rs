@@ -6,6 +6,7 @@ use sqlparser::ast::{self, LockClause, LockType, NonBlock, SetExpr, TableFactor,
 
 use super::lock_marker::{dependent_query, mark};
 use super::row_locking::{LockWait, LockedItems, RowLocking, append_keys};
+use crate::catalog::{Entry, PUBLIC};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::outer_references;
 use crate::plan::{Plan, PlanNode};
@@ -24,6 +25,13 @@ impl Binder<'_> {
         }
         if !outer_references(&plan).is_empty() {
             return Err(dependent_query());
+        }
+        for table in &tables {
+            let entry = self.catalog.find(Some(PUBLIC), table.target.table(), &[]);
+            let Some(Entry::Relation(relation)) = entry else {
+                return Err(SqlError::internal("a locked table is not in the catalog"));
+            };
+            self.view.privileges.lock(relation);
         }
         let has = |wanted: NonBlock| query.locks.iter().any(|it| it.nonblock == Some(wanted));
         let wait = match (has(NonBlock::Nowait), has(NonBlock::SkipLocked)) {

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_engine::schedule::{LegId, Schedule};
-use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Batch, Part};
@@ -23,7 +22,6 @@ use uuid::Uuid;
 use super::past::look_back;
 use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
-use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
 use crate::session::bind::plan_part;
@@ -104,7 +102,6 @@ async fn lock_and_read(
             access,
             if table.shared { "SELECT FOR SHARE" } else { "SELECT FOR UPDATE" },
         )?;
-        access.names.check_privilege(Privilege::Update, PUBLIC, table.target.table())?;
     }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
     let mut locked = Locked::new();
