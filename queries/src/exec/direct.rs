@@ -3,13 +3,14 @@
 //!
 //! A [`DirectPlan`] is made once, when a statement is planned, and run for each set of parameters on the thread
 //! that has them. It gives up, without harm, where a range turns out to be longer than [`DIRECT_ROWS_MAX`], or its rows
-//! together than [`BATCH_BYTES_MAX`].
+//! together than [`BATCH_BYTES_MAX`], or where a function gets long arguments.
 
 use smallvec::SmallVec;
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
+use crate::exec::large_values::LargeValues;
 use crate::exec::operators::limit::count;
 use crate::exec::operators::scan::{CompiledAccess, Source};
 use crate::exec::{BATCH_BYTES_MAX, Batch, ExecContext};
@@ -142,8 +143,15 @@ impl DirectPlan {
     /// Runs the plan and replaces the batch by its rows. Says whether it did: if the range is too long the batch is empty,
     /// and a cursor has to be opened instead. Gives the context back.
     pub fn run(&self, context: ExecContext, batch: &mut Batch) -> Result<(bool, ExecContext)> {
-        let statement = Statement::of_one(context);
-        let done = self.run_in(&Env::new(&statement), batch)?;
+        let mut statement = Statement::of_one(context);
+        statement.large_values = LargeValues::brief();
+        let done = match self.run_in(&Env::new(&statement), batch) {
+            Err(_) if statement.large_values.is_outgrown() => {
+                *batch = Batch::of_width(self.width);
+                false
+            }
+            done => done?,
+        };
         Ok((done, statement.context))
     }
 

@@ -20,6 +20,12 @@ const LARGE_BYTES_MIN: usize = 256 << 10;
 /// The total size of a statement's large values. It allows one value of the greatest size beside smaller ones.
 const HELD_BYTES_MAX: usize = VALUE_BYTES_MAX + (128 << 20);
 
+/// The total size of a call's arguments. A function may need twice their size to build its result.
+const ARGUMENT_BYTES_MAX: usize = VALUE_BYTES_MAX / 2;
+
+/// The same on a connection's own thread, where no timeout can interrupt a function that takes quadratic time.
+const BRIEF_ARGUMENT_BYTES_MAX: usize = 16 << 10;
+
 /// A `jsonb` tree takes up to this multiple of its estimated size while a function copies it.
 const JSONB_WEIGHT: usize = 3;
 
@@ -29,6 +35,10 @@ pub(crate) struct LargeValues {
     held: Mutex<Vec<(Allocation, usize)>>,
     /// Whether the statement has computed any large value. Most statements never do.
     is_used: AtomicBool,
+    /// Whether the statement runs on a connection's own thread.
+    is_brief: bool,
+    /// Whether such a statement has stopped at a call with long arguments.
+    is_outgrown: AtomicBool,
 }
 
 /// A reference to the allocation of a value.
@@ -40,14 +50,28 @@ enum Allocation {
 }
 
 impl LargeValues {
+    /// The values of a statement that runs on a connection's own thread.
+    pub(crate) fn brief() -> Self {
+        Self { is_brief: true, ..Self::default() }
+    }
+
+    /// Whether the statement has failed only because it was brief, and has to run again on another thread.
+    pub(crate) fn is_outgrown(&self) -> bool {
+        self.is_outgrown.load(Ordering::Relaxed)
+    }
+
     /// Rejects a call whose arguments are too large to be combined, before the function allocates its result.
     #[inline]
     pub(crate) fn check_arguments(&self, arguments: &[Datum]) -> Result<()> {
-        if arguments.len() < 2 || !self.is_used.load(Ordering::Relaxed) {
+        if arguments.len() < 2 || !(self.is_brief || self.is_used.load(Ordering::Relaxed)) {
             return Ok(());
         }
         let bytes: usize = arguments.iter().map(|it| weight(it, heap_bytes(it))).sum();
-        if bytes > VALUE_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
+        if self.is_brief && bytes > BRIEF_ARGUMENT_BYTES_MAX {
+            self.is_outgrown.store(true, Ordering::Relaxed);
+            return Err(exceeded());
+        }
+        if bytes > ARGUMENT_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
     }
 
     /// Accounts for the result of a function, or fails with 54000.
@@ -77,7 +101,9 @@ fn weight(value: &Datum, bytes: usize) -> usize {
 
 fn exceeded() -> SqlError {
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "statement holds too many large values")
-        .with_detail("The large values that one statement computes can take about 1 GB in total.")
+        .with_detail(
+            "A statement can hold about 1 GB of computed values, and combine 512 MB in one call.",
+        )
         .with_hint("Compute fewer or smaller values in one statement.")
 }
 

@@ -75,7 +75,7 @@ pub(crate) async fn collect(
         context = unread;
     }
     let plan = Arc::clone(&planned.plan);
-    let rows = if planned.inline {
+    let rows = if planned.inline && planned.direct.is_none() {
         gather(Cursor::open(plan, context.clone())?).map_err(|error| statement.explain(error))?
     } else if planned.literal {
         // As in `Stream::open`, a plan that reads nothing needs no permit.
