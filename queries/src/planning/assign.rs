@@ -77,8 +77,7 @@ pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
         let mut flies = flown.remove(&row.registration).unwrap_or_default();
         flies.sort_unstable_by_key(|ends| ends.first.departure);
         let minimum = row.minimum_ground_time.microseconds();
-        let registration = row.registration;
-        fleet.entry(ty).or_default().push(Airplane { registration, minimum, flies });
+        fleet.entry(ty).or_default().push(Airplane::new(row.registration, minimum, flies));
     }
     Ok(match_up(open, &mut fleet, &minimums))
 }
@@ -153,6 +152,8 @@ struct Airplane {
     registration: Registration,
     minimum: i64,
     flies: Vec<Ends>,
+    /// Its rotations that overlap the next one. They can still be in progress after that one has ended.
+    overlapping: Vec<Ends>,
 }
 
 /// Whether an airplane can fly a rotation.
@@ -168,6 +169,12 @@ enum Fit {
 }
 
 impl Airplane {
+    fn new(registration: Registration, minimum: i64, flies: Vec<Ends>) -> Self {
+        let pairs = flies.windows(2).filter(|it| it[0].last.arrival > it[1].first.departure);
+        let overlapping = pairs.map(|it| it[0]).collect();
+        Self { registration, minimum, flies, overlapping }
+    }
+
     fn fit(&self, ends: &Ends, minimums: &FxHashMap<AirportCode, i64>) -> Fit {
         let at = self.place(ends);
         let (before, after) = (at.checked_sub(1).map(|at| self.flies[at]), self.flies.get(at));
@@ -178,7 +185,10 @@ impl Airplane {
         let follows = |leg: &RotationLeg, next: &RotationLeg| ready(leg) <= next.departure.0;
         let is_free = before.is_none_or(|it| follows(&it.last, &ends.first))
             && after.is_none_or(|it| follows(&ends.last, &it.first));
-        if !is_free {
+        let is_in_progress = |it: &Ends| {
+            it.first.departure <= ends.first.departure && ends.first.departure < it.last.arrival
+        };
+        if !is_free || self.overlapping.iter().any(is_in_progress) {
             return Fit::Busy;
         }
         let connects =
@@ -252,7 +262,7 @@ mod tests {
 
     fn airplane(registration: &str, flies: &[OpenRotation]) -> Airplane {
         let flies = flies.iter().map(|it| it.ends).collect();
-        Airplane { registration: registration.parse().unwrap(), minimum: 5, flies }
+        Airplane::new(registration.parse().unwrap(), 5, flies)
     }
 
     fn matched(
@@ -287,6 +297,15 @@ mod tests {
         assert_eq!(airplanes, expected);
         // At the time of the fourth all are under way, and at that of the fifth none has stood long enough.
         assert_eq!(left, ["R4 NoneFree(320)", "R5 NoneFree(320)"]);
+    }
+
+    #[test]
+    fn an_airplane_is_busy_until_its_longest_rotation_ends() {
+        let flies = [rotation(90, ["MUC", "FRA"], 0, 100), rotation(91, ["MUC", "FRA"], 10, 20)];
+        let open = vec![rotation(1, ["FRA", "JFK"], 50, 60)];
+        let (airplanes, left) = matched(open, vec![airplane("A", &flies)]);
+        assert_eq!(airplanes, []);
+        assert_eq!(left, ["R1 NoneFree(320)"]);
     }
 
     #[test]
