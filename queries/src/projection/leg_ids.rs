@@ -14,7 +14,7 @@ use super::row::LegRow;
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
-/// The first of the rotation ids that stand for key locks. All nodes of a cluster must use the same value.
+/// The first of the rotation ids that represent key locks. All nodes of a cluster must use the same value.
 const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 
 /// The number of ids that are looked up in one pass over the store.
@@ -23,7 +23,7 @@ const LOOKUP_BATCH: usize = 1 << 14;
 /// The bytes of a leg's key: the table and the id.
 const LEG_KEY_BYTES: usize = 17;
 
-/// Returns the aggregate that stands for a key lock. It never has events.
+/// Returns the aggregate that represents a key lock. It never has events.
 pub fn key_lock_aggregate(number: u32) -> AggregateId {
     AggregateId::Rotation(RotationId(Uuid::from_u128(KEY_LOCK_ROTATIONS + u128::from(number))))
 }

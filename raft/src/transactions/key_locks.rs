@@ -159,7 +159,7 @@ async fn probe<D: Domain>(
     match outcome {
         Ok(Some(outcome)) => Ok(Position::end_of(outcome.positions.get(shard).index())),
         Ok(None) => Err(WriteError::TooLarge),
-        // A probe stores nothing, so the write can be retried whatever became of it.
+        // A probe stores nothing, so the write can be retried even if the response is lost.
         Err(WriteError::OutcomeUnknown | WriteError::Deadline) => {
             Err(WriteError::Unavailable { shard })
         }

@@ -1,4 +1,4 @@
-//! Backups, restores to an instant, and databases that are made of what is left; includes the manual's walkthroughs.
+//! Backups, point-in-time restores, and recovery from a surviving node; includes the manual's walkthroughs.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};

@@ -14,14 +14,14 @@ pub(crate) struct WithQueries {
     pub(super) in_sight: Vec<CteEntry>,
     /// The next number of a common table expression.
     next_number: usize,
-    /// What the next clause may have.
+    /// The position of the next clause, which determines whether it can change data.
     place: WithPlace,
     /// The statements that change data of the outermost clause.
     pub(super) writes: Vec<WritingCte>,
 }
 
 impl WithQueries {
-    /// Says where the next clause stands.
+    /// Sets the position of the next clause.
     pub(crate) fn expect(&mut self, place: WithPlace) {
         self.place = place;
     }
@@ -36,17 +36,17 @@ impl WithQueries {
         self.in_sight.len()
     }
 
-    /// Takes all but so many out of sight.
+    /// Hides all expressions after the first `height`.
     pub(super) fn hide_beyond(&mut self, height: usize) {
         self.in_sight.truncate(height);
     }
 
-    /// Clauses of a query that sees none of these, and whose numbers go on from theirs.
+    /// Returns the state for a query that sees none of these expressions but continues their numbering.
     pub(super) fn apart(&self) -> Self {
         Self { next_number: self.next_number, ..Self::default() }
     }
 
-    /// Goes on with the numbers of such a query.
+    /// Continues the numbering after a query that was bound with `apart`.
     pub(super) fn go_on_after(&mut self, other: &Self) {
         self.next_number = other.next_number;
     }

@@ -182,7 +182,7 @@ async fn store_as_known(
     store(access, finished, write, moves, statement).await
 }
 
-/// Stores a block if it does not conflict with what is there, whatever the versions.
+/// Stores a transaction unless it conflicts with the current state, even if versions differ.
 async fn store_checked(
     access: &Access,
     finished: &Arc<Finished>,
