@@ -1,4 +1,4 @@
-//! What is shipped around the program, in `wire/package/`: the Debian package as an administrator installs it, the
+//! What is shipped around the program, in `packaging/`: the Debian package as an administrator installs it, the
 //! scripts of the container, and what monitoring asks for.
 
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use rotabase_tests::tool;
 
 fn package(path: &str) -> PathBuf {
     let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
-    Path::new(&tests).join("../wire/package").join(path)
+    Path::new(&tests).join("../packaging").join(path)
 }
 
 fn text_of(path: &Path) -> String {
@@ -30,7 +30,7 @@ fn the_manual_and_the_explained_settings_are_those_of_the_program() {
     for (shipped, told) in [("rotabase.1", manual), ("rotabase.toml", settings)] {
         let path = package("debian").join(shipped);
         let is_same = text_of(&path) == told;
-        assert!(is_same, "{} is outdated: run wire/package/debian/update", path.display());
+        assert!(is_same, "{} is outdated: run packaging/debian/update", path.display());
     }
 }
 

@@ -8,9 +8,9 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("raft", &["rotabase-engine"]),
     ("queries/values", &[]),
     ("queries", &["rotabase-engine", "rotabase-values"]),
-    ("wire/backup", &["rotabase-engine"]),
-    ("wire/database", &["rotabase-engine", "rotabase-raft", "rotabase-queries", "rotabase-backup"]),
-    ("wire/console", &["rotabase-engine", "rotabase-queries", "rotabase-database"]),
+    ("engine/backup", &["rotabase-engine"]),
+    ("database", &["rotabase-engine", "rotabase-raft", "rotabase-queries", "rotabase-backup"]),
+    ("console", &["rotabase-engine", "rotabase-queries", "rotabase-database"]),
     (
         "wire",
         &[
@@ -29,10 +29,10 @@ const HOMES: &[(&[&str], &[&str])] = &[
     (&["engine"], &["rocksdb::"]),
     (&["raft"], &["openraft::"]),
     (&["queries"], &["sqlparser::"]),
-    (&["wire/backup"], &["object_store::", "zstd::"]),
-    (&["wire/database"], &["tokio_postgres::"]),
-    (&["wire/console"], &["maud::", "tower_http::"]),
-    (&["wire/console", "wire"], &["axum::"]),
+    (&["engine/backup"], &["object_store::", "zstd::"]),
+    (&["database"], &["tokio_postgres::"]),
+    (&["console"], &["maud::", "tower_http::"]),
+    (&["console", "wire"], &["axum::"]),
     (&["wire"], &["pgwire::", "postgres_protocol::", "clap::"]),
 ];
 
@@ -129,12 +129,12 @@ fn each_foreign_library_has_one_home() {
 /// Whoever links the library links no server.
 #[test]
 fn the_database_knows_no_clients() {
-    let manifest = root().join("wire/database/Cargo.toml");
+    let manifest = root().join("database/Cargo.toml");
     let manifest = std::fs::read_to_string(manifest).expect("a manifest");
     for library in ["axum", "clap", "pgwire", "socket2", "toml"] {
         assert!(!manifest.contains(&format!("\n{library}.")), "the database links {library}");
     }
-    for (path, text) in sources_of("wire/database") {
+    for (path, text) in sources_of("database") {
         // Nodes of a cluster connect to each other.
         let is_for_nodes = path.components().any(|it| it.as_os_str() == "cluster");
         for word in ["TcpListener", "UnixListener", "UnixStream"] {
@@ -193,7 +193,7 @@ fn files_are_short() {
 #[test]
 fn pages_show_text_and_ask_nobody_else() {
     let mut found = Vec::new();
-    files(&root().join("wire/console/assets"), &["js", "css", "svg"], &mut found);
+    files(&root().join("console/assets"), &["js", "css", "svg"], &mut found);
     assert!(!found.is_empty(), "the console has files for browsers");
     for path in found {
         let (text, path) = (std::fs::read_to_string(&path).expect("UTF-8"), path.display());
@@ -208,12 +208,12 @@ fn pages_show_text_and_ask_nobody_else() {
         }
     }
     let mut modules = Vec::new();
-    files(&root().join("wire/console/assets"), &["js"], &mut modules);
+    files(&root().join("console/assets"), &["js"], &mut modules);
     for path in modules {
         let lines = std::fs::read_to_string(&path).expect("UTF-8").lines().count();
         assert!(lines <= MODULE_LINES_MAX, "{} has {lines} lines", path.display());
     }
-    for (path, text) in sources_of("wire/console") {
+    for (path, text) in sources_of("console") {
         assert!(!text.contains("PreEscaped"), "{} shows text as markup", path.display());
     }
 }

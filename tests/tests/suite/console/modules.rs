@@ -13,7 +13,7 @@ use super::enter;
 fn the_browser_knows_what_the_database_knows() {
     let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
     let tests = Path::new(&tests);
-    let assets = tests.with_file_name("wire/console/assets");
+    let assets = tests.with_file_name("console/assets");
     let directory = tempfile::tempdir().unwrap();
     for entry in fs::read_dir(&assets).unwrap() {
         let entry = entry.unwrap();

@@ -1,6 +1,6 @@
 # A cluster of three nodes and a read replica on one machine:
-#   head -c 18 /dev/urandom | base64 > wire/package/rotabase-password
-#   docker compose -f wire/package/compose.yaml up --build --detach
+#   head -c 18 /dev/urandom | base64 > packaging/rotabase-password
+#   docker compose -f packaging/compose.yaml up --build --detach
 #   psql "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase"
 # The console is at http://127.0.0.1:7480, for the role rotabase with that password.
 name: rotabase
@@ -18,8 +18,8 @@ services:
   node1:
     <<: *node
     build:
-      context: ../..
-      dockerfile: wire/package/container/Containerfile
+      context: ..
+      dockerfile: packaging/container/Containerfile
       args:
         ROTABASE_COMMIT:
     command: [start, --peer, "node1:7433"]
