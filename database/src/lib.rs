@@ -37,10 +37,11 @@ pub mod roles;
 pub mod scram;
 pub mod session;
 mod sqlstate;
-pub mod ssim;
 mod storage;
 mod system;
 
 pub use database::{Consistency, Database, DatabaseConfig};
+#[doc(inline)]
+pub use rotabase_ssim as ssim;
 pub use session::{SERVER_VERSION, SERVER_VERSION_NUM};
 pub use storage::Contents;

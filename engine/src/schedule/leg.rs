@@ -149,3 +149,12 @@ impl Leg {
         Self { revision: other.revision, ..*self } == *other
     }
 }
+
+/// The flight that a schedule file proposes for the airplane of a leg.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OnwardFlight {
+    /// The flight.
+    pub flight: FlightId,
+    /// How many days after the arrival it departs, in local time.
+    pub layover: i32,
+}

@@ -31,7 +31,7 @@ pub use event::Event;
 pub use filing::{FiledLegs, Filing};
 pub use flight::Flight;
 pub use json::payload_json;
-pub use leg::{FlightDesignator, Leg};
+pub use leg::{FlightDesignator, Leg, OnwardFlight};
 pub use refusal::Refusal;
 pub use rotation::Rotation;
 pub use value::{

@@ -6,7 +6,7 @@
 
 use std::ops::{ControlFlow, RangeInclusive};
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, FlightId, Leg};
+use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, FlightId, Leg, OnwardFlight};
 use rustc_hash::FxHashMap;
 
 use crate::projection::key::{Key, table};
@@ -55,15 +55,6 @@ impl OpenLegs {
         })?;
         ended.map(|()| legs)
     }
-}
-
-/// The flight that a schedule file proposes for the airplane of a leg.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OnwardFlight {
-    /// The flight.
-    pub flight: FlightId,
-    /// How many days after the arrival it departs, in local time.
-    pub layover: i32,
 }
 
 /// Legs in the order in which they are flown by one airplane, as places among those that were given.

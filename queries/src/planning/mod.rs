@@ -7,5 +7,6 @@ mod chain;
 mod delay;
 
 pub use assign::{Assigned, LeftBecause, assign};
-pub use chain::{ChainedLegs, OnwardFlight, OpenLegs, chain};
+pub use chain::{ChainedLegs, OpenLegs, chain};
 pub use delay::{Delay, Delayed, delay};
+pub use rotabase_engine::schedule::OnwardFlight;

@@ -9,7 +9,17 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("queries/values", &[]),
     ("queries", &["rotabase-engine", "rotabase-values"]),
     ("engine/backup", &["rotabase-engine"]),
-    ("database", &["rotabase-engine", "rotabase-raft", "rotabase-queries", "rotabase-backup"]),
+    ("engine/ssim", &["rotabase-engine"]),
+    (
+        "database",
+        &[
+            "rotabase-engine",
+            "rotabase-ssim",
+            "rotabase-raft",
+            "rotabase-queries",
+            "rotabase-backup",
+        ],
+    ),
     ("console", &["rotabase-engine", "rotabase-queries", "rotabase-database"]),
     (
         "wire",

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::time::Instant;
 
 use proptest::prelude::*;
-use rotabase_database::ssim::{SsimOptions, leg_id, named_leg_id};
 use rotabase_engine::schedule::{DayOfOrigin, Leg};
+use rotabase_ssim::{SsimOptions, leg_id, named_leg_id};
 
 use crate::samples::{self, Good};
 

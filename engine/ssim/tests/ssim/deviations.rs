@@ -1,8 +1,8 @@
 //! Files that deviate from the standard and still have one meaning: they are read as it, with a warning for each kind.
 //! Their neighbours with two meanings are refused.
 
-use rotabase_database::ssim::{SsimOptions, SsimRecord, SsimSummary};
 use rotabase_engine::schedule::{DayOfOrigin, Leg};
+use rotabase_ssim::{SsimOptions, SsimRecord, SsimSummary};
 
 use crate::samples::{self, Good};
 

@@ -79,7 +79,7 @@ impl LegIds {
 }
 
 /// The first and the last id that legs of a flight can have if they come from a file.
-pub(crate) fn leg_id_bounds(flight: &FlightId) -> (LegId, LegId) {
+pub fn leg_id_bounds(flight: &FlightId) -> (LegId, LegId) {
     let first = flight_bits(flight) << 80;
     (LegId(Uuid::from_u128(first)), LegId(Uuid::from_u128(first | ((1 << 80) - 1))))
 }
@@ -122,7 +122,7 @@ pub fn named_leg_id(
 }
 
 /// Whether a leg has the id of one that came from a file.
-pub(crate) fn is_from_ssim(leg: &Leg) -> bool {
+pub fn is_from_ssim(leg: &Leg) -> bool {
     is_of(leg.id, &leg.designator.flight)
         || named_leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation) == leg.id
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use rotabase_database::ssim::{SsimAttributes, SsimOptions, SsimRecord, SsimWriter};
 use rotabase_engine::schedule::{BlockTime, DayOfOrigin, FlightId, Leg, UtcTime};
+use rotabase_ssim::{SsimAttributes, SsimOptions, SsimRecord, SsimWriter};
 
 use crate::samples::{self, Good};
 

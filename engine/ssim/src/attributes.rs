@@ -18,8 +18,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{FlightId, FlightNumber};
-use rotabase_queries::planning::OnwardFlight;
+use rotabase_engine::schedule::{FlightId, FlightNumber, OnwardFlight};
 
 use super::record::{EQUIPMENT_VARIES, Line, Record};
 use super::segment::Segment;

@@ -56,7 +56,7 @@ pub struct SsimSummary {
 /// Reads an SSIM file that comes in pieces.
 ///
 /// ```
-/// # use rotabase_database::ssim::{SsimOptions, SsimReader};
+/// # use rotabase_ssim::{SsimOptions, SsimReader};
 /// let mut legs = Vec::new();
 /// let mut reader = SsimReader::new(SsimOptions::default());
 /// reader.feed(b"2LLH ", &mut |leg| legs.push(leg));

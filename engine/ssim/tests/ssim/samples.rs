@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use rotabase_database::ssim::{SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary};
 use rotabase_engine::schedule::Leg;
+use rotabase_ssim::{SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary};
 
 /// A file of the repository.
 pub(crate) fn example(name: &str) -> Vec<u8> {
     let path = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../tests/data/ssim")
+        .join("../../tests/data/ssim")
         .join(name);
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
@@ -26,7 +26,7 @@ pub(crate) fn sample(name: &str) -> Option<Vec<u8>> {
 /// A path beside the repository; none where it is missing.
 pub(crate) fn shared(path: &str) -> Option<PathBuf> {
     let path = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../../shared")
+        .join("../../../shared")
         .join(path);
     path.exists().then_some(path)
 }

@@ -56,7 +56,6 @@ pub use attributes::{NoSsimAttributes, SsimAttributes};
 pub use carrier_record::SsimCarrier;
 pub use error::{ERRORS_MAX, SsimError, SsimRefused, SsimWarning};
 pub use expansion::{PERIOD_DAYS_MAX, SsimRecord};
-pub(crate) use leg_id::{is_from_ssim, leg_id_bounds};
-pub use leg_id::{leg_id, named_leg_id};
+pub use leg_id::{is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
 pub use writer::{SsimExportError, SsimLeftOut, SsimWriter};

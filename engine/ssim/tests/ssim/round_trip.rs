@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use rotabase_database::ssim::{SsimExportError, SsimWriter, leg_id};
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, LegId, UtcTime,
 };
+use rotabase_ssim::{SsimExportError, SsimWriter, leg_id};
 
 use crate::samples;
 
