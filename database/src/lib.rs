@@ -26,19 +26,28 @@
 
 pub mod backup;
 pub mod cluster;
+mod copy;
 pub mod database;
 pub mod definitions;
 pub mod env;
 pub mod health;
 mod leg_ids;
 pub mod metrics;
+mod node;
+mod procedures;
+mod read;
 pub mod replica;
 pub mod roles;
 pub mod scram;
 pub mod session;
 mod sqlstate;
+mod ssim_merge;
 mod storage;
+mod subscriptions;
 mod system;
+mod transaction;
+mod utility;
+mod write;
 
 pub use database::{Consistency, Database, DatabaseConfig};
 #[doc(inline)]

@@ -131,7 +131,7 @@ impl RunningSystem {
         Arc::clone(&self.configuration.read().shown)
     }
 
-    fn advisory(&self) -> Result<Arc<crate::session::advisory::AdvisoryLocks>> {
+    fn advisory(&self) -> Result<Arc<crate::node::advisory_locks::AdvisoryLocks>> {
         let shared = self.shared.get().and_then(Weak::upgrade);
         let shared = shared.ok_or_else(|| SqlError::internal("the database is closed"))?;
         Ok(Arc::clone(&shared.advisory))
@@ -226,7 +226,7 @@ impl SystemState for RunningSystem {
 
     fn copies(&self) -> Vec<CopyRow> {
         self.with(|shared| {
-            let row = |entry: Arc<crate::session::copy::Entry>| {
+            let row = |entry: Arc<crate::copy::Entry>| {
                 let (bytes, rows) = entry.so_far();
                 let relation =
                     shared.relation(entry.name).map_or(0, |relation| relation.schema().oid);

@@ -27,17 +27,17 @@ use tokio::task::JoinHandle;
 
 use super::config::{COMMAND_DEADLINE, DatabaseConfig, SessionDefaults};
 use super::watch::Watcher;
+use crate::copy::Progress;
+use crate::node::acknowledged::Acknowledged;
+use crate::node::advisory_locks::AdvisoryLocks;
+use crate::node::channels::Channels;
+use crate::node::plan_cache::Plans;
+use crate::node::session_registry::Registry;
 use crate::replica::Replica;
 use crate::roles::{ObjectStore, Objects};
-use crate::session::acknowledged::Acknowledged;
-use crate::session::advisory::AdvisoryLocks;
-use crate::session::channels::Channels;
-use crate::session::copy::Progress;
-use crate::session::plans::Plans;
-use crate::session::registry::Registry;
-use crate::session::transaction::block::BlockMemory;
 use crate::sqlstate;
 use crate::system::{Reload, RunningSystem, Terminate};
+use crate::transaction::block::BlockMemory;
 use rotabase_backup::Archive;
 
 /// An open database. Cloning it is cheap; all clones are one database.

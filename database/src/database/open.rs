@@ -32,16 +32,16 @@ use super::files::{
 use super::handle::{Database, Shared};
 use super::settle::{settle, settle_later};
 use super::watch::Watcher;
+use crate::copy::Progress;
 use crate::env::are_on_one_disk;
+use crate::node::acknowledged::Acknowledged;
+use crate::node::channels::Channels;
+use crate::node::plan_cache::Plans;
 use crate::replica::Replica;
 use crate::roles::ObjectStore;
-use crate::session::acknowledged::Acknowledged;
-use crate::session::channels::Channels;
-use crate::session::copy::Progress;
-use crate::session::plans::Plans;
-use crate::session::transaction::block::BlockMemory;
 use crate::sqlstate::utc;
 use crate::system::RunningSystem;
+use crate::transaction::block::BlockMemory;
 
 /// How often an offline check looks at the progress of the projections.
 const PROGRESS_POLL: Duration = Duration::from_millis(20);

@@ -18,11 +18,11 @@ use uuid::Uuid;
 use super::names::Names;
 use super::notices::Notices;
 use super::settings::SessionSettings;
-use super::transaction::Transaction;
 use super::visibility::Visibility;
-use super::write::StatementParts;
 use crate::database::Database;
 use crate::roles::Objects;
+use crate::transaction::Transaction;
+use crate::write::StatementParts;
 
 /// The version of the protocol between nodes from which on all of them know what planning stores.
 const PLANNING_PROTOCOL: u16 = 5;
@@ -46,7 +46,7 @@ pub(crate) struct Access {
     /// Where `EXPLAIN ANALYZE` wants to find what the plan of the running change has done.
     pub(crate) measuring: Option<Measuring>,
     /// The id and the timestamp of the change whose verdict is still to be reported.
-    pub(super) stored: Option<(Uuid, Timestamp)>,
+    pub(crate) stored: Option<(Uuid, Timestamp)>,
 }
 
 /// A place for what a plan has done.

@@ -1,8 +1,8 @@
 //! A session: what one client has said so far, and the statement that it runs now.
 //!
 //! A statement goes from text to [`Bound`] once, is kept with what it was bound against, and is then carried
-//! out by the module for its kind: [`super::read`] reads, [`super::write`] sends commands, [`super::copy`]
-//! moves many rows, [`super::transaction`] begins and ends blocks, [`super::utility`] does everything else. What these
+//! out by the module for its kind: [`crate::read`] reads, [`crate::write`] sends commands, [`crate::copy`]
+//! moves many rows, [`crate::transaction`] begins and ends blocks, [`crate::utility`] does everything else. What these
 //! need of the session is its [`Access`] to the schedule. The session knows nothing of messages.
 
 use std::collections::VecDeque;
@@ -23,23 +23,23 @@ use super::api::{
 };
 use super::bind::{bound_form, current_form};
 use super::bound::{BoundStatement, SessionStatement};
-use super::channels::Listening;
-use super::copy::{CopyIn, copy_from, copy_to, finish_copy};
 use super::following::Followed;
 use super::panics::{catch_async_panic, catch_panic};
 use super::portals::Portals;
 use super::preparation::parse;
 use super::prepare::unbound;
-use super::procedures::call;
-use super::read::{declare_cursor, query, query_locking, run_locking_queries};
 use super::redaction::redact_violation;
-use super::registry::SessionEntry;
 use super::running::Running;
-use super::transaction::{Status, check_writable, set_mode};
-use super::utility::create_view;
 use super::visibility::tells_of_others;
 use super::wakeup::Wakeup;
-use super::write::{
+use crate::copy::{CopyIn, copy_from, copy_to, finish_copy};
+use crate::node::channels::Listening;
+use crate::node::session_registry::SessionEntry;
+use crate::procedures::call;
+use crate::read::{declare_cursor, query, query_locking, run_locking_queries};
+use crate::transaction::{Status, check_writable, set_mode};
+use crate::utility::create_view;
+use crate::write::{
     StatementParts, in_one_write, insert, insert_series, needs_open_write, recompute_if_late,
     run_all_parts, takes_series, truncate, update_or_delete,
 };
@@ -48,20 +48,20 @@ use super::write::{
 #[derive(Debug)]
 pub struct Session {
     /// What its statements need to read and to write.
-    pub(super) access: Access,
-    pub(super) statements: Statements<SessionStatement>,
-    pub(super) portals: Portals<SessionStatement>,
+    pub(crate) access: Access,
+    pub(crate) statements: Statements<SessionStatement>,
+    pub(crate) portals: Portals<SessionStatement>,
     /// The channels that it listens on.
-    pub(super) listening: Listening,
+    pub(crate) listening: Listening,
     /// What its client may cancel.
-    pub(super) running: Arc<Running>,
+    pub(crate) running: Arc<Running>,
     /// What others see of it.
-    pub(super) entry: SessionEntry,
+    pub(crate) entry: SessionEntry,
     /// What it has taken over from the server.
-    pub(super) followed: Followed,
+    pub(crate) followed: Followed,
     /// The COPY whose input is coming.
-    pub(super) copy: Option<CopyIn>,
-    pub(super) wakeup: Arc<Wakeup>,
+    pub(crate) copy: Option<CopyIn>,
+    pub(crate) wakeup: Arc<Wakeup>,
 }
 
 impl Session {
@@ -105,7 +105,7 @@ impl Session {
         result
     }
 
-    pub(super) async fn run_prepared(
+    pub(crate) async fn run_prepared(
         &mut self,
         prepared: &Prepared<SessionStatement>,
         parameters: Vec<Datum>,
@@ -119,7 +119,7 @@ impl Session {
     /// Carries out a bound statement; `in_sequence` says that others follow it in the same text or pipeline. What is not an
     /// everyday statement is in a box: the state of the others is moved about with each of them, and stays small.
     #[expect(clippy::too_many_lines, reason = "a line or two for each kind of statement")]
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &mut self,
         bound: &Arc<BoundStatement>,
         parameters: Vec<Datum>,

@@ -8,21 +8,21 @@ use rotabase_queries::exec::Settings;
 
 use super::access::Access;
 use super::api::{Backend, Login, SessionStart, Severity, Statements};
-use super::channels::Listening;
 use super::client::Session;
 use super::following::Followed;
 use super::names::Names;
 use super::notices::Notices;
 use super::portals::Portals;
-use super::registry::Identity;
 use super::running::Running;
 use super::settings::{SessionSettings, check_default};
-use super::transaction::{Transaction, follow_defaults};
 use super::visibility::Visibility;
-use super::write::StatementParts;
 use crate::database::{DATABASE_NAME, Database, is_database_name};
+use crate::node::channels::Listening;
+use crate::node::session_registry::Identity;
 use crate::roles::{Objects, PUBLIC_ROLE};
 use crate::scram::ScramVerifier;
+use crate::transaction::{Transaction, follow_defaults};
+use crate::write::StatementParts;
 
 /// Who has a session through a server that does not speak PostgreSQL's protocol.
 #[derive(Clone, Debug, Default)]

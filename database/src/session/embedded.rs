@@ -81,7 +81,7 @@ impl Session {
     }
 
     /// What an execution gives, with `rows_max` rows at most.
-    pub(super) async fn reply(&mut self, execution: Execution, rows_max: usize) -> Result<Reply> {
+    pub(crate) async fn reply(&mut self, execution: Execution, rows_max: usize) -> Result<Reply> {
         match execution {
             Execution::Empty => Ok(Reply::without_rows(String::new())),
             Execution::Done(tag) => Ok(Reply::without_rows(tag)),

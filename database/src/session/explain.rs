@@ -15,11 +15,11 @@ use super::api::{Execution, Rows, RowsTag};
 use super::bind::plan_part;
 use super::bound::BoundStatement;
 use super::client::Session;
-use super::read::{blocking, reading};
+use crate::read::{blocking, reading};
 
 impl Session {
     /// Explains a statement, which was bound with its EXPLAIN.
-    pub(super) async fn explain(
+    pub(crate) async fn explain(
         &mut self,
         Explain { options, statement }: &Explain,
         bound: &Arc<BoundStatement>,

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::client::Session;
-use super::transaction::follow_defaults;
 use crate::database::SessionDefaults;
+use crate::transaction::follow_defaults;
 
 /// What a session has followed so far.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(crate) struct Followed {
 
 impl Followed {
     /// A session begins with these defaults; `own` are the settings that others than the server have said.
-    pub(super) fn new<'a>(
+    pub(crate) fn new<'a>(
         (revision, defaults): (u64, Arc<SessionDefaults>),
         own: impl Iterator<Item = &'a String>,
     ) -> Self {
@@ -34,7 +34,7 @@ impl Followed {
 impl Session {
     /// Takes over what the server has changed, once no transaction is open.
     #[inline]
-    pub(super) fn follow(&mut self) {
+    pub(crate) fn follow(&mut self) {
         let has_changed =
             self.access.database.shared().defaults_revision() != self.followed.revision;
         if has_changed && self.access.transaction.is_idle() && !self.access.in_transaction() {

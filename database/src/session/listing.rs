@@ -14,7 +14,7 @@ const VIEWS: [u32; 2] = [12_095, 12_077];
 
 impl Session {
     /// Lists what is open, if a query reads that.
-    pub(super) fn list_open(&self, bound: &BoundStatement) {
+    pub(crate) fn list_open(&self, bound: &BoundStatement) {
         let is_read = |rows: &super::bound::Planned| {
             rows.relations.iter().any(|relation| VIEWS.contains(&relation.oid))
         };
@@ -34,7 +34,7 @@ impl Session {
     }
 
     /// Notes how a cursor was declared.
-    pub(super) fn note_cursor(&self, declare: &DeclareCursor) {
+    pub(crate) fn note_cursor(&self, declare: &DeclareCursor) {
         let row = CursorRow {
             name: declare.name.clone(),
             statement: self.entry.statement(),

@@ -20,7 +20,7 @@ const LOGGED_BYTES_MAX: usize = 16 << 10;
 
 impl Session {
     /// Writes a line about this session's client.
-    pub(super) fn write_log(&self, message: &str, detail: Option<&str>) {
+    pub(crate) fn write_log(&self, message: &str, detail: Option<&str>) {
         let SessionRow { pid, user, database, application_name, .. } = self.entry.row();
         let client = self.client_address();
         let (message, detail) = (in_one_entry(message), detail.map(in_one_entry));
@@ -47,7 +47,7 @@ impl Session {
     }
 
     /// What a prepared statement does, and how the log shows it.
-    pub(super) fn logged(&self, prepared: &SessionStatement) -> (Effect, String) {
+    pub(crate) fn logged(&self, prepared: &SessionStatement) -> (Effect, String) {
         let statement = &prepared.statement;
         let named = statement.executes().and_then(|name| self.statements.get(name).ok());
         let effect = named.map_or(statement.effect(), |it| it.statement.statement.effect());
@@ -55,7 +55,7 @@ impl Session {
     }
 
     /// Notes that a role or a grant has changed, or will with the transaction.
-    pub(super) fn log_definition(&self, utility: &Utility) {
+    pub(crate) fn log_definition(&self, utility: &Utility) {
         if matches!(utility, Utility::DropView { .. }) {
             return;
         }
@@ -66,7 +66,7 @@ impl Session {
     }
 
     /// Notes that a client has got its session.
-    pub(super) fn log_connection(&self) {
+    pub(crate) fn log_connection(&self) {
         if !self.access.settings.is_on("log_connections") {
             return;
         }
@@ -83,7 +83,7 @@ impl Session {
     }
 
     /// Notes that a client has gone.
-    pub(super) fn log_disconnection(&self) {
+    pub(crate) fn log_disconnection(&self) {
         if !self.access.settings.is_on("log_disconnections") {
             return;
         }

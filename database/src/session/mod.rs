@@ -5,43 +5,32 @@
 //! functions that carry it out: `read`, `write`, `copy`, `transaction`, `utility`. They are given the session's `access`
 //! to the schedule, in which each owner (settings, names, what has to be seen, the transaction) keeps its own state.
 
-mod access;
-pub(crate) mod acknowledged;
-pub(crate) mod advisory;
+pub(crate) mod access;
 pub mod api;
-mod bind;
+pub(crate) mod bind;
 pub mod bound;
-pub(crate) mod channels;
 pub mod client;
 mod connect;
-pub(crate) mod copy;
-mod cursor;
+pub(crate) mod cursor;
 pub mod embedded;
-mod explain;
+pub(crate) mod explain;
 mod following;
-mod listing;
-mod log;
-mod names;
-mod notices;
-mod panics;
-pub(crate) mod plans;
+pub(crate) mod listing;
+pub(crate) mod log;
+pub(crate) mod names;
+pub(crate) mod notices;
+pub(crate) mod panics;
 pub mod portals;
 mod preparation;
-mod prepare;
-mod procedures;
-mod read;
-mod redaction;
-pub(crate) mod registry;
-mod running;
+pub(crate) mod prepare;
+pub(crate) mod redaction;
+pub(crate) mod running;
 pub(crate) mod settings;
 pub mod texts;
-pub(crate) mod transaction;
-mod undecided;
-mod utility;
-mod verdict;
-mod visibility;
-mod wakeup;
-mod write;
+pub(crate) mod undecided;
+pub(crate) mod verdict;
+pub(crate) mod visibility;
+pub(crate) mod wakeup;
 
 pub use api::{
     Backend, CancelHandle, CopyInFormat, CopyOut, CopyRows, CopySource, CopyStep, ExecuteOptions,

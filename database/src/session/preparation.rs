@@ -11,8 +11,8 @@ use rotabase_queries::error::Result;
 use rotabase_queries::sql::{self, Statement};
 
 use super::access::Access;
-use super::read::blocking;
 use super::running::{self, Running};
+use crate::read::blocking;
 
 /// Runs `work` on the current thread; none if it needs more than a few milliseconds.
 pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Option<Result<T>> {

@@ -14,12 +14,12 @@ use super::bind::{bind, bind_prepared, bound_form, is_current};
 use super::bound::{BoundStatement, SessionStatement};
 use super::client::Session;
 use super::preparation::{before_statement, briefly, parse};
-use super::read::{blocking, exec_context};
 use super::settings::SessionSettings;
-use super::transaction::Status;
+use crate::read::{blocking, exec_context};
+use crate::transaction::Status;
 
 /// A statement of a text of several, which is bound when it is its turn.
-pub(super) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
+pub(crate) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
     Arc::new(Prepared {
         parameters: Vec::new(),
         columns: None,
@@ -31,7 +31,7 @@ pub(super) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
 
 impl Session {
     /// Parses and binds one statement, or finds what was prepared from the same text.
-    pub(super) async fn prepare_text(
+    pub(crate) async fn prepare_text(
         &mut self,
         text: &str,
         parameter_oids: &[u32],
@@ -58,7 +58,7 @@ impl Session {
     }
 
     /// 25P02 for a statement that does not end a transaction which has failed.
-    pub(super) fn check_not_failed(&self, statement: &Statement) -> Result<()> {
+    pub(crate) fn check_not_failed(&self, statement: &Statement) -> Result<()> {
         if self.access.transaction.status() != Status::Failed || statement.ends_failed_block() {
             return Ok(());
         }
@@ -121,7 +121,7 @@ impl Session {
     }
 
     /// PREPARE.
-    pub(super) async fn prepare_named(&mut self, prepare: &Prepare) -> Result<Execution> {
+    pub(crate) async fn prepare_named(&mut self, prepare: &Prepare) -> Result<Execution> {
         self.statements.check_free(&prepare.name)?;
         let (statement, declared) = (Arc::clone(&prepare.statement), prepare.types.clone());
         let bound = bind(&self.access, &self.running, &statement, &declared).await?;
@@ -132,7 +132,7 @@ impl Session {
     }
 
     /// What EXECUTE runs, and the values of its arguments.
-    pub(super) async fn named(
+    pub(crate) async fn named(
         &mut self,
         execute: &Execute,
     ) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {

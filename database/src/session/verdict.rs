@@ -8,8 +8,8 @@ use uuid::Uuid;
 use super::access::Access;
 use super::api::Severity;
 use super::client::Session;
-use super::read::{blocking, permit};
 use crate::database::Consistency;
+use crate::read::{blocking, permit};
 use crate::roles::Privilege;
 
 /// The violations that are named.
@@ -18,7 +18,7 @@ const NAMED_MAX: usize = 10;
 impl Session {
     /// Tells what the last statement did that has stored something, if the session wants to know. The change stands
     /// whatever comes of it.
-    pub(super) async fn tell_verdict(&mut self) {
+    pub(crate) async fn tell_verdict(&mut self) {
         let Some(change) = self.access.take_stored() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {
             let message = format!("what the change did to violations is not known: {error}");

@@ -1,0 +1,239 @@
+//! COPY FROM STDIN, from its first byte to its last command.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::AggregateKind;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::relation::RelationSchema;
+use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
+use rotabase_raft::{PIECE_REQUESTS_MAX, Request, WriteError};
+use tokio::sync::mpsc;
+
+use super::input::{Converter, Output, ReadRows};
+use super::progress::Entry;
+use super::spool::{Spool, Spooled};
+use super::store::store;
+use crate::leg_ids::LegIdSource;
+use crate::read::{blocking, newest_snapshot, wait_until_current};
+use crate::roles::Privilege;
+use crate::session::access::Access;
+use crate::session::api::{CopyInFormat, Notice, Severity};
+use crate::session::running;
+use crate::sqlstate;
+
+/// The commands that are decided at once: so many that each shard has about as many of them. Records of one aggregate
+/// mostly stand together.
+pub(super) const CHUNK_COMMANDS: usize = PIECE_REQUESTS_MAX;
+
+/// The chunks that may wait to be decided.
+const CHUNKS_WAITING_MAX: usize = 2;
+
+/// The bad records that an error names.
+pub(crate) const BAD_RECORDS_SHOWN: usize = 20;
+
+/// A COPY FROM STDIN under way.
+#[derive(Debug)]
+pub(crate) struct CopyIn {
+    copy: CopyFrom,
+    spool: Spool,
+    entry: Arc<Entry>,
+}
+
+/// Commands on their way from the reading thread to the session.
+#[derive(Debug, Default)]
+pub(crate) struct Chunk {
+    pub(crate) requests: Vec<Request<Schedule>>,
+    /// For each request the line that it came from.
+    pub(crate) lines: Vec<u64>,
+    /// Where the ids of the legs that the requests insert come from.
+    pub(crate) leg_ids: LegIdSource,
+}
+
+impl CopyIn {
+    /// Takes a piece of the input.
+    pub(crate) fn spool(&mut self, data: &[u8]) -> Result<()> {
+        self.spool.write(data)?;
+        self.entry.bytes(self.spool.bytes());
+        Ok(())
+    }
+}
+
+/// Fails unless the session may copy into a table. Who may change airplanes may say what they fly, as before there was a table
+/// for it.
+fn check_insert(access: &Access, schema: &RelationSchema) -> Result<()> {
+    let may = access.names.check_privilege(Privilege::Insert, schema.schema, schema.name);
+    if may.is_err() && schema.name == "airplane_rotations" {
+        let changes = access.names.check_privilege(Privilege::Update, PUBLIC, "airplanes");
+        return changes.or(may);
+    }
+    may
+}
+
+/// Begins COPY FROM STDIN.
+pub(crate) fn copy_from(access: &Access, copy: &CopyFrom) -> Result<(CopyIn, CopyInFormat)> {
+    let (name, columns) = match &copy.target {
+        CopyTarget::Table { table, columns } => {
+            let schema = table.schema();
+            check_insert(access, schema)?;
+            if copy.options.on_conflict == CopyConflict::Update {
+                access.names.check_privilege(Privilege::Update, schema.schema, schema.name)?;
+            }
+            (schema.name, columns.len())
+        }
+        CopyTarget::Ssim => {
+            access.names.check_privilege(Privilege::Insert, PUBLIC, "legs")?;
+            ("ssim", 1)
+        }
+        CopyTarget::LegRotations(columns) => {
+            access.names.check_privilege(Privilege::Update, PUBLIC, "legs")?;
+            ("leg_rotations", columns.len())
+        }
+    };
+    let pid = access.settings.shared().backend_pid;
+    let shared = access.database.shared();
+    let entry = shared.copies.begin(pid, name, "COPY FROM");
+    let spool = Spool::sparing(shared.spill_reserve.clone());
+    let format = CopyInFormat { binary: copy.options.format == CopyFormat::Binary, columns };
+    Ok((CopyIn { copy: copy.clone(), spool, entry }, format))
+}
+
+/// Carries out the COPY whose input is complete; the command tag.
+pub(crate) async fn finish_copy(
+    access: &mut Access,
+    CopyIn { copy, spool, entry }: CopyIn,
+    statement: &running::Statement,
+) -> Result<String> {
+    let spooled = spool.complete()?;
+    let source = Source::File { copy: &copy, spooled: &spooled, entry: &entry };
+    let stored = store(access, &source, statement).await;
+    let ReadRows { rows, notices } = stored.map_err(|error| match copy.options.on_conflict {
+        CopyConflict::Refuse => error,
+        CopyConflict::Update | CopyConflict::Ignore => raced(error),
+    })?;
+    // Warnings describe the input. Notices compare it with stored rows, so they require the SELECT privilege.
+    let may_read = access.names.check_privilege(Privilege::Select, PUBLIC, table_of(&copy.target));
+    for Notice { severity, error } in notices {
+        if may_read.is_ok() || severity == Severity::Warning {
+            access.notices.add(severity, error);
+        }
+    }
+    Ok(format!("COPY {rows}"))
+}
+
+/// Makes commands of one state of the schedule, and says what they do.
+pub(crate) type Planning = dyn Fn(&Snapshot, &mut Output) -> Result<()> + Send + Sync;
+
+/// Stores what a plan makes of the schedule in the way of a COPY: it may be as much. Rows of `table` are what it changes.
+/// Where others have changed meanwhile what it rests on, it is made again.
+pub(crate) async fn store_planned(
+    access: &mut Access,
+    table: &'static str,
+    plan: Arc<Planning>,
+    statement: &running::Statement,
+) -> Result<()> {
+    let ReadRows { notices, .. } = store(access, &Source::Plan { table, plan }, statement).await?;
+    for Notice { severity, error } in notices {
+        access.notices.add(severity, error);
+    }
+    Ok(())
+}
+
+/// The origin of the commands of a COPY or a procedure. It can be read several times.
+pub(super) enum Source<'s> {
+    File { copy: &'s CopyFrom, spooled: &'s Spooled, entry: &'s Arc<Entry> },
+    Plan { table: &'static str, plan: Arc<Planning> },
+}
+
+/// The input of a COPY as it is read.
+pub(super) struct Input {
+    /// The table that its rows are of.
+    pub(super) table: &'static str,
+    /// A state that is no newer than the one from which its commands are computed.
+    pub(super) basis: Snapshot,
+    pub(super) waiting: mpsc::Receiver<Chunk>,
+    reading: tokio::task::JoinHandle<Result<ReadRows>>,
+}
+
+impl Input {
+    /// Begins to read it, and to compare it with what there is now.
+    pub(super) async fn read(
+        access: &mut Access,
+        source: &Source<'_>,
+        statement: &running::Statement,
+    ) -> Result<Self> {
+        wait_until_current(access, statement).await?;
+        let basis = newest_snapshot(access)?;
+        let (chunks, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
+        let (table, reading) = match source {
+            Source::File { copy, spooled, entry } => {
+                access.transaction.note_unconditional_reads(kinds_read(copy));
+                let converter = Converter::new(access, copy, chunks, statement)?;
+                let (reader, entry) = (spooled.reader()?, Arc::clone(entry));
+                let reading = blocking(move || converter.run(reader, &entry));
+                (table_of(&copy.target), tokio::spawn(reading))
+            }
+            Source::Plan { table, plan } => {
+                let (snapshot, plan) = (basis.clone(), Arc::clone(plan));
+                let planning = blocking(move || Output::new(chunks).planned(&snapshot, &*plan));
+                (*table, tokio::spawn(planning))
+            }
+        };
+        Ok(Self { table, basis, waiting, reading })
+    }
+
+    /// What it was, once it has been read.
+    pub(super) async fn ended(self) -> Result<ReadRows> {
+        drop(self.waiting);
+        let ended = self.reading.await;
+        ended.map_err(|error| SqlError::internal(format!("COPY's thread ended: {error}")))?
+    }
+}
+
+/// The table that a COPY writes to.
+fn table_of(target: &CopyTarget) -> &'static str {
+    match target {
+        CopyTarget::Table { table, .. } => table.schema().name,
+        CopyTarget::Ssim | CopyTarget::LegRotations(_) => "legs",
+    }
+}
+
+/// The kinds of aggregates that a COPY compares its input with, also where it then changes nothing.
+fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
+    use AggregateKind::{Airplane, Airport, Flight, Rotation};
+    match (&copy.target, table_of(&copy.target)) {
+        (_, "airplane_rotations") => &[Airplane, Rotation],
+        (CopyTarget::Table { .. }, _) if copy.options.on_conflict == CopyConflict::Refuse => &[],
+        (_, "airports") => &[Airport],
+        (_, "airplanes") => &[Airplane],
+        (_, "rotations") => &[Rotation],
+        _ => &[Rotation, Flight],
+    }
+}
+
+/// A row that was not there when it was looked for, and is there now, was inserted by others meanwhile.
+pub(super) fn raced(error: SqlError) -> SqlError {
+    if error.state != SqlState::UNIQUE_VIOLATION {
+        return error;
+    }
+    let message = "could not serialize access due to concurrent update";
+    SqlError::new(SqlState::SERIALIZATION_FAILURE, message).with_detail(error.message)
+}
+
+/// A refusal with the line that it is about.
+pub(super) fn with_line(error: WriteError<Schedule>, table: &str, lines: &[u64]) -> SqlError {
+    let WriteError::Refused { request, refusal } = &error else {
+        return sqlstate::write_error(error);
+    };
+    let line = lines.get(*request).copied().filter(|line| *line > 0);
+    let mut error = sqlstate::refused_row(refusal, table);
+    error.context = line.map(|line| format!("COPY, line {line}"));
+    if error.state == SqlState::UNIQUE_VIOLATION && matches!(table, "airports" | "airplanes") {
+        return error.with_hint(
+            "Add WITH (ON_CONFLICT update) to change what is there already, or ON_CONFLICT ignore to leave it.",
+        );
+    }
+    error
+}

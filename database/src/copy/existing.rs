@@ -1,0 +1,117 @@
+//! `COPY … WITH (ON_CONFLICT update|ignore)`: rows whose keys are there already.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::relation::Relation;
+use rotabase_queries::sql::CopyConflict;
+use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks};
+use rotabase_queries::types::Datum;
+use rustc_hash::FxHashMap;
+
+use crate::session::api::{Notice, Severity};
+use crate::write::keep_flown;
+
+/// The rows of a table that is copied into.
+pub(super) struct Existing {
+    table: Arc<dyn Relation>,
+    target: Target,
+    context: ExecContext,
+    action: CopyConflict,
+    /// The keys of the input so far, each with its line.
+    lines: FxHashMap<String, u64>,
+    /// How many rows were there and stay as they are.
+    kept: u64,
+}
+
+impl Existing {
+    pub(super) fn new(
+        table: Arc<dyn Relation>,
+        target: Target,
+        context: ExecContext,
+        action: CopyConflict,
+    ) -> Self {
+        Self { table, target, context, action, lines: FxHashMap::default(), kept: 0 }
+    }
+
+    /// What a row does that would be inserted: that, or what it changes in the row that is there. None where that stays as
+    /// it is. `given` has the values of the columns that the input has.
+    pub(super) fn resolve(
+        &mut self,
+        line: u64,
+        given: &InsertRow,
+        inserted: RowChange,
+    ) -> Result<Option<RowChange>> {
+        let key = inserted.row[0].clone();
+        let text = match &key {
+            Datum::Text(text) => text.to_string(),
+            Datum::Uuid(id) => id.to_string(),
+            _ => return Err(SqlError::internal("a key is a text or an id")),
+        };
+        if let Some(before) = self.lines.get(&text) {
+            if self.action == CopyConflict::Ignore {
+                return Ok(None);
+            }
+            let (table, column) = (self.target.table(), self.target.columns()[0]);
+            let message = format!("{column} \"{text}\" of \"{table}\" is in line {before} already");
+            return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+                .with_hint("Keep one of these rows."));
+        }
+        self.lines.insert(text, line);
+        let (columns, mut old) = (0..self.target.columns().len(), Vec::new());
+        if !self.table.find(&self.context, 0, &[key], &columns.collect::<Vec<_>>(), &mut old)? {
+            return Ok(Some(inserted));
+        }
+        if self.action == CopyConflict::Ignore {
+            self.kept += 1;
+            return Ok(None);
+        }
+        self.refuse_overtaken(&old, given)?;
+        let mut new = old.clone();
+        for ((value, new), given) in inserted.row.into_iter().zip(&mut new).zip(given) {
+            if given.is_some() {
+                *new = value;
+            }
+        }
+        // It is compared, and counts the changes by itself.
+        if let Some(revision) = self.target.revision_column() {
+            new[revision] = old[revision].clone();
+        }
+        if self.target == Target::Airplanes {
+            keep_flown(&old, &mut new, &self.context.snapshot)?;
+        }
+        let time_zones = self.context.snapshot.time_zones()?;
+        follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;
+        command::update(self.target, &old, &new, None).map(Some)
+    }
+
+    /// 40001 for a row that was changed after the input was copied out: it would undo that.
+    fn refuse_overtaken(&self, old: &[Datum], given: &InsertRow) -> Result<()> {
+        let Some(revision) = self.target.revision_column() else { return Ok(()) };
+        let (Datum::Int8(stored), Some(Datum::Int8(read))) = (&old[revision], &given[revision])
+        else {
+            return Ok(());
+        };
+        if stored <= read {
+            return Ok(());
+        }
+        let table = self.target.table();
+        let message = format!("a row of \"{table}\" has changed since it was copied out");
+        let detail = format!("Its revision is {stored}, and that of the input {read}.");
+        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message).with_detail(detail).with_hint(
+            "Copy the row out again, or leave out the column \"revision\" to overwrite it.",
+        ))
+    }
+
+    /// What there is to say of rows that stay as they are.
+    pub(super) fn notice(&self) -> Option<Notice> {
+        let rows = match self.kept {
+            0 => return None,
+            1 => "1 row was there already and stays as it is".to_owned(),
+            kept => format!("{kept} rows were there already and stay as they are"),
+        };
+        let error = SqlError::new(SqlState("00000"), rows);
+        Some(Notice { severity: Severity::Notice, error })
+    }
+}

@@ -1,0 +1,479 @@
+//! COPY input, read from its spool on a thread of its own: records become commands.
+//!
+//! The first fault does not end the reading: the first [`BAD_RECORDS_SHOWN`] bad records are named, so
+//! that a file is mended in one go. From the first fault on no more commands are handed over.
+
+use std::cell::RefCell;
+use std::io::Read;
+use std::sync::Arc;
+
+use rotabase_engine::env::{Clock, Random};
+use rotabase_engine::schedule::{Command, DayOfOrigin, Schedule};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Settings};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::{
+    CopyConflict, CopyFormat, CopyFrom, CopyHeader, CopyOptions, CopyTarget, LEG_ROTATIONS_COLUMNS,
+    SsimLoad,
+};
+use rotabase_queries::tables::command::Target;
+use rotabase_queries::types::binary::recode;
+use rotabase_queries::types::datetime::DateOrder;
+use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_raft::Request;
+use tokio::sync::mpsc;
+
+use super::binary::BinaryRecords;
+use super::copy_in::{BAD_RECORDS_SHOWN, CHUNK_COMMANDS, Chunk, Planning};
+use super::encoding::utf8;
+use super::heading::{Beginning, Shape};
+use super::progress::Entry;
+use super::record::{self, Format, Record};
+use super::remarks::{Airports, Doubtful, is_ambiguous_date};
+use super::rotations::{self, LegRotations};
+use super::spool::disk_error;
+use super::table::{TableRows, layouts};
+use crate::leg_ids::LegIdSource;
+use crate::read::{exec_context, newest_snapshot};
+use crate::session::access::Access;
+use crate::session::api::{Notice, Severity};
+use crate::session::running;
+use crate::ssim::SsimOptions;
+use crate::ssim_merge::{self, LoadOptions};
+use crate::write::SEVERAL;
+
+const READ_BYTES: usize = 256 << 10;
+
+/// The bytes of a COPY, from their beginning.
+type Input = Box<dyn Read + Send>;
+
+/// What a COPY's input was.
+#[derive(Debug, Default)]
+pub(crate) struct ReadRows {
+    pub(crate) rows: u64,
+    /// What the client is told beside that.
+    pub(crate) notices: Vec<Notice>,
+}
+
+/// Input that is cut into records.
+struct Records {
+    reader: Input,
+    table: &'static str,
+    shape: Shape,
+}
+
+/// Reads a COPY's input.
+pub(crate) struct Converter {
+    pub(super) copy: CopyFrom,
+    pub(super) output: Output,
+    settings: Arc<Settings>,
+    now: i64,
+    pub(super) snapshot: Snapshot,
+    clock: Arc<dyn Clock>,
+    random: Arc<dyn Random>,
+    /// The statement's condition, ready to be evaluated, and the defaults that it may look at.
+    filter: Option<(Evaluator, Vec<Datum>)>,
+    /// What rows that are there already are read with, where they are no error.
+    pub(super) existing: Option<ExecContext>,
+    /// Whether the cluster is ready for airplanes with several rotations, or what to say.
+    pub(super) several_rotations: Result<()>,
+    /// Dates that may be meant to begin with the day.
+    dates: RefCell<Doubtful>,
+    cancel: Cancel,
+}
+
+/// Where commands go, and the faults found so far.
+pub(crate) struct Output {
+    chunks: mpsc::Sender<Chunk>,
+    chunk: Chunk,
+    faults: Vec<SqlError>,
+    /// Bad records beyond those kept.
+    more_faults: u64,
+    /// What the client is told beside the result.
+    notices: Vec<Notice>,
+    /// Where the legs of the input depart and arrive.
+    airports: Airports,
+    /// Where the ids of the legs come from, in the commands that are sent from now on.
+    pub(super) leg_ids: LegIdSource,
+}
+
+impl Output {
+    pub(super) fn new(chunks: mpsc::Sender<Chunk>) -> Self {
+        Self {
+            chunks,
+            chunk: Chunk::default(),
+            faults: Vec::new(),
+            more_faults: 0,
+            notices: Vec::new(),
+            airports: Airports::default(),
+            leg_ids: LegIdSource::Generated,
+        }
+    }
+
+    /// Takes the commands of a plan, which are of no record; what the client is told of it.
+    pub(super) fn planned(mut self, snapshot: &Snapshot, plan: &Planning) -> Result<ReadRows> {
+        plan(snapshot, &mut self)?;
+        self.flush()?;
+        Ok(ReadRows { rows: 0, notices: self.notices })
+    }
+
+    /// Takes the commands of a record. Once there was a fault, they are dropped.
+    pub(crate) fn send(
+        &mut self,
+        line: u64,
+        requests: impl IntoIterator<Item = Request<Schedule>>,
+    ) -> Result<()> {
+        if !self.faults.is_empty() {
+            return Ok(());
+        }
+        for request in requests {
+            if let Some(Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg)) = &request.command {
+                self.airports.note(leg);
+            }
+            self.chunk.requests.push(request);
+            self.chunk.lines.push(line);
+        }
+        if self.chunk.requests.len() >= CHUNK_COMMANDS { self.flush() } else { Ok(()) }
+    }
+
+    /// Tells the client something, once all has been decided.
+    pub(crate) fn notice(&mut self, severity: Severity, error: SqlError) {
+        self.notices.push(Notice { severity, error });
+    }
+
+    /// Keeps a fault.
+    pub(crate) fn fault(&mut self, error: SqlError) {
+        self.chunk = Chunk::default();
+        if self.faults.len() < BAD_RECORDS_SHOWN {
+            self.faults.push(error);
+        } else {
+            self.more_faults += 1;
+        }
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        let chunk = Chunk { leg_ids: self.leg_ids, ..std::mem::take(&mut self.chunk) };
+        // The session has ended the statement: there is nobody to tell.
+        self.chunks.blocking_send(chunk).map_err(|_| {
+            SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+        })
+    }
+
+    /// What there is to say or the first fault, with all that were kept in its detail.
+    fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<Notice>> {
+        if self.faults.is_empty() {
+            self.flush()?;
+            self.notices.extend(self.airports.notice(snapshot)?);
+            return Ok(self.notices);
+        }
+        let all: Vec<String> = self.faults.iter().map(one_line).collect();
+        let mut first = self.faults.swap_remove(0);
+        let count = all.len();
+        if count > 1 {
+            let more = if self.more_faults > 0 {
+                format!("\nand {} more", self.more_faults)
+            } else {
+                String::new()
+            };
+            let own = first.detail.take().map(|detail| format!("{detail}\n")).unwrap_or_default();
+            first.detail = Some(format!("{own}Bad records:\n{}{more}", all.join("\n")));
+        }
+        Err(first)
+    }
+}
+
+fn one_line(fault: &SqlError) -> String {
+    match &fault.context {
+        Some(context) => format!("{context}: {}", fault.message),
+        None => fault.message.clone(),
+    }
+}
+
+impl Converter {
+    /// Gets ready to read as a session does.
+    pub(crate) fn new(
+        access: &mut Access,
+        copy: &CopyFrom,
+        chunks: mpsc::Sender<Chunk>,
+        statement: &running::Statement,
+    ) -> Result<Self> {
+        let filter = match &copy.filter {
+            Some(filter) => {
+                let context = exec_context(access, statement, Vec::new())?;
+                let mut defaults = Vec::with_capacity(filter.defaults.len());
+                Evaluator::new(&filter.defaults, &context)?.evaluate(&[], &mut defaults)?;
+                let predicate = std::slice::from_ref(&filter.predicate);
+                Some((Evaluator::new(predicate, &context)?, defaults))
+            }
+            None => None,
+        };
+        let existing = match copy.options.on_conflict {
+            CopyConflict::Refuse => None,
+            CopyConflict::Update | CopyConflict::Ignore => {
+                Some(exec_context(access, statement, Vec::new())?)
+            }
+        };
+        let snapshot = newest_snapshot(access)?;
+        let shared = access.database.shared();
+        Ok(Self {
+            copy: copy.clone(),
+            output: Output::new(chunks),
+            settings: access.settings.shared(),
+            now: access.now(),
+            snapshot,
+            clock: Arc::clone(&shared.config.clock),
+            random: Arc::clone(&shared.config.random),
+            filter,
+            existing,
+            several_rotations: access.require_planning(SEVERAL),
+            dates: RefCell::default(),
+            cancel: statement.cancel(),
+        })
+    }
+
+    /// Reads all of it.
+    pub(crate) fn run(mut self, reader: Input, entry: &Entry) -> Result<ReadRows> {
+        let rows = match self.copy.target.clone() {
+            CopyTarget::Ssim => {
+                let options = self.load_options()?;
+                let Self { snapshot, output, cancel, .. } = &mut self;
+                ssim_merge::load(reader, &options, snapshot, output, entry, cancel)?
+            }
+            CopyTarget::Table { table, columns } => {
+                let name = table.schema().name;
+                let target = Target::of_table(name)
+                    .ok_or_else(|| SqlError::internal("a table that takes commands"))?;
+                let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
+                let text = self.begin(reader, (name, target.columns()), layouts)?;
+                let mut rows = TableRows::new(&table, target, &columns, &text.shape, &mut self)?;
+                let count = self.read_records(text, entry, &mut |this, record, layout| {
+                    rows.row(this, record, layout)
+                })?;
+                rows.finish(&mut self)?;
+                count
+            }
+            CopyTarget::LegRotations(columns) => {
+                let text =
+                    self.begin(reader, (rotations::TABLE, &LEG_ROTATIONS_COLUMNS), vec![columns])?;
+                let mut rotations = LegRotations::new(&text.shape.layouts[0]);
+                let rows = self.read_records(text, entry, &mut |this, record, _| {
+                    rotations.row(this, record).map(|()| true)
+                })?;
+                rotations.flush(&mut self)?;
+                rows
+            }
+        };
+        entry.rows(rows);
+        let dates = self.dates.take().notice(
+            "date",
+            "Write 2026-11-02, or SET DateStyle = 'ISO, DMY' to have the day read first.",
+        );
+        if let Some(notice) = dates {
+            self.notice(notice);
+        }
+        let notices = self.output.finish(&self.snapshot)?;
+        Ok(ReadRows { rows, notices })
+    }
+
+    /// How the statement wants an SSIM file to be taken.
+    fn load_options(&self) -> Result<LoadOptions> {
+        let SsimLoad { horizon, overwrite, replace, strict } = &self.copy.options.ssim;
+        let horizon =
+            match horizon.as_deref().map(|text| self.parse(PgType::Date, text)).transpose()? {
+                Some(Datum::Date(day)) => Some(DayOfOrigin(day)),
+                _ => None,
+            };
+        let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
+        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace })
+    }
+
+    /// Looks at the first line, which may say which columns there are.
+    fn begin(
+        &self,
+        mut reader: Input,
+        (table, names): (&'static str, &'static [&'static str]),
+        layouts: Vec<Vec<usize>>,
+    ) -> Result<Records> {
+        let located = |error| located(error, table, 1);
+        let options = &self.copy.options;
+        let mut beginning = Beginning::default();
+        if options.format != CopyFormat::Binary {
+            let encoding = options.encoding.unwrap_or(self.settings.encoding);
+            reader = utf8(reader, encoding).map_err(located)?;
+            let mut head = Vec::new();
+            let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
+            let read = (&mut reader).take(limit).read_to_end(&mut head);
+            read.map_err(|error| disk_error(&error))?;
+            beginning = Beginning::of(&head, options);
+            reader = Box::new(std::io::Cursor::new(head).chain(reader));
+        }
+        let shape = Shape::of((table, names), layouts, &self.copy, beginning).map_err(located)?;
+        Ok(Records { reader, table, shape })
+    }
+
+    /// Cuts the input into records and hands each to `take`, whose errors are faults of that record, and which says
+    /// whether the record is one of the COPY's rows. The first record says which of the layouts all have.
+    fn read_records(
+        &mut self,
+        records: Records,
+        entry: &Entry,
+        take: &mut dyn FnMut(&mut Self, &Record, usize) -> Result<bool>,
+    ) -> Result<u64> {
+        let Records { mut reader, table, shape } = records;
+        let mut options = self.copy.options.clone();
+        let mut header = options.header == CopyHeader::Match;
+        if shape.heading {
+            options.header = CopyHeader::Present;
+        }
+        let mut source = Source::new(&options);
+        let (mut rows, mut layout, mut is_first) = (0, None, true);
+        let mut buffer = vec![0; READ_BYTES];
+        loop {
+            self.cancel.check()?;
+            let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
+            let mut each = |record: &Record| {
+                let layout = *layout.get_or_insert_with(|| shape.layout_of(record, header));
+                if std::mem::take(&mut header) {
+                    return shape
+                        .check_header(record, layout)
+                        .map_err(|error| located(error, table, record.line));
+                }
+                let is_first = std::mem::take(&mut is_first);
+                let taken = shape.check_count(record, layout);
+                match taken.and_then(|()| take(self, record, layout)) {
+                    Ok(taken) => rows += u64::from(taken),
+                    Err(error) if error.state == SqlState::QUERY_CANCELED => return Err(error),
+                    // Spreadsheets save rows that were emptied.
+                    Err(_) if options.format != CopyFormat::Binary && record.is_blank() => {}
+                    Err(mut error) => {
+                        if is_first {
+                            error = shape.explain(&options, error);
+                        }
+                        self.output.fault(located(error, table, record.line));
+                    }
+                }
+                Ok(())
+            };
+            let result = if read == 0 {
+                source.finish(&mut each)
+            } else {
+                source.feed(&buffer[..read], &mut each)
+            };
+            // Where records cannot be told apart any more, reading ends.
+            result.map_err(|error| located(error, table, source.line()))?;
+            entry.rows(rows);
+            if read == 0 {
+                return Ok(rows);
+            }
+        }
+    }
+
+    /// Takes the commands of a record.
+    pub(super) fn send(
+        &mut self,
+        line: u64,
+        requests: impl IntoIterator<Item = Request<Schedule>>,
+    ) -> Result<()> {
+        self.output.send(line, requests)
+    }
+
+    /// Keeps what the client is told once all is stored.
+    pub(super) fn notice(&mut self, notice: Notice) {
+        self.output.notice(notice.severity, notice.error);
+    }
+
+    /// Keeps a fault of a record.
+    pub(super) fn fault(&mut self, error: SqlError, table: &str, line: u64) {
+        self.output.fault(located(error, table, line));
+    }
+
+    /// Reads a field as a value of a type.
+    pub(super) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
+        if self.copy.options.format == CopyFormat::Binary {
+            let read = |bytes| recode::read(ty, bytes, self.settings.encoding);
+            return record.field(at).map_or(Ok(Datum::Null), read);
+        }
+        let Some(text) = record.text(at)? else { return Ok(Datum::Null) };
+        let value = self.parse(ty, text)?;
+        // Mostly dates are written as 2026-11-02.
+        if matches!(ty, PgType::Date | PgType::TimestampTz)
+            && text.as_bytes().get(4) != Some(&b'-')
+            && self.settings.date_style.order == DateOrder::Mdy
+            && is_ambiguous_date(text)
+        {
+            self.dates.borrow_mut().note(record.line, text, &value, ty);
+        }
+        Ok(value)
+    }
+
+    /// Reads a text as a value of a type.
+    pub(super) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
+        text::read(ty, value, &text::ReadContext { settings: &self.settings, now: self.now })
+    }
+
+    /// Whether the statement's condition, if it has one, is true of a row without what is to be made up for it.
+    pub(super) fn wants(&self, row: &[Option<Datum>]) -> Result<bool> {
+        let Some((predicate, defaults)) = &self.filter else { return Ok(true) };
+        let whole: Vec<Datum> = row
+            .iter()
+            .zip(defaults)
+            .map(|(value, default)| value.clone().unwrap_or_else(|| default.clone()))
+            .collect();
+        let mut held = Vec::with_capacity(1);
+        predicate.evaluate(&whole, &mut held)?;
+        Ok(matches!(held.first(), Some(Datum::Bool(true))))
+    }
+
+    /// A new id of version 7.
+    pub(super) fn new_id(&self) -> uuid::Uuid {
+        self.random.uuid_v7(self.clock.now_microseconds())
+    }
+}
+
+/// The records of any format.
+enum Source {
+    Text(Box<record::Records>),
+    Binary(BinaryRecords),
+}
+
+impl Source {
+    fn new(options: &CopyOptions) -> Self {
+        if options.format == CopyFormat::Binary {
+            return Self::Binary(BinaryRecords::default());
+        }
+        let format = Format::of(options, options.header == CopyHeader::Present);
+        Self::Text(Box::new(record::Records::new(format)))
+    }
+
+    fn feed(&mut self, bytes: &[u8], take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
+        match self {
+            Self::Text(records) => records.feed(bytes, take),
+            Self::Binary(records) => records.feed(bytes, take),
+        }
+    }
+
+    fn finish(&mut self, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
+        match self {
+            Self::Text(records) => records.finish(take),
+            Self::Binary(records) => records.finish(),
+        }
+    }
+
+    fn line(&self) -> u64 {
+        match self {
+            Self::Text(records) => records.line(),
+            Self::Binary(records) => records.number(),
+        }
+    }
+}
+
+/// `COPY legs, line 3`, in front of what a column may have added.
+fn located(mut error: SqlError, table: &str, line: u64) -> SqlError {
+    if error.context.as_ref().is_some_and(|context| context.starts_with("COPY")) {
+        return error;
+    }
+    let column =
+        error.column.as_ref().map(|column| format!(", column {column}")).unwrap_or_default();
+    error.context = Some(format!("COPY {table}, line {line}{column}"));
+    error
+}

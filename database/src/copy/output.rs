@@ -1,0 +1,315 @@
+//! COPY TO STDOUT: rows in PostgreSQL's text, csv and binary formats.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::{Batch, Settings};
+use rotabase_queries::plan::OutputColumn;
+use rotabase_queries::sql::{
+    self, CopyColumns, CopyFormat, CopyHeader, CopyOptions, CopyTo, Followed,
+};
+use rotabase_queries::types::{
+    Datum,
+    binary::{self, recode},
+    text,
+};
+
+use super::binary::SIGNATURE;
+use super::progress::Entry;
+use super::ssim::copy_ssim_out;
+use crate::read::{Stream, reading};
+use crate::session::access::Access;
+use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Rows, RowsTag};
+use crate::session::bound::BoundStatement;
+use crate::session::running;
+use crate::subscriptions::entries::copy_entries;
+use crate::subscriptions::events::copy_subscription;
+
+/// COPY TO STDOUT.
+pub(crate) async fn copy_to(
+    access: &mut Access,
+    copy: &CopyTo,
+    bound: &Arc<BoundStatement>,
+    statement: running::Statement,
+) -> Result<Execution> {
+    let pid = access.settings.shared().backend_pid;
+    match &copy.source {
+        sql::CopySource::Ssim(filter) => {
+            return copy_ssim_out(access, filter.as_ref(), statement).await;
+        }
+        sql::CopySource::Subscribe(subscribe) => {
+            return match &subscribe.followed {
+                Followed::Events(events) => {
+                    copy_subscription(access, copy, subscribe, events, statement).await
+                }
+                Followed::Entries => copy_entries(access, copy, subscribe, statement),
+            };
+        }
+        sql::CopySource::Plan(_) => {}
+    }
+    let rows = bound.rows()?;
+    let context = reading(access, &rows.instants, &statement, Vec::new()).await?;
+    let columns = Arc::clone(&rows.plan.columns);
+    let permits = Arc::clone(&access.database.shared().queries);
+    let stream = Stream::open(rows, context, statement, permits).await?;
+    let rows = stream.into_rows(Arc::clone(&columns), RowsTag::Counted("COPY"));
+    let encoder =
+        Encoder::new(copy.options.clone(), Arc::clone(&columns), access.settings.shared());
+    let entry = access.database.shared().copies.begin(pid, "", "COPY TO");
+    let (binary, columns) = (copy.options.format == CopyFormat::Binary, columns.len());
+    let source =
+        EncodedRows { rows, encoder, entry, count: 0, section: Section::Header, rest: None };
+    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+}
+
+/// Rows on their way out.
+struct EncodedRows {
+    rows: Rows,
+    encoder: Encoder,
+    entry: Arc<Entry>,
+    count: u64,
+    section: Section,
+    /// Rows of which those before this one are encoded.
+    rest: Option<(Batch, usize)>,
+}
+
+/// The encoded bytes after which rows are sent.
+const SENT_TOGETHER_BYTES: usize = 1 << 20;
+
+/// What of a file is written next.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Section {
+    Header,
+    Rows,
+    Trailer,
+}
+
+impl EncodedRows {
+    async fn step(&mut self) -> Result<CopyStep> {
+        let mut out = CopyRows::default();
+        if self.section == Section::Header {
+            self.encoder.header(&mut out)?;
+            self.section = Section::Rows;
+        }
+        if self.section == Section::Rows {
+            let rest = match self.rest.take() {
+                Some(rest) => Some(rest),
+                None => self.rows.next_batch().await?.map(|batch| (batch, 0)),
+            };
+            match rest {
+                Some((batch, first)) => {
+                    let next = self.encoder.rows_from(&batch, first, &mut out)?;
+                    self.count += u64::try_from(next - first).unwrap_or(u64::MAX);
+                    self.entry.rows(self.count);
+                    self.rest = (next < batch.rows).then_some((batch, next));
+                }
+                None => {
+                    self.encoder.trailer(&mut out);
+                    self.section = Section::Trailer;
+                }
+            }
+            return Ok(CopyStep::Rows(out));
+        }
+        Ok(CopyStep::Done(format!("COPY {}", self.count)))
+    }
+}
+
+impl CopySource for EncodedRows {
+    fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
+        self.step().boxed()
+    }
+}
+
+/// Writes rows in one of the formats.
+pub(super) struct Encoder {
+    options: CopyOptions,
+    columns: Arc<[OutputColumn]>,
+    settings: Arc<Settings>,
+    /// One field, before it is escaped.
+    field: Vec<u8>,
+    /// Whether what a binary file begins with is still to be written: it is no message of its own, so it stands in front
+    /// of the first row or, without rows, of the trailer.
+    unsigned: bool,
+}
+
+impl Encoder {
+    pub(super) fn new(
+        options: CopyOptions,
+        columns: Arc<[OutputColumn]>,
+        settings: Arc<Settings>,
+    ) -> Self {
+        let unsigned = options.format == CopyFormat::Binary;
+        Self { options, columns, settings, field: Vec::new(), unsigned }
+    }
+
+    /// Writes the line of names, if there is to be one.
+    pub(super) fn header(&mut self, out: &mut CopyRows) -> Result<()> {
+        if self.options.format == CopyFormat::Binary || self.options.header == CopyHeader::None {
+            return Ok(());
+        }
+        let start = out.bytes.len();
+        for (at, column) in Arc::clone(&self.columns).iter().enumerate() {
+            self.separate(at, out);
+            self.field.clear();
+            self.field.extend_from_slice(column.name.as_bytes());
+            self.escaped(false, out);
+        }
+        self.end_line(start, out)?;
+        out.ends.push(out.bytes.len());
+        Ok(())
+    }
+
+    pub(super) fn rows(&mut self, batch: &Batch, out: &mut CopyRows) -> Result<()> {
+        let mut next = 0;
+        while next < batch.rows {
+            next = self.rows_from(batch, next, out)?;
+        }
+        Ok(())
+    }
+
+    /// Writes rows from one on, at least one and then until there is enough to be sent, and gives the next one.
+    fn rows_from(&mut self, batch: &Batch, first: usize, out: &mut CopyRows) -> Result<usize> {
+        let mut next = first;
+        for row in batch.iter().skip(first) {
+            match self.options.format {
+                CopyFormat::Binary => self.binary_row(row, out)?,
+                CopyFormat::Text | CopyFormat::Csv => self.text_row(row, out)?,
+            }
+            out.ends.push(out.bytes.len());
+            next += 1;
+            if out.bytes.len() >= SENT_TOGETHER_BYTES {
+                break;
+            }
+        }
+        Ok(next)
+    }
+
+    fn trailer(&mut self, out: &mut CopyRows) {
+        if self.options.format == CopyFormat::Binary {
+            self.sign(out);
+            out.bytes.extend_from_slice(&(-1_i16).to_be_bytes());
+            out.ends.push(out.bytes.len());
+        }
+    }
+
+    fn sign(&mut self, out: &mut CopyRows) {
+        if std::mem::take(&mut self.unsigned) {
+            out.bytes.extend_from_slice(SIGNATURE);
+            out.bytes.extend_from_slice(&[0; 8]);
+        }
+    }
+
+    fn binary_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
+        self.sign(out);
+        let count = i16::try_from(row.len())
+            .map_err(|_| SqlError::internal("too many columns for COPY"))?;
+        out.bytes.extend_from_slice(&count.to_be_bytes());
+        for (value, column) in row.iter().zip(self.columns.iter()) {
+            if value.is_null() {
+                out.bytes.extend_from_slice(&(-1_i32).to_be_bytes());
+                continue;
+            }
+            self.field.clear();
+            binary::write(value, column.ty, &mut self.field);
+            if !self.settings.encoding.is_utf8() {
+                self.field = recode::encode(column.ty, &self.field, self.settings.encoding)?;
+            }
+            let length = i32::try_from(self.field.len())
+                .map_err(|_| SqlError::internal("a value is too long for COPY"))?;
+            out.bytes.extend_from_slice(&length.to_be_bytes());
+            out.bytes.extend_from_slice(&self.field);
+        }
+        Ok(())
+    }
+
+    fn text_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
+        let start = out.bytes.len();
+        let columns = Arc::clone(&self.columns);
+        for (at, (value, column)) in row.iter().zip(columns.iter()).enumerate() {
+            self.separate(at, out);
+            if value.is_null() {
+                out.bytes.extend_from_slice(self.options.null.as_bytes());
+                continue;
+            }
+            self.field.clear();
+            text::write(value, column.ty, &self.settings, &mut self.field);
+            self.escaped(self.force_quote(at), out);
+        }
+        self.end_line(start, out)
+    }
+
+    /// Ends a line, and puts what it has from `start` on into the encoding.
+    fn end_line(&self, start: usize, out: &mut CopyRows) -> Result<()> {
+        out.bytes.push(b'\n');
+        let encoding = self.options.encoding.unwrap_or(self.settings.encoding);
+        if !encoding.is_utf8() {
+            let utf8 = out.bytes.split_off(start);
+            encoding.encode(&String::from_utf8_lossy(&utf8), &mut out.bytes)?;
+        }
+        Ok(())
+    }
+
+    fn force_quote(&self, at: usize) -> bool {
+        match &self.options.force_quote {
+            CopyColumns::None => false,
+            CopyColumns::All => true,
+            CopyColumns::Some(columns) => columns.contains(&at),
+        }
+    }
+
+    fn separate(&self, at: usize, out: &mut CopyRows) {
+        if at > 0 {
+            out.bytes.push(self.options.delimiter);
+        }
+    }
+
+    /// Appends the field, escaped as the format asks.
+    fn escaped(&self, force_quote: bool, out: &mut CopyRows) {
+        if self.options.format == CopyFormat::Csv {
+            return self.quoted(force_quote, &mut out.bytes);
+        }
+        for byte in &self.field {
+            let escape = match byte {
+                b'\\' => b'\\',
+                8 => b'b',
+                12 => b'f',
+                b'\n' => b'n',
+                b'\r' => b'r',
+                b'\t' => b't',
+                11 => b'v',
+                byte if *byte == self.options.delimiter => *byte,
+                byte => {
+                    out.bytes.push(*byte);
+                    continue;
+                }
+            };
+            out.bytes.extend_from_slice(&[b'\\', escape]);
+        }
+    }
+
+    fn quoted(&self, force: bool, out: &mut Vec<u8>) {
+        let options = &self.options;
+        let special = |byte: &u8| {
+            *byte == options.delimiter || *byte == options.quote || *byte == b'\n' || *byte == b'\r'
+        };
+        let alone = self.columns.len() == 1 && self.field == b"\\.";
+        if !force
+            && !alone
+            && self.field != options.null.as_bytes()
+            && !self.field.iter().any(special)
+        {
+            out.extend_from_slice(&self.field);
+            return;
+        }
+        out.push(options.quote);
+        for byte in &self.field {
+            if *byte == options.quote || *byte == options.escape {
+                out.push(options.escape);
+            }
+            out.push(*byte);
+        }
+        out.push(options.quote);
+    }
+}

@@ -1,0 +1,195 @@
+//! `COPY ssim TO STDOUT`: the schedule as an SSIM file, with what the last file said of each leg and Rotabase has no column
+//! for.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use rotabase_engine::schedule::{FlightId, Leg, LegId, UtcTime};
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
+use rotabase_queries::plan::Expr;
+use rotabase_queries::relation::{self, Bound, Relation};
+use rotabase_queries::tables::legs;
+use rotabase_queries::types::Datum;
+use rustc_hash::FxHashMap;
+use tokio::sync::mpsc;
+
+use super::progress::Entry;
+use crate::read::{blocking, reading};
+use crate::roles::Privilege;
+use crate::session::access::Access;
+use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity};
+use crate::session::running;
+use crate::ssim::{SsimAttributes, SsimLeftOut, SsimWriter};
+use crate::ssim_merge::filing;
+
+/// The legs that are read at once for writing.
+const SCAN_ROWS: usize = 4096;
+
+/// The pieces of a file that may wait for the client.
+const PIECES_WAITING_MAX: usize = 4;
+
+/// COPY ssim TO STDOUT.
+pub(crate) async fn copy_ssim_out(
+    access: &mut Access,
+    filter: Option<&Expr>,
+    statement: running::Statement,
+) -> Result<Execution> {
+    access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    access.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
+    let context = reading(access, &[], &statement, Vec::new()).await?;
+    let legs = access.database.shared().relation("legs")?;
+    let entry = access.database.shared().copies.begin(
+        access.settings.shared().backend_pid,
+        "ssim",
+        "COPY TO",
+    );
+    let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &context));
+    let filter = filter.transpose()?;
+    let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
+    let created = UtcTime(access.now());
+    let writing =
+        blocking(move || write(&legs, filter.as_ref(), &context, created, &pieces, &entry));
+    let writing = tokio::spawn(writing);
+    let source = File { waiting, writing: Some(writing), notices: Vec::new(), statement };
+    Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
+}
+
+/// What was filed of the legs of one flight.
+#[derive(Default)]
+struct Filed {
+    flight: Option<FlightId>,
+    attributes: FxHashMap<LegId, SsimAttributes>,
+}
+
+impl Filed {
+    /// What the last file said of a leg beside what it is, if one did. Legs come in the order of their flights.
+    fn of(&mut self, leg: &Leg, context: &ExecContext) -> Result<Option<&SsimAttributes>> {
+        let flight = leg.designator.flight;
+        if self.flight.replace(flight) != Some(flight) {
+            self.attributes.clear();
+            for filed in filing::dated(&context.snapshot.filing(flight)?)? {
+                let attributes = SsimAttributes::from_stored(&filed.attributes);
+                let attributes =
+                    attributes.map_err(|error| SqlError::internal(error.to_string()))?;
+                self.attributes.insert(filed.leg.id, attributes);
+            }
+        }
+        Ok(self.attributes.get(&leg.id))
+    }
+}
+
+/// The number of legs in a file, and what is to be told of those that are not.
+type Written = (u64, Option<Notice>);
+
+/// Writes the schedule, piece by piece.
+fn write(
+    legs: &Arc<dyn Relation>,
+    filter: Option<&Evaluator>,
+    context: &ExecContext,
+    created: UtcTime,
+    pieces: &mpsc::Sender<Vec<u8>>,
+    entry: &Entry,
+) -> Result<Written> {
+    let schema = legs.schema();
+    let index =
+        schema.indexes.iter().position(|index| index.columns.first() == Some(&legs::CARRIER));
+    let index = index.ok_or_else(|| SqlError::internal("legs have an index by designator"))?;
+    let access = relation::Access::Index {
+        index,
+        prefix: Vec::new(),
+        lower: Bound::Open,
+        upper: Bound::Open,
+        backward: false,
+    };
+    // Every column in its place, but for the version: it has to be looked up, and SSIM does not know it.
+    let mut columns: Vec<usize> = (0..schema.columns.len()).collect();
+    if filter.is_none() {
+        columns[legs::VERSION] = legs::ID;
+    }
+    let mut scan = legs.scan(context, &access, &columns)?;
+    let mut writer = SsimWriter::new(created);
+    let (mut rows, mut out, mut count) = (Vec::new(), Vec::new(), 0);
+    let mut filed = Filed::default();
+    let gone =
+        || SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request");
+    let mut more = true;
+    while more {
+        context.eval.cancel.check()?;
+        rows.clear();
+        more = scan.next(SCAN_ROWS, &mut rows)?;
+        for row in rows.chunks_exact(columns.len()) {
+            if !is_wanted(filter, row)? {
+                continue;
+            }
+            let (leg, _) = legs::read_leg(row)?;
+            writer.leg_with(&leg, filed.of(&leg, context)?, &mut out);
+            count += 1;
+        }
+        entry.rows(count);
+        if !out.is_empty() {
+            pieces.blocking_send(std::mem::take(&mut out)).map_err(|_| gone())?;
+        }
+    }
+    let left_out = writer.finish_with(&mut out);
+    pieces.blocking_send(out).map_err(|_| gone())?;
+    Ok((count - left_out.count, warning(&left_out)))
+}
+
+/// What the client is told of legs that are not in its file.
+fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
+    let first = left_out.first.first()?;
+    let message = match left_out.count {
+        1 => first.to_string(),
+        more => format!("could not write {more} legs as SSIM"),
+    };
+    let lines: Vec<String> = left_out.first.iter().map(ToString::to_string).collect();
+    let error = SqlError::new(SqlState("01000"), message).with_detail(lines.join("\n"));
+    Some(Notice { severity: Severity::Warning, error })
+}
+
+/// Whether the condition, if there is one, is true of a leg.
+fn is_wanted(filter: Option<&Evaluator>, row: &[Datum]) -> Result<bool> {
+    let Some(filter) = filter else { return Ok(true) };
+    let mut held = Vec::with_capacity(1);
+    filter.evaluate(row, &mut held)?;
+    Ok(matches!(held.first(), Some(Datum::Bool(true))))
+}
+
+/// The pieces of a file on their way to the client.
+struct File {
+    waiting: mpsc::Receiver<Vec<u8>>,
+    writing: Option<tokio::task::JoinHandle<Result<Written>>>,
+    notices: Vec<Notice>,
+    statement: running::Statement,
+}
+
+impl File {
+    async fn step(&mut self) -> Result<CopyStep> {
+        if let Some(bytes) = self.statement.wait(self.waiting.recv()).await? {
+            let ends = memchr::memchr_iter(b'\n', &bytes).map(|at| at + 1).collect();
+            return Ok(CopyStep::Rows(CopyRows { bytes, ends }));
+        }
+        let Some(writing) = self.writing.take() else {
+            return Err(SqlError::internal("the file has ended"));
+        };
+        let count = writing
+            .await
+            .map_err(|error| SqlError::internal(format!("COPY's thread ended: {error}")))?;
+        let (count, notice) = count.map_err(|error| self.statement.explain(error))?;
+        self.notices.extend(notice);
+        Ok(CopyStep::Done(format!("COPY {count}")))
+    }
+}
+
+impl CopySource for File {
+    fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
+        self.step().boxed()
+    }
+
+    fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.notices)
+    }
+}

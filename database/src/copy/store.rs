@@ -1,0 +1,252 @@
+//! Decides and stores the commands of a COPY or a procedure, chunk by chunk.
+//!
+//! The commands are computed from a snapshot. Outside a transaction, a load that loses to a concurrent writer is computed
+//! again, as an UPDATE is. It first waits for the rows and aggregates that it has lost, and holds them during the next attempt.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::projection::{LegIdChanges, Snapshot};
+use rotabase_raft::remote::Moves;
+use rotabase_raft::{Request, Subject, Write, WriteError};
+
+use super::copy_in::{Input, Source, raced, with_line};
+use super::input::ReadRows;
+use crate::leg_ids::{self, LegIdSource};
+use crate::read::{lock_wait_ended, read_newest};
+use crate::session::access::Access;
+use crate::session::running;
+use crate::session::undecided::Undecided;
+use crate::sqlstate;
+use crate::write::send;
+
+/// The longest that deciding one chunk may wait for other statements.
+const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
+
+/// The longest that storing a COPY may take.
+const COMMIT_DEADLINE: Duration = Duration::from_secs(3600);
+
+/// How often a load is computed again. Each attempt holds all that earlier ones have lost, so few are ever needed.
+const RECOMPUTATIONS_MAX: u32 = 16;
+
+/// Rows and aggregates that a load locks and holds.
+type Subjects = BTreeSet<Subject<Schedule>>;
+
+/// Why an attempt was not stored, with the error for the client if there is no further attempt.
+enum Unstored {
+    /// A leader has changed. Nothing was stored, and the next leader may accept it.
+    Moved(SqlError),
+    /// Concurrent writers have changed these subjects, or hold them.
+    Late(SqlError, Subjects),
+    Failed(SqlError),
+}
+
+impl From<SqlError> for Unstored {
+    fn from(error: SqlError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl Unstored {
+    /// Classifies an error that concerns no particular command.
+    fn of(error: WriteError<Schedule>, moves: &Moves) -> Self {
+        let (is_late, is_moved) = (matches!(error, WriteError::Conflict), moves.explain(&error));
+        let error = sqlstate::write_error(error);
+        match (is_late, is_moved) {
+            (true, _) => Self::Late(error, Subjects::new()),
+            (false, true) => Self::Moved(error),
+            (false, false) => Self::Failed(error),
+        }
+    }
+}
+
+/// Stores the commands of a source. In a transaction they are kept for COMMIT, like those of any statement.
+pub(super) async fn store(
+    access: &mut Access,
+    source: &Source<'_>,
+    statement: &running::Statement,
+) -> Result<ReadRows> {
+    if access.transaction.block().is_some() {
+        let input = Input::read(access, source, statement).await?;
+        let decided = decide_in_transaction(access, input, statement).await;
+        return decided.map_err(|error| statement.explain(error));
+    }
+    let (mut moves, mut lost, mut recomputations) = (Moves::default(), Subjects::new(), 0);
+    loop {
+        match attempt(access, source, &lost, &mut moves, statement).await {
+            Ok(rows) => return Ok(rows),
+            Err(Unstored::Moved(_))
+                if statement.wait(moves.wait(access.database.node())).await? => {}
+            Err(Unstored::Late(_, mut subjects)) if recomputations < RECOMPUTATIONS_MAX => {
+                recomputations += 1;
+                lost.append(&mut subjects);
+                access.visibility.note_heard_of_others();
+            }
+            Err(Unstored::Moved(error) | Unstored::Late(error, _) | Unstored::Failed(error)) => {
+                return Err(statement.explain(error));
+            }
+        }
+    }
+}
+
+/// Reads the source once while holding the `lost` subjects, and stores its commands.
+async fn attempt(
+    access: &mut Access,
+    source: &Source<'_>,
+    lost: &Subjects,
+    moves: &mut Moves,
+    statement: &running::Statement,
+) -> Result<ReadRows, Unstored> {
+    let mut write = access.database.node().begin(access.metadata());
+    if !lost.is_empty() {
+        let held = tokio::select! { biased;
+            held = write.hold(lost) => held,
+            error = lock_wait_ended(access, statement) => return Err(error.into()),
+        };
+        let positions = held.map_err(|error| Unstored::of(error, moves))?;
+        access.visibility.wait_for(&positions, statement).await?;
+    }
+    let mut input = Input::read(access, source, statement).await?;
+    let mut new_legs = NewLegs::default();
+    let decided = decide(access, &mut write, &mut input, &mut new_legs, moves, statement).await;
+    match decided {
+        Ok(has_commands) => {
+            let rows = input.ended().await?;
+            if has_commands {
+                commit(access, write, new_legs, moves, statement).await?;
+            }
+            Ok(rows)
+        }
+        Err(moved @ Unstored::Moved(_)) => {
+            // The source is read again only after its reader has ended.
+            let _ = input.ended().await;
+            Err(moved)
+        }
+        Err(mut unstored) => {
+            drop(write);
+            drain(&mut input, &mut unstored, statement).await?;
+            // Faults of the input come first.
+            input.ended().await?;
+            Err(unstored)
+        }
+    }
+}
+
+/// The legs that a load adds under ids that the server did not generate.
+#[derive(Default)]
+struct NewLegs {
+    ids: LegIdChanges,
+    source: LegIdSource,
+}
+
+/// Decides the chunks as they come, up to the first failure. Returns whether there were any commands.
+async fn decide(
+    access: &mut Access,
+    write: &mut Write<Schedule>,
+    input: &mut Input,
+    new_legs: &mut NewLegs,
+    moves: &mut Moves,
+    statement: &running::Statement,
+) -> Result<bool, Unstored> {
+    let mut has_commands = false;
+    while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
+        if chunk.requests.is_empty() {
+            continue;
+        }
+        has_commands = true;
+        access.look_for_time_zones(&chunk.requests)?;
+        if chunk.leg_ids.needs_check() {
+            new_legs.source = chunk.leg_ids;
+            leg_ids::note_requests(&mut new_legs.ids, &chunk.requests);
+        }
+        let subjects: Vec<_> = chunk.requests.iter().map(Request::subject).collect();
+        let Err(error) = statement.wait(write.decide(chunk.requests, CHUNK_DEADLINE)).await? else {
+            moves.get_on();
+            continue;
+        };
+        let is_late = match &error {
+            WriteError::Conflict | WriteError::VersionMismatch { .. } => true,
+            WriteError::Refused { request, .. } => {
+                has_changed(access, &subjects[*request], &input.basis, statement).await?
+            }
+            _ => return Err(Unstored::of(error, moves)),
+        };
+        let error = with_line(error, input.table, &chunk.lines);
+        return Err(if is_late {
+            Unstored::Late(error, subjects.into_iter().collect())
+        } else {
+            Unstored::Failed(error)
+        });
+    }
+    Ok(has_commands)
+}
+
+/// Whether the aggregate that has refused a command is newer than the state from which the command was computed.
+async fn has_changed(
+    access: &mut Access,
+    (id, _): &Subject<Schedule>,
+    basis: &Snapshot,
+    statement: &running::Statement,
+) -> Result<bool> {
+    read_newest(access, statement).await?;
+    let newest = access.database.shared().projections.snapshot();
+    Ok(newest.version(id)? != basis.version(id)?)
+}
+
+/// Reads the remainder of the input after a failure. A load that is late holds those aggregates too in its next attempt.
+async fn drain(
+    input: &mut Input,
+    unstored: &mut Unstored,
+    statement: &running::Statement,
+) -> Result<()> {
+    while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
+        if let Unstored::Late(_, subjects) = unstored {
+            subjects.extend(chunk.requests.iter().map(|request| (request.id, None)));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the ids of the new legs, and commits.
+async fn commit(
+    access: &mut Access,
+    mut write: Write<Schedule>,
+    new_legs: NewLegs,
+    moves: &Moves,
+    statement: &running::Statement,
+) -> Result<(), Unstored> {
+    let checked = leg_ids::check(&mut write, access.database.projections(), new_legs.ids);
+    let stored = match statement.wait(checked).await? {
+        Ok(()) => write.commit(COMMIT_DEADLINE).await,
+        // Another write has taken an id that the load found free. The next attempt finds that leg.
+        Err(error) if leg_ids::is_taken(&error) && new_legs.source == LegIdSource::FoundFree => {
+            return Err(Unstored::Late(raced(sqlstate::write_error(error)), Subjects::new()));
+        }
+        Err(error) => Err(error),
+    };
+    access.note_stored(&stored.map_err(|error| Unstored::of(error, moves))?);
+    Ok(())
+}
+
+async fn decide_in_transaction(
+    access: &mut Access,
+    mut input: Input,
+    statement: &running::Statement,
+) -> Result<ReadRows> {
+    let mut refused = None;
+    while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
+        if refused.is_some() || chunk.requests.is_empty() {
+            continue;
+        }
+        let sent = send(access, chunk.requests, statement.timeout(), false, chunk.leg_ids);
+        refused = match sent.await {
+            Ok(_) => None,
+            Err(Undecided::Write(error)) => Some(with_line(error, input.table, &chunk.lines)),
+            Err(error @ Undecided::Block(_)) => Some(error.into_sql_error(statement)),
+        };
+    }
+    let loaded = input.ended().await?;
+    refused.map_or(Ok(loaded), Err)
+}

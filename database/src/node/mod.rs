@@ -1,0 +1,7 @@
+//! State that all sessions of one node share. The [`crate::Database`] owns one instance of each type here.
+
+pub(crate) mod acknowledged;
+pub(crate) mod advisory_locks;
+pub(crate) mod channels;
+pub(crate) mod plan_cache;
+pub(crate) mod session_registry;

@@ -1,0 +1,100 @@
+//! `CALL delay_leg(leg_id, by interval)`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{AggregateId, Leg, LegId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{Part, Reads};
+use rotabase_queries::planning::{Delay, Delayed, delay};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::types::compare::span;
+use rotabase_queries::types::{Datum, Interval, PgType};
+use rotabase_raft::Request;
+
+use super::{check_privileges, counted, first_lines, tell};
+use crate::copy::{Output, store_planned};
+use crate::roles::Privilege::{Select, Update};
+use crate::session::access::Access;
+use crate::session::running;
+use crate::sqlstate;
+use crate::transaction::block::Block;
+
+/// Moves a leg, and those behind it as far as minimum ground times need.
+pub(super) async fn delay_leg(
+    access: &mut Access,
+    arguments: &[Datum],
+    statement: &running::Statement,
+) -> Result<()> {
+    check_privileges(access, &[(Select, "legs"), (Update, "legs")])?;
+    let [Datum::Uuid(leg), Datum::Interval(by)] = arguments else {
+        let message = "delay_leg needs a leg and an interval";
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+    };
+    // A day has 24 hours here: schedules are kept in UTC.
+    let microseconds = i64::try_from(span(*by))
+        .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
+    let asked = Delay { leg: LegId(*leg), by: microseconds };
+    let reads = access.transaction.block().and_then(Block::serializable_reads);
+    let plan = move |snapshot: &Snapshot, output: &mut Output| {
+        let Some(delayed) = delay(snapshot, asked)? else {
+            let message = format!("leg {} does not exist", asked.leg);
+            return Err(SqlError::new(NO_DATA_FOUND, message));
+        };
+        if let Some(reads) = &reads {
+            note_rotations(reads, &delayed, snapshot)?;
+        }
+        output.send(0, delayed.commands().map(|it| Request::new(it.id, it.command)))?;
+        let mut legs = delayed.legs();
+        let Some((leg, _)) = legs.next() else { return Ok(()) };
+        let pushed: Vec<(&Leg, &Leg)> = legs.collect();
+        let direction = if asked.by < 0 { "earlier" } else { "later" };
+        let by = moved_by(asked.by);
+        let mut message = format!("{} departs {by} {direction}", name(leg));
+        if asked.by > 0 {
+            let legs = counted(pushed.len(), "leg");
+            message = format!("{message}; {legs} behind it pushed");
+        }
+        let lines = pushed.iter().map(|(before, after)| {
+            let by = after.block.departure().0 - before.block.departure().0;
+            format!("{} by {}", name(before), moved_by(by))
+        });
+        tell(output, message, &first_lines(pushed.len(), lines));
+        Ok(())
+    };
+    store_planned(access, "legs", Arc::new(plan), statement).await
+}
+
+/// Records the rotations that determine which legs are pushed: those of the moved legs, and all others of their airplanes.
+fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Result<()> {
+    let moved: BTreeSet<AggregateId> = delayed.commands().map(|request| request.id).collect();
+    let mut read = BTreeSet::new();
+    for id in moved {
+        let AggregateId::Rotation(rotation) = id else { continue };
+        read.insert(id);
+        for airplane in snapshot.airplanes_of_rotation(rotation)? {
+            let flown = snapshot.rotations_of_airplane(airplane.registration)?;
+            read.extend(flown.into_iter().map(|it| AggregateId::Rotation(it.rotation)));
+        }
+    }
+    for id in read {
+        reads.note([(id, snapshot.version(&id)?, Part::Whole)]);
+    }
+    Ok(())
+}
+
+/// `P0002`.
+const NO_DATA_FOUND: SqlState = SqlState("P0002");
+
+/// `LH400 FRA-JFK of 2026-03-29`.
+fn name(leg: &Leg) -> String {
+    let flight = AggregateId::Flight(leg.designator.flight);
+    let (from, to) = (leg.designator.departure_airport, leg.arrival_airport);
+    format!("leg {flight} {from}-{to} of {}", sqlstate::date(leg.designator.day_of_origin.0))
+}
+
+/// How long that is, whichever way.
+fn moved_by(microseconds: i64) -> String {
+    let interval = Interval { months: 0, days: 0, microseconds: microseconds.saturating_abs() };
+    sqlstate::text_of(&Datum::Interval(interval), PgType::Interval)
+}

@@ -1,0 +1,191 @@
+//! Storing what a procedure has computed from a state of the schedule: all of it or nothing, within a block or by itself.
+//!
+//! What it was computed from may have changed by the time the aggregates decide. Then it is computed again, while it holds
+//! what it is about, as an UPDATE is ([`rotabase_raft::Node::store_computed`]).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::Positions;
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::projection::{LegIdChanges, Snapshot};
+use rotabase_queries::tables::CommandRequest;
+use rotabase_raft::{Computed, PIECE_REQUESTS_MAX, Request, Subject, Unstored, Write, WriteError};
+use uuid::Uuid;
+
+use crate::leg_ids::{self, LegIdSource};
+use crate::read::{blocking, lock_wait_ended, newest_snapshot};
+use crate::session::access::Access;
+use crate::session::running;
+use crate::session::undecided::Undecided;
+use crate::sqlstate;
+use crate::transaction::block::{Block, References};
+use crate::write::{missing_cascade, send};
+
+/// The longest that deciding some commands may wait for other statements.
+const DECIDE_DEADLINE: Duration = Duration::from_secs(60);
+
+/// The longest that storing them may take once all is decided.
+const STORE_DEADLINE: Duration = Duration::from_secs(3600);
+
+/// The commands of a procedure in the order in which they are to be decided, and what there is to say once they are stored.
+pub(super) type Work<T> = (Vec<CommandRequest>, T);
+
+/// Computes a procedure's work from a state of the schedule, on a thread for that.
+pub(super) type Compute<T> = Arc<dyn Fn(&Snapshot, &Cancel) -> Result<Work<T>> + Send + Sync>;
+
+type Ended<T> = std::result::Result<T, Unstored<Schedule, SqlError>>;
+
+/// Computes a procedure's work and stores it; in a block it is kept for the block's end. `undoes` are the changes that it
+/// takes back.
+pub(super) async fn store<T: Send + 'static>(
+    access: &mut Access,
+    statement: &running::Statement,
+    undoes: Vec<Uuid>,
+    compute: Compute<T>,
+) -> Result<T> {
+    let snapshot = newest_snapshot(access)?;
+    let mut procedure = Procedure { access, statement, undoes, compute };
+    let (commands, done) = procedure.compute(snapshot).await?;
+    if commands.is_empty() {
+        return Ok(done);
+    }
+    if procedure.access.transaction.block().is_some() {
+        return procedure.keep(commands).await.map(|()| done);
+    }
+    let node = procedure.access.database.node().clone();
+    let write = node.begin(procedure.metadata()).nowait(true);
+    match procedure.decide_and_store(write, commands).await {
+        Ok(()) => Ok(done),
+        Err(Unstored::Failed(error)) => Err(error),
+        Err(Unstored::Late(subjects)) => {
+            procedure.access.visibility.note_heard_of_others();
+            node.store_computed(&mut procedure, subjects).await
+        }
+        Err(Unstored::Moved(_)) => node.store_computed(&mut procedure, Vec::new()).await,
+    }
+}
+
+/// A procedure that is computed until it is stored.
+struct Procedure<'s, T> {
+    access: &'s mut Access,
+    statement: &'s running::Statement,
+    undoes: Vec<Uuid>,
+    compute: Compute<T>,
+}
+
+impl<T: Send + 'static> Procedure<'_, T> {
+    async fn compute(&self, snapshot: Snapshot) -> Result<Work<T>> {
+        let (compute, cancel) = (Arc::clone(&self.compute), self.statement.cancel());
+        let computed = blocking(move || compute(&snapshot, &cancel)).await;
+        computed.map_err(|error| self.statement.explain(error))
+    }
+
+    /// Has the block keep the commands. It is checked as a whole when it commits, so no versions are asked for.
+    async fn keep(&mut self, commands: Vec<CommandRequest>) -> Result<()> {
+        let Self { access, statement, undoes, .. } = self;
+        let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
+        let events = access.transaction.block().map_or(0, Block::events);
+        // Only an undo brings legs back under their former ids.
+        let ids = if undoes.is_empty() { LegIdSource::Generated } else { LegIdSource::FoundFree };
+        let sent = send(access, requests, statement.timeout(), true, ids).await;
+        sent.map_err(|error| error.into_sql_error(statement))?;
+        if let Some(block) = access.transaction.block_mut() {
+            block.note_undone(events, undoes);
+        }
+        Ok(())
+    }
+
+    /// Decides the commands by a write, and commits that.
+    async fn decide_and_store(
+        &mut self,
+        mut write: Write<Schedule>,
+        commands: Vec<CommandRequest>,
+    ) -> Ended<()> {
+        let subject = |it: &CommandRequest| (it.id, Schedule::changed_part(&it.command));
+        let subjects: Vec<Subject<Schedule>> = commands.iter().map(subject).collect();
+        let mut ids = LegIdChanges::default();
+        for request in &commands {
+            ids.note_command(&request.command);
+        }
+        let references = References::of_commands(commands.iter().map(|it| (it.id, &it.command)));
+        let mut commands = commands.into_iter();
+        loop {
+            let piece = commands.by_ref().take(PIECE_REQUESTS_MAX);
+            let request =
+                |it: CommandRequest| Request::new(it.id, it.command).expecting(it.expected_version);
+            let requests: Vec<Request<Schedule>> = piece.map(request).collect();
+            if requests.is_empty() {
+                break;
+            }
+            let decided = self.statement.wait(write.decide(requests, DECIDE_DEADLINE)).await;
+            match decided.map_err(Unstored::Failed)? {
+                Ok(_) => {}
+                // It was computed so that all can be carried out: others were faster.
+                Err(
+                    WriteError::Conflict
+                    | WriteError::VersionMismatch { .. }
+                    | WriteError::Refused { .. },
+                ) => return Err(Unstored::Late(subjects)),
+                Err(error) => return Err(unstored(error)),
+            }
+        }
+        // An airplane has got a rotation that is to be removed. The next computation reports that.
+        let cascade = missing_cascade(self.access, &references, self.statement).await;
+        if !cascade.map_err(Unstored::Failed)?.is_empty() {
+            return Err(Unstored::Late(subjects));
+        }
+        let checked = leg_ids::check(&mut write, self.access.database.projections(), ids);
+        match self.statement.wait(checked).await.map_err(Unstored::Failed)? {
+            Ok(()) => {}
+            Err(error) if leg_ids::is_taken(&error) => return Err(Unstored::Late(subjects)),
+            Err(error) => return Err(unstored(error)),
+        }
+        self.statement.check().map_err(Unstored::Failed)?;
+        let outcome = write.commit(STORE_DEADLINE).await.map_err(unstored)?;
+        self.access.note_stored(&outcome);
+        Ok(())
+    }
+}
+
+/// Why commands were not stored.
+fn unstored(error: WriteError<Schedule>) -> Unstored<Schedule, SqlError> {
+    let error = sqlstate::write_error(error);
+    // Nothing was stored because nobody leads.
+    if error.state == SqlState::CANNOT_CONNECT_NOW {
+        return Unstored::Moved(error);
+    }
+    Unstored::Failed(error)
+}
+
+impl<T: Send + 'static> Computed<Schedule> for Procedure<'_, T> {
+    type Done = T;
+    type Error = SqlError;
+
+    fn metadata(&self) -> Metadata {
+        Metadata { undoes: self.undoes.clone().into(), ..self.access.metadata() }
+    }
+
+    async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> Ended<T> {
+        let shown = self.access.visibility.wait_for(after, self.statement).await;
+        shown.map_err(Unstored::Failed)?;
+        let snapshot = self.access.database.shared().projections.snapshot();
+        let (commands, done) = self.compute(snapshot).await.map_err(Unstored::Failed)?;
+        if !commands.is_empty() {
+            self.decide_and_store(write, commands).await?;
+        }
+        Ok(done)
+    }
+
+    async fn stopped(&self) -> SqlError {
+        lock_wait_ended(self.access, self.statement).await
+    }
+
+    fn failed(&self, error: WriteError<Schedule>) -> SqlError {
+        Undecided::from(error).into_sql_error(self.statement)
+    }
+}

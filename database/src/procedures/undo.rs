@@ -1,0 +1,169 @@
+//! `CALL undo(..)`: takes changes back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::Datum;
+use rotabase_queries::undo::{self, Obstacle, Statement};
+use uuid::Uuid;
+
+use super::store::store;
+use crate::leg_ids::repair::is_repair;
+use crate::roles::Privilege;
+use crate::session::access::Access;
+use crate::session::running;
+use crate::transaction::block::Block;
+
+/// No data was found, as PL/pgSQL says it.
+const NO_DATA_FOUND: SqlState = SqlState("P0002");
+
+/// Takes changes back, all of them together.
+pub(super) async fn undo(
+    access: &mut Access,
+    arguments: &[Datum],
+    statement: &running::Statement,
+) -> Result<()> {
+    let privileges = UndoPrivileges::of(access)?;
+    access.require_planning("undo")?;
+    let changes = changes(arguments)?;
+    let undone = access.transaction.block().map(Block::undone);
+    if let Some(change) = undone.into_iter().flatten().find(|it| changes.contains(it)) {
+        return Err(refused(&change, "It was undone by this transaction."));
+    }
+    let ids = changes.clone();
+    let compute = Arc::new(move |snapshot: &_, cancel: &rotabase_queries::exec::Cancel| {
+        let stopped = || cancel.check().is_err();
+        match undo::undo(snapshot, &ids, &stopped)? {
+            Ok(undoing) => {
+                privileges.check(&undoing.statements)?;
+                refuse_repairs(snapshot, &ids)?;
+                Ok((undoing.commands, ()))
+            }
+            Err(obstacle) => {
+                let statements = undo::reversing_statements(snapshot, &ids, &stopped)?;
+                privileges.check(&statements)?;
+                Err(privileges.redact(explain(&obstacle, &ids), &statements))
+            }
+        }
+    });
+    store(access, statement, changes, compute).await
+}
+
+/// The privileges of the session's role that matter for an undo.
+struct UndoPrivileges {
+    /// The statements that the role must not run, each with its error.
+    denied: BTreeMap<(Target, Statement), SqlError>,
+    /// The tables that the role can read. Empty if the role cannot read `changes`.
+    readable: BTreeSet<Target>,
+}
+
+impl UndoPrivileges {
+    /// Returns 42501 if the role cannot change any table.
+    fn of(access: &Access) -> Result<Self> {
+        let check = |privilege, table| access.names.check_privilege(privilege, PUBLIC, table);
+        let tables = [Target::Airports, Target::Airplanes, Target::Rotations, Target::Legs];
+        let statements = [
+            (Statement::Insert, Privilege::Insert),
+            (Statement::Update, Privilege::Update),
+            (Statement::Delete, Privilege::Delete),
+        ];
+        let mut denied = BTreeMap::new();
+        for table in tables {
+            for (statement, privilege) in statements {
+                if let Err(error) = check(privilege, table.table()) {
+                    denied.insert((table, statement), error);
+                }
+            }
+        }
+        if denied.len() == tables.len() * statements.len() {
+            let message = "permission denied for procedure undo";
+            let hint = "An undo requires the privileges of the statements that reverse the change.";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint));
+        }
+        let may_read = |table| check(Privilege::Select, table).is_ok();
+        let readable = tables.into_iter().filter(|it| may_read("changes") && may_read(it.table()));
+        Ok(Self { denied, readable: readable.collect() })
+    }
+
+    /// Returns 42501 unless the role may run all of the statements.
+    fn check(&self, statements: &BTreeSet<(Target, Statement)>) -> Result<()> {
+        statements.iter().find_map(|it| self.denied.get(it)).cloned().map_or(Ok(()), Err)
+    }
+
+    /// Removes the description of an obstacle unless the role can read the rows and the changes that it names.
+    fn redact(&self, error: SqlError, statements: &BTreeSet<(Target, Statement)>) -> SqlError {
+        if statements.iter().all(|(table, _)| self.readable.contains(table)) {
+            return error;
+        }
+        SqlError::new(error.state, error.message)
+            .with_detail("A later change conflicts with the undo.")
+            .with_hint(
+                "The details require the SELECT privilege on changes and on the changed tables.",
+            )
+    }
+}
+
+/// Refuses to undo a repair of duplicate leg ids. The old ids are taken, so the undo could only delete the repaired legs.
+fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
+    for id in ids {
+        if snapshot.change(*id)?.is_some_and(|change| is_repair(&change.metadata)) {
+            return Err(refused(id, "It gave new ids to legs whose ids were duplicates.")
+                .with_hint("Delete the legs if they are not needed."));
+        }
+    }
+    Ok(())
+}
+
+/// The ids that were given.
+fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
+    let null = || SqlError::new(SqlState("22004"), "the id of a change must not be null");
+    let Some(Datum::Array(ids)) = arguments.first() else { return Err(null()) };
+    let id = |id: &Datum| if let Datum::Uuid(id) = id { Ok(*id) } else { Err(null()) };
+    let mut ids = ids.elements.iter().map(id).collect::<Result<Vec<Uuid>>>()?;
+    ids.sort_unstable();
+    ids.dedup();
+    Ok(ids)
+}
+
+fn refused(change: &Uuid, detail: &str) -> SqlError {
+    let message = format!("change {change} cannot be undone");
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail)
+}
+
+/// What the client is told that is in the way.
+fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
+    match obstacle {
+        Obstacle::Unknown(id) => SqlError::new(NO_DATA_FOUND, format!("there is no change {id}"))
+            .with_hint("The ids of changes are in the relation changes, and as transaction_id in histories."),
+        Obstacle::Undone { change, by } => {
+            refused(change, &format!("It was undone by change {by}."))
+                .with_hint(format!("CALL undo('{by}') brings it back."))
+        }
+        Obstacle::Changed(changed) => {
+            let error = match ids {
+                [id] => refused(id, &changed.to_string()),
+                _ => SqlError::new(
+                    SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                    "these changes cannot be undone",
+                )
+                .with_detail(changed.to_string()),
+            };
+            let later = changed.by.as_ref().and_then(|by| by.change);
+            match later.filter(|later| !ids.contains(later)) {
+                Some(later) => {
+                    let all: Vec<String> =
+                        ids.iter().chain([&later]).map(|id| format!("'{id}'")).collect();
+                    error.with_hint(format!(
+                        "To undo that as well: CALL undo({}).",
+                        all.join(", ")
+                    ))
+                }
+                None => error,
+            }
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! Row locks: `SELECT … FOR UPDATE` and its kin.
+//!
+//! A session that finds a row locked waits, as in PostgreSQL, and then reads the row again. The leaders of the rows' shards
+//! keep the locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT
+//! also checks that no other transaction has changed a locked row.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::schedule::{LegId, Schedule};
+use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{Batch, Part};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::{Bound, BoundQuery, LockWait, LockedTable, RowLocking};
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::Datum;
+use rotabase_raft::{LockError, Row, RowLock};
+use uuid::Uuid;
+
+use super::past::look_back;
+use super::query::collect;
+use super::snapshot::{exec_context, read_snapshot, wait_until_current};
+use crate::session::access::Access;
+use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::bind::plan_part;
+use crate::session::bound::BoundStatement;
+use crate::session::running;
+use crate::sqlstate;
+use crate::transaction::block::Block;
+use crate::transaction::check_writable;
+
+/// The rows that a statement has locked.
+pub(crate) type Locked = BTreeSet<Row<Schedule>>;
+
+/// A row that a query is to lock: which table of it, and its key.
+struct Wanted {
+    lock: RowLock<Schedule>,
+    table: usize,
+    key: Datum,
+}
+
+/// Carries out a query that locks rows.
+pub(crate) async fn query_locking(
+    access: &mut Access,
+    locking: &RowLocking,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Execution> {
+    let rows = lock_and_read(access, locking, bound, statement, parameters).await;
+    if access.transaction.block().is_none() {
+        // Nothing follows that could rest on them.
+        access.transaction.unlock_rows();
+    }
+    let mut batch = Batch { width: locking.visible, rows: 0, values: Vec::new() };
+    for mut row in rows? {
+        row.truncate(locking.visible);
+        batch.values.extend(row);
+        batch.rows += 1;
+    }
+    let columns = bound.bound.columns().unwrap_or_else(|| Arc::from([]));
+    Ok(Execution::Rows(Rows::complete(columns, RowsTag::Counted("SELECT"), batch)))
+}
+
+/// Runs the locking queries inside a statement, and returns the statement with their rows in their place.
+pub(crate) async fn run_locking_queries(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Arc<BoundStatement>> {
+    let mut resolved = bound.bound.clone();
+    let locking = async {
+        while let Some((id, locking)) = resolved.next_locking_query()? {
+            statement.check()?;
+            let rows = lock_and_read(access, &locking, bound, statement, parameters).await?;
+            resolved.resolve_locking_query(id, &rows);
+        }
+        Ok(())
+    };
+    let locked: Result<()> = locking.await;
+    if access.transaction.block().is_none() {
+        // A statement that writes has a transaction, so nothing depends on these locks.
+        access.transaction.unlock_rows();
+    }
+    locked?;
+    plan_part(bound, statement, resolved).await
+}
+
+/// Reads rows and locks them, until all that was read is locked and has not changed since.
+async fn lock_and_read(
+    access: &mut Access,
+    locking: &RowLocking,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: &[Datum],
+) -> Result<Vec<Vec<Datum>>> {
+    for table in &locking.tables {
+        check_writable(
+            access,
+            if table.shared { "SELECT FOR SHARE" } else { "SELECT FOR UPDATE" },
+        )?;
+    }
+    let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
+    let mut locked = Locked::new();
+    loop {
+        let plan = locking.plan_without(&others);
+        let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
+        let keyed = plan_part(bound, statement, Bound::Query(parts)).await?;
+        let planned = keyed.rows()?;
+        wait_until_current(access, statement).await?;
+        let mut context = exec_context(access, statement, parameters.to_vec())?;
+        look_back(access, &planned.instants, &mut context, statement).await?;
+        if !access.transaction.block().is_some_and(Block::is_fixed) {
+            // Only the rows that are returned count as read, and only once they are locked.
+            context.reads = None;
+        }
+        let (rows, context) = collect(access, planned, context, statement).await?;
+        let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
+        if wanted.is_empty() {
+            note_locked(access, &locking.tables, &rows, &context.snapshot)?;
+            return Ok(rows);
+        }
+        let waits = locking.wait == LockWait::Wait;
+        let locks = wanted.iter().map(|wanted| wanted.lock.clone()).collect();
+        let busy = lock_rows(access, locks, waits, statement).await?;
+        if let (Some(first), LockWait::Fail) = (busy.first(), locking.wait) {
+            let table = locking.tables[wanted[*first].table].target.table();
+            let message = format!("could not obtain lock on row in relation \"{table}\"");
+            return Err(SqlError::new(SqlState("55P03"), message));
+        }
+        for number in &busy {
+            others[wanted[*number].table].push(wanted[*number].key.clone());
+        }
+        if busy.is_empty() {
+            if waits {
+                wait_for_writers(access, &wanted, statement).await?;
+            }
+            locked.extend(wanted.into_iter().map(|wanted| wanted.lock.row));
+            read_newest(access, statement).await?;
+            if !have_changed(access, &locked, &context.snapshot)? {
+                note_locked(access, &locking.tables, &rows, &context.snapshot)?;
+                return Ok(rows);
+            }
+        }
+    }
+}
+
+/// Waits for statements that had changed rows without committing when these rows were locked.
+async fn wait_for_writers(
+    access: &Access,
+    locked: &[Wanted],
+    statement: &running::Statement,
+) -> Result<()> {
+    let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
+    let waiting = access.database.node().wait_for_writers(ids.into_iter().collect());
+    tokio::select! { biased;
+        // After a failure, the check at COMMIT still detects such a change.
+        _ = waiting => Ok(()),
+        error = lock_wait_ended(access, statement) => Err(error),
+    }
+}
+
+/// Returns the error that ends a wait for locks: a cancellation, `statement_timeout` or `lock_timeout`.
+pub(crate) async fn lock_wait_ended(access: &Access, statement: &running::Statement) -> SqlError {
+    let timeout = async {
+        match lock_timeout(access) {
+            Some(timeout) => tokio::time::sleep(timeout).await,
+            None => std::future::pending().await,
+        }
+    };
+    statement.wait(timeout).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
+}
+
+/// Records locked rows with the versions at which they were read, for COMMIT to check.
+fn note_locked(
+    access: &Access,
+    tables: &[LockedTable],
+    rows: &[Vec<Datum>],
+    snapshot: &Snapshot,
+) -> Result<()> {
+    let Some(reads) = access.transaction.block().map(Block::checked_reads) else { return Ok(()) };
+    for values in rows {
+        for table in tables {
+            let Some((id, part)) = table.row(values)? else { continue };
+            let part = match table.target {
+                Target::Legs => Part::Leg(LegId(Uuid::from_u128(part))),
+                _ => Part::Itself,
+            };
+            reads.note([(id, snapshot.version(&id)?, part)]);
+        }
+    }
+    Ok(())
+}
+
+/// Locks rows for the transaction. Gives the numbers of those that others have locked, if it does not wait for them.
+pub(crate) async fn lock_rows(
+    access: &mut Access,
+    rows: Vec<RowLock<Schedule>>,
+    waits: bool,
+    statement: &running::Statement,
+) -> Result<Vec<usize>> {
+    let timeout = lock_timeout(access);
+    let held = access.transaction.row_locks(access.database.node());
+    let locking = async {
+        match timeout {
+            Some(timeout) => tokio::time::timeout(timeout, held.lock(rows, waits)).await.ok(),
+            None => Some(held.lock(rows, waits).await),
+        }
+    };
+    let error = match statement.wait(locking).await {
+        Ok(Some(Ok(()))) => return Ok(Vec::new()),
+        Ok(Some(Err(LockError::Busy(busy)))) => return Ok(busy),
+        Ok(Some(Err(error))) => refused(error),
+        Ok(None) => lock_timed_out(),
+        Err(stopped) => stopped,
+    };
+    held.stop_waiting();
+    Err(error)
+}
+
+/// Whether the running statement locks the rows that it changes: it was sent together with others, which nobody can
+/// repeat when it turns out at their end that others were faster. Among several nodes each lock would be a round.
+pub(crate) fn locks_written(access: &Access) -> bool {
+    access.transaction.block().is_some_and(|block| block.implicit)
+        && access.parts.snapshot().is_none()
+        && access.database.shared().is_alone()
+}
+
+/// Locks the rows that a statement changes. Whether it has to be computed again, since they have changed after it had
+/// read `before`.
+pub(crate) async fn lock_written(
+    access: &mut Access,
+    written: Vec<RowLock<Schedule>>,
+    locked: &mut Locked,
+    before: &Snapshot,
+    statement: &running::Statement,
+) -> Result<bool> {
+    let is_new = |lock: &RowLock<Schedule>| locked.insert(lock.row);
+    let wanted: Vec<_> = written.into_iter().filter(is_new).collect();
+    if wanted.is_empty() {
+        return Ok(false);
+    }
+    if lock_rows(access, wanted.clone(), false, statement).await?.is_empty() {
+        wait_until_current(access, statement).await?;
+    } else {
+        lock_rows(access, wanted, true, statement).await?;
+        read_newest(access, statement).await?;
+    }
+    have_changed(access, locked, before)
+}
+
+/// `lock_timeout`, none for 0.
+fn lock_timeout(access: &Access) -> Option<Duration> {
+    let text = access.settings.get("lock_timeout").ok()?;
+    let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
+    u64::try_from(read).ok().filter(|it| *it > 0).map(Duration::from_millis)
+}
+
+/// Has the next statement see everything that was decided before now, on whichever node.
+pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
+    let newest = access.database.settled_barrier();
+    let newest = statement.wait(newest).await??;
+    access.visibility.note_seen(&newest);
+    access.visibility.wait_for(&newest, statement).await
+}
+
+/// Whether rows are others now than in a state that was read.
+fn have_changed(access: &mut Access, rows: &Locked, before: &Snapshot) -> Result<bool> {
+    let now = read_snapshot(access)?;
+    for (aggregate, _) in rows {
+        if now.version(aggregate)? != before.version(aggregate)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The rows that are to be locked and are not yet.
+fn rows_to_lock(
+    tables: &[LockedTable],
+    rows: &[Vec<Datum>],
+    locked: &Locked,
+) -> Result<Vec<Wanted>> {
+    let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
+    for values in rows {
+        for (index, table) in tables.iter().enumerate() {
+            let Some(row) = table.row(values)? else { continue };
+            if !locked.contains(&row) && seen.insert(row) {
+                let lock = RowLock { row, shared: table.shared };
+                wanted.push(Wanted { lock, table: index, key: table.key(values).clone() });
+            }
+        }
+    }
+    Ok(wanted)
+}
+
+/// 55P03: others did not let a row go in time.
+fn lock_timed_out() -> SqlError {
+    SqlError::new(SqlState("55P03"), "canceling statement due to lock timeout")
+}
+
+/// What the client is told of rows that cannot be locked.
+fn refused(error: LockError<Schedule>) -> SqlError {
+    match error {
+        LockError::Deadlock => SqlError::new(SqlState("40P01"), "deadlock detected")
+            .with_detail("Transactions wait for rows that the others have locked.")
+            .with_hint("The transaction might succeed if retried."),
+        LockError::Full => SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory")
+            .with_hint("Too many rows are locked, or too many transactions wait for some."),
+        LockError::Busy(_) => sqlstate::conflict(),
+        LockError::Unreachable(error) => sqlstate::write_error(error),
+    }
+}

@@ -1,0 +1,25 @@
+//! Dated legs as runs of legs that a file said the same of, and back.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::Filing;
+use rotabase_queries::error::{Result, SqlError};
+
+use super::flight::FileLeg;
+
+/// The dated legs of a filing, in the order of their days.
+pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
+    let malformed = |reason: &str| SqlError::internal(format!("a filing is malformed: {reason}"));
+    let mut legs = Vec::new();
+    for run in filing.legs().map_err(|error| malformed(&error.to_string()))? {
+        let leg = |leg| FileLeg { leg, attributes: Arc::clone(&run.attributes), record: 0 };
+        legs.extend(run.dated().map(leg));
+    }
+    legs.sort_by_key(FileLeg::day);
+    Ok(legs)
+}
+
+/// The filing of dated legs, which are in the order of their days.
+pub(super) fn of(legs: &[FileLeg]) -> Filing {
+    Filing::of_dated(legs.iter().map(|file| (&file.leg, &file.attributes)))
+}

@@ -1,0 +1,425 @@
+//! `COPY ssim FROM STDIN`: the next file of a schedule that planners have worked on.
+//!
+//! ```text
+//! records ──by flight──▶ legs ──[`flight`]──▶ changes of open legs ──▶ commands
+//!                         ▲                └▶ changes in rotations ──[`rotation`]──▶ commands
+//!     filed before, and there now          └▶ what is filed now ──[`filing`]──▶ commands
+//! ```
+//!
+//! What a file has said of a flight is kept with the flight ([`Filing`]), so that the next file can be told from what
+//! planners have changed. The file is read to its end first, since legs of a flight may stand anywhere in it; then one
+//! flight after the other is compared.
+
+pub(crate) mod filing;
+mod flight;
+mod rotation;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+use std::sync::Arc;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{
+    AggregateId, AirportCode, Carrier, Command, DayOfOrigin, Filing, FlightId, Leg, LegId,
+    RotationId,
+};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::projection::{
+    AirplaneRow, AirportRow, Count, LegOwner, LegRow, OtherEnds, Snapshot, recompute,
+};
+use rotabase_raft::Request;
+use rustc_hash::FxHashMap;
+
+use crate::copy::input::Output;
+use crate::copy::progress::Entry;
+use crate::copy::spool::disk_error;
+use crate::leg_ids::LegIdSource;
+use crate::session::api::Severity;
+use crate::ssim::{
+    SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary, leg_id_bounds,
+};
+use flight::{Change, Compared, FileLeg, Period, Terms, compare};
+use rotation::{Changed, replan};
+use tally::Tally;
+
+const READ_BYTES: usize = 256 << 10;
+
+/// The flights that a thread compares before their changes are handed over.
+const FLIGHTS_TOGETHER: usize = if cfg!(test) { 3 } else { 64 };
+
+/// The threads that compare flights.
+const THREADS_MAX: usize = 4;
+
+/// How a file is taken.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LoadOptions {
+    pub(crate) ssim: SsimOptions,
+    pub(crate) overwrite: bool,
+    pub(crate) replace: bool,
+}
+
+/// Reads an SSIM file and hands over the commands that bring the schedule up to it; the number of its dated legs.
+pub(crate) fn load(
+    reader: Box<dyn Read + Send>,
+    options: &LoadOptions,
+    snapshot: &Snapshot,
+    output: &mut Output,
+    entry: &Entry,
+    cancel: &Cancel,
+) -> Result<u64> {
+    let (mut records, summary) = read(reader, options.ssim, entry, cancel)?;
+    if options.replace {
+        check_whole(&summary)?;
+    }
+    for warning in &summary.warnings {
+        let warning = SqlError::new(SqlState("01000"), warning.to_string());
+        output.notice(Severity::Warning, warning);
+    }
+    output.leg_ids = LegIdSource::FoundFree;
+    records.sort_by_key(|record| (record.template().designator.flight, record.number));
+    let is_empty = snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?;
+    let may_be_named = snapshot.count(Count::NamedLegs)? > 0;
+    let load = Load { options, snapshot, is_empty, may_be_named, cancel };
+    let mut loaded = Loaded::default();
+    let mut records = records.as_slice();
+    let mut carriers = periods(&summary.carriers);
+    for record in records {
+        carriers.entry(record.template().carrier()).or_insert(None);
+    }
+    for (carrier, period) in carriers {
+        let of_carrier;
+        let end = records.partition_point(|record| record.template().carrier() <= carrier);
+        (of_carrier, records) = records.split_at(end);
+        load.carrier(carrier, period, of_carrier, &mut loaded, output)?;
+    }
+    load.rotations(&mut loaded, output)?;
+    output.notice(Severity::Notice, loaded.tally.notice(summary.legs));
+    Ok(summary.legs)
+}
+
+/// Reads the records of a file.
+fn read(
+    mut reader: Box<dyn Read + Send>,
+    options: SsimOptions,
+    entry: &Entry,
+    cancel: &Cancel,
+) -> Result<(Vec<SsimRecord>, SsimSummary)> {
+    let mut ssim = SsimReader::new(options);
+    let mut records = Vec::new();
+    let mut sink = |record| records.push(record);
+    let mut buffer = vec![0; READ_BYTES];
+    loop {
+        cancel.check()?;
+        let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
+        if read == 0 {
+            break;
+        }
+        ssim.feed_records(&buffer[..read], &mut sink);
+        entry.rows(ssim.legs());
+    }
+    let summary = ssim.finish_records(&mut sink).map_err(|refused| refusal(&refused))?;
+    Ok((records, summary))
+}
+
+/// The first bad record, and in the detail the first of them all.
+fn refusal(refused: &SsimRefused) -> SqlError {
+    let mut error = SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, refused.to_string());
+    if refused.errors.iter().any(|error| error.code == "E326") {
+        error = error.with_hint(
+            "COPY ssim FROM STDIN WITH (HORIZON '2027-03-27') gives the last day of operation.",
+        );
+    }
+    if refused.errors.len() < 2 {
+        return error;
+    }
+    let lines: Vec<String> = refused.errors.iter().map(ToString::to_string).collect();
+    let shown = u64::try_from(lines.len()).unwrap_or(u64::MAX);
+    let more = if refused.count > shown {
+        format!("\nand {} more", refused.count - shown)
+    } else {
+        String::new()
+    };
+    error.with_detail(format!("Bad records:\n{}{more}", lines.join("\n")))
+}
+
+/// Refuses a file that may not be the whole schedule of its carriers.
+fn check_whole(summary: &SsimSummary) -> Result<()> {
+    let refuse = |message: &str| {
+        let hint = "Without REPLACE it loads, and legs that it does not have stay.";
+        Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message).with_hint(hint))
+    };
+    if !summary.complete {
+        return refuse(
+            "the file may be cut off: it has no trailer, so it cannot replace a schedule",
+        );
+    }
+    if summary.carriers.iter().any(|carrier| carrier.period.is_none()) {
+        return refuse("a carrier record does not say for which period it is the schedule");
+    }
+    Ok(())
+}
+
+/// What the carriers of a file are scheduled for; none where that is not known.
+fn periods(carriers: &[SsimCarrier]) -> BTreeMap<Carrier, Option<Period>> {
+    let mut periods = BTreeMap::new();
+    for &SsimCarrier { carrier, period, utc } in carriers {
+        let period = period.map(|(DayOfOrigin(from), DayOfOrigin(to))| Period { from, to, utc });
+        let of_carrier = periods.entry(carrier).or_insert(period);
+        // Several blocks of a carrier are one schedule.
+        *of_carrier = of_carrier.zip(period).map(|(one, other)| Period {
+            from: one.from.min(other.from),
+            to: one.to.max(other.to),
+            utc: one.utc || other.utc,
+        });
+    }
+    periods
+}
+
+/// What has been compared so far.
+#[derive(Default)]
+struct Loaded {
+    tally: Tally,
+    /// The legs in rotations that change.
+    in_rotations: BTreeMap<RotationId, Vec<Changed>>,
+}
+
+/// A file on its way into a schedule.
+struct Load<'a> {
+    options: &'a LoadOptions,
+    snapshot: &'a Snapshot,
+    /// Nothing has to be looked up where no leg is and none was.
+    is_empty: bool,
+    /// Whether some legs may have been loaded while their ids were names.
+    may_be_named: bool,
+    cancel: &'a Cancel,
+}
+
+/// What a file makes of a flight.
+struct OfFlight {
+    compared: Compared,
+    before: Filing,
+    /// What is filed from now on, if it is something else.
+    filing: Option<Filing>,
+}
+
+/// The dated legs of a flight's records, in the order of their days.
+fn legs_of(records: &[SsimRecord]) -> Vec<FileLeg> {
+    let mut legs = Vec::new();
+    for record in records {
+        let attributes: Arc<[u8]> = record.attributes.stored().into();
+        legs.extend(record.legs().map(|leg| FileLeg {
+            leg,
+            attributes: Arc::clone(&attributes),
+            record: record.number,
+        }));
+    }
+    // What records say of a day stays in their order.
+    legs.sort_by_key(FileLeg::day);
+    legs
+}
+
+impl Load<'_> {
+    /// Loads the flights of a carrier, whose records are given.
+    fn carrier(
+        &self,
+        carrier: Carrier,
+        period: Option<Period>,
+        records: &[SsimRecord],
+        loaded: &mut Loaded,
+        output: &mut Output,
+    ) -> Result<()> {
+        let LoadOptions { overwrite, replace, .. } = *self.options;
+        let terms = Terms { overwrite, replace, period, in_full: false };
+        let flight = |record: &SsimRecord| record.template().designator.flight;
+        let mut by_flight: BTreeMap<FlightId, &[SsimRecord]> = records
+            .chunk_by(|one, next| flight(one) == flight(next))
+            .map(|records| (flight(&records[0]), records))
+            .collect();
+        let mut in_full = true;
+        if !self.is_empty {
+            let (from, to) = period.map_or((i32::MIN, i32::MAX), |it| (it.from, it.to));
+            in_full = !self.snapshot.has_legs_between(carrier, from, to)?;
+            for flight in self.snapshot.flights_of_carrier(carrier)? {
+                by_flight.entry(flight).or_default();
+            }
+        }
+        let flights: Vec<(FlightId, &[SsimRecord])> = by_flight.into_iter().collect();
+        let terms = Terms { in_full, ..terms };
+        let threads = std::thread::available_parallelism().map_or(1, usize::from);
+        for together in flights.chunks(FLIGHTS_TOGETHER * threads.min(THREADS_MAX)) {
+            self.cancel.check()?;
+            for (flight, compared) in self.together(&terms, together)? {
+                loaded.take(flight, compared, output)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares flights, which threads share, and gives them in their order.
+    fn together(
+        &self,
+        terms: &Terms,
+        flights: &[(FlightId, &[SsimRecord])],
+    ) -> Result<Vec<(FlightId, OfFlight)>> {
+        let some = |flights: &[(FlightId, &[SsimRecord])]| -> Result<Vec<(FlightId, OfFlight)>> {
+            let of_flight = |(flight, records): &(FlightId, &[SsimRecord])| {
+                Ok((*flight, self.flight(terms, *flight, records)?))
+            };
+            flights.iter().map(of_flight).collect()
+        };
+        let mut pieces = flights.chunks(FLIGHTS_TOGETHER);
+        let Some(first) = pieces.next() else { return Ok(Vec::new()) };
+        std::thread::scope(|scope| {
+            let others: Vec<_> = pieces.map(|piece| scope.spawn(|| some(piece))).collect();
+            let mut compared = some(first)?;
+            for other in others {
+                let other = other.join();
+                let ended = |_| SqlError::internal("a thread of COPY has ended");
+                compared.append(&mut other.map_err(ended)??);
+            }
+            Ok(compared)
+        })
+    }
+
+    /// Compares the records of a flight with what it was.
+    fn flight(&self, terms: &Terms, flight: FlightId, records: &[SsimRecord]) -> Result<OfFlight> {
+        if self.is_empty {
+            let compared = compare(terms, legs_of(records), &[], &[], &[]);
+            let filing = Some(filing::of(&compared.filed));
+            return Ok(OfFlight { compared, before: Filing::default(), filing });
+        }
+        let before = self.snapshot.filing(flight)?;
+        let mut filed = filing::dated(&before)?;
+        if terms.in_full {
+            // Where no leg is left, the schedule was thrown away, and nobody has cancelled single legs.
+            let is_covered = |leg: &FileLeg| {
+                terms.period.is_none_or(|period| period.covers(leg.day(), &leg.leg))
+            };
+            filed.retain(|leg| !is_covered(leg));
+        }
+        // Those that came from files are enough, unless designators change: then others may have the same ones.
+        let (first, last) = leg_id_bounds(&flight);
+        let mut stored = self.snapshot.legs_between(first, last)?;
+        let renumbered = stored.extract_if(.., |row| row.leg.designator.flight != flight);
+        let taken: Vec<LegId> = renumbered.map(|row| row.leg.id).collect();
+        let mut compared = compare(terms, legs_of(records), &filed, &stored, &taken);
+        let is_elsewhere = |filed: &FileLeg| !(first..=last).contains(&filed.leg.id);
+        if self.may_be_named || compared.changes_designators() || filed.iter().any(is_elsewhere) {
+            let stored = self.snapshot.legs_of_flight(flight)?;
+            compared = compare(terms, legs_of(records), &filed, &stored, &taken);
+        }
+        let same = |(one, other): (&FileLeg, &FileLeg)| {
+            one.leg == other.leg && one.attributes == other.attributes
+        };
+        let is_same = filed.len() == compared.filed.len()
+            && compared.filed.iter().zip(&filed).all(same)
+            && !terms.in_full;
+        let filing = (!is_same).then(|| filing::of(&compared.filed));
+        Ok(OfFlight { compared, filing: filing.filter(|it| *it != before), before })
+    }
+
+    /// Changes the legs of rotations, which is possible only when all of them are known.
+    fn rotations(&self, loaded: &mut Loaded, output: &mut Output) -> Result<()> {
+        let mut minimums = FxHashMap::default();
+        let mut ends = OtherEnds::new();
+        for (rotation, changes) in std::mem::take(&mut loaded.in_rotations) {
+            self.cancel.check()?;
+            let legs = self.snapshot.legs_of_rotation(rotation)?;
+            let legs: Vec<Leg> = legs.iter().map(|row| row.leg).collect();
+            let replanned = replan(rotation, &legs, changes);
+            let airplanes = self.snapshot.airplanes_of_rotation(rotation)?;
+            let before = self.violations(rotation, &legs, &airplanes, &mut minimums)?;
+            let after = self.violations(rotation, &replanned.legs, &airplanes, &mut minimums)?;
+            loaded.tally.count_violations(&before, &after);
+            if !airplanes.is_empty() {
+                let by_departure = |leg: &&Leg| (leg.block.departure(), leg.id);
+                let first = replanned.legs.iter().min_by_key(by_departure).copied();
+                let last = replanned.legs.iter().max_by_key(by_departure).copied();
+                ends.insert(rotation, first.zip(last));
+            }
+            for (record, request) in replanned.requests {
+                output.send(record, [request])?;
+            }
+            replanned.released.into_iter().for_each(|leg| loaded.tally.released(leg));
+        }
+        let (appeared, ended) = self.snapshot.steps_changed(&ends)?;
+        loaded.tally.appeared += appeared;
+        loaded.tally.ended += ended;
+        Ok(())
+    }
+
+    /// The violations of a rotation with these legs: whether it is one of continuity, and its legs.
+    fn violations(
+        &self,
+        rotation: RotationId,
+        legs: &[Leg],
+        airplanes: &[AirplaneRow],
+        minimums: &mut FxHashMap<AirportCode, Option<AirportRow>>,
+    ) -> Result<BTreeSet<(bool, LegId, LegId)>> {
+        let mut airports = BTreeMap::new();
+        for leg in legs {
+            let code = leg.arrival_airport;
+            if let std::collections::hash_map::Entry::Vacant(unknown) = minimums.entry(code) {
+                unknown.insert(self.snapshot.airport(code)?);
+            }
+            airports.insert(code, minimums[&code]);
+        }
+        let airports: Vec<AirportRow> = airports.into_values().flatten().collect();
+        let row = |leg: &Leg| LegRow {
+            leg: *leg,
+            owner: LegOwner::Rotation(rotation),
+            claimed: Timestamp::default(),
+            rivals: 0,
+        };
+        let legs: Vec<LegRow> = legs.iter().map(row).collect();
+        let flown: Vec<_> = airplanes.iter().map(|it| (it.registration, rotation)).collect();
+        let found = recompute(&airports, airplanes, &flown, &legs);
+        let continuity = found.continuity.iter().map(|it| (true, it.leg, it.next_leg));
+        let ground_time = found.ground_time.iter().map(|it| (false, it.leg, it.next_leg));
+        Ok(continuity.chain(ground_time).collect())
+    }
+}
+
+impl Loaded {
+    /// Hands over what becomes of a flight, and keeps what becomes of rotations.
+    fn take(&mut self, flight: FlightId, of: OfFlight, output: &mut Output) -> Result<()> {
+        let OfFlight { compared, before, filing } = of;
+        let id = AggregateId::Flight(flight);
+        for (record, change) in compared.changes {
+            let (row, after) = match change {
+                Change::Scheduled(leg) => {
+                    let command = Command::ScheduleOpenLeg(Box::new(leg));
+                    output.send(record, [Request::new(id, command)])?;
+                    continue;
+                }
+                Change::Rescheduled(row, leg) => (row, Some(leg)),
+                Change::Cancelled(row) => (row, None),
+            };
+            if let Some(rotation) = row.owner.rotation() {
+                let changed = Changed { record, before: row.leg, after };
+                self.in_rotations.entry(rotation).or_default().push(changed);
+                continue;
+            }
+            output.send(record, [Request::new(id, open_leg(row.leg, after))])?;
+        }
+        if let Some(filing) = filing {
+            let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
+            output.send(0, [Request::new(id, command)])?;
+        }
+        self.tally.add(compared.tally);
+        Ok(())
+    }
+}
+
+/// The command that changes an open leg, or cancels it.
+fn open_leg(before: Leg, after: Option<Leg>) -> Command {
+    let expected = Some(Box::new(before));
+    match after {
+        Some(leg) => Command::RescheduleOpenLeg { leg: Box::new(leg), expected },
+        None => Command::CancelOpenLeg { id: before.id, expected },
+    }
+}

@@ -1,0 +1,421 @@
+//! COMMIT of a block: its events become commands, all of which are decided before anything is stored.
+//!
+//! ```text
+//! nothing has changed    commands at the versions that the block knew, and a check of each that it has read
+//! something has          hold the aggregates ──▶ look at what is there now ──▶ check ──▶ commands at these versions
+//! ```
+//!
+//! A block is put as the first line says, which takes no more than its commands. If an aggregate has another version,
+//! or if it has read what no version stands for (conditions, a leg that was looked for and not there), it is put as the
+//! second says: while its aggregates are held, the projections are brought to where nothing that was decided before is
+//! missing, and [`Conflict`] is what the block cannot be put behind.
+//!
+//! A commit that meets a row lock queues for its rows like `SELECT … FOR UPDATE`, before it holds any aggregate. Deadlock
+//! detection and `lock_timeout` only see waits in that queue.
+//!
+//! Aggregates are held shard after shard, so that of two blocks that want the same one waits and none has to give up.
+//! What no version stands for is held by one aggregate of each shard that never has events: a block that is
+//! checked for such reads holds those of all shards, any other SERIALIZABLE block asks for one.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::{ShardId, Version};
+use rotabase_engine::schedule::{AggregateId, Command, Refusal, RotationId, Schedule};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::Snapshot;
+use rotabase_raft::remote::Moves;
+use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
+use uuid::Uuid;
+
+use super::block::{Block, Conflict, Finished, Pending, command_of};
+use super::new_leg_ids;
+use crate::read::{blocking, lock_rows};
+use crate::session::access::Access;
+use crate::session::running;
+use crate::session::undecided::Undecided;
+use crate::sqlstate;
+
+/// The requests up to which a block of one shard is put to it in one step.
+const STEP_REQUESTS_MAX: usize = 1024;
+
+/// The requests of a block that are decided at once. A longer block is checked before it is decided, so that nothing is
+/// decided twice.
+const CHUNK_REQUESTS: usize = 4096;
+
+/// How often a block is checked: leaderships may move, and rows turn out to be locked, while it is.
+const CHECKS_MAX: usize = 4;
+
+/// The longest that deciding one chunk may wait for other statements.
+const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
+
+/// The longest that storing a block may take once all is decided.
+const STORE_DEADLINE: Duration = Duration::from_secs(3600);
+
+/// What a SERIALIZABLE block holds of a shard is the first rotation from here on that the shard has.
+const SERIAL_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b57_0000_0000_0000;
+
+/// Why a block was not stored.
+enum Unstored {
+    /// A leadership has moved: nothing was stored, and whoever leads next may do it.
+    Moved(SqlError),
+    /// An aggregate has not the version that was expected.
+    Changed(SqlError),
+    /// Others hold an aggregate, or have locked a row.
+    Busy(SqlError),
+    /// A rule of an aggregate is against it, as it is now.
+    Refused(SqlError),
+    Failed(SqlError),
+}
+
+impl From<SqlError> for Unstored {
+    fn from(error: SqlError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl Unstored {
+    fn into_error(self) -> SqlError {
+        match self {
+            Self::Moved(error)
+            | Self::Changed(error)
+            | Self::Busy(error)
+            | Self::Refused(error)
+            | Self::Failed(error) => error,
+        }
+    }
+}
+
+/// Stores what a block has written, if that can be put behind everything that others have stored.
+pub(crate) async fn commit_block(
+    access: &mut Access,
+    block: Block,
+    statement: &running::Statement,
+) -> Result<()> {
+    let Some(mut finished) = block.finish() else { return Ok(()) };
+    finished.adds_rotations &= access.all_know_planning();
+    let finished = Arc::new(finished);
+    match store_finished(access, &finished, statement).await {
+        Ok(outcome) => {
+            access.note_stored(&outcome);
+            Ok(())
+        }
+        Err(error) => {
+            if error.state == SqlState::SERIALIZATION_FAILURE {
+                see_what_was_faster(access, statement).await;
+                new_leg_ids::report_taken(access, &finished, statement).await?;
+            }
+            Err(error)
+        }
+    }
+}
+
+/// Has the statements that follow see what the block conflicts with, though another session wrote it: retried on
+/// the state that it was refused for, the block would only be refused again.
+async fn see_what_was_faster(access: &mut Access, statement: &running::Statement) {
+    if let Ok(Ok(newest)) = statement.wait(access.database.read_barrier()).await {
+        access.visibility.note_seen(&newest);
+    }
+}
+
+async fn store_finished(
+    access: &mut Access,
+    finished: &Arc<Finished>,
+    statement: &running::Statement,
+) -> Result<Outcome> {
+    let is_short = finished.length() <= CHUNK_REQUESTS;
+    let mut checked = usize::from(!is_short || finished.needs_check());
+    let mut has_locked = false;
+    let mut moves = Moves::default();
+    loop {
+        let stored = if checked == 0 {
+            store_as_known(access, finished, has_locked, &mut moves, statement).await
+        } else {
+            store_checked(access, finished, &mut moves, statement).await
+        };
+        match stored {
+            Ok(outcome) => return Ok(outcome),
+            Err(Unstored::Changed(_)) if checked < CHECKS_MAX => checked += 1,
+            Err(Unstored::Busy(_)) if checked < CHECKS_MAX => {
+                checked += usize::from(std::mem::replace(&mut has_locked, true));
+                lock_rows(access, finished.changed_rows(), true, statement).await?;
+            }
+            Err(Unstored::Refused(_)) if checked == 0 => checked = 1,
+            Err(Unstored::Moved(_))
+                if statement.wait(moves.wait(access.database.node())).await? => {}
+            Err(unstored) => return Err(unstored.into_error()),
+        }
+    }
+}
+
+/// Stores a block if everything that it has read and written has the version that it knew. It waits in a shard's queue only
+/// if it `has_locked` its rows, so that it never waits there for a row lock.
+async fn store_as_known(
+    access: &Access,
+    finished: &Arc<Finished>,
+    has_locked: bool,
+    moves: &mut Moves,
+    statement: &running::Statement,
+) -> Result<Outcome, Unstored> {
+    let node = access.database.node();
+    let shard_of = |id: &AggregateId| node.shard_of(id);
+    let requests = finished.as_known(&shard_of)?;
+    let alone = requests.len() <= STEP_REQUESTS_MAX
+        && same_shard(&requests, &shard_of)
+        && !finished.leg_ids.needs_check();
+    if alone {
+        // One entry of one log: the shard decides and stores it in one step.
+        let patience = running::patience(statement.timeout());
+        let metadata = finished.metadata(access);
+        let stored = if has_locked {
+            node.execute(requests, metadata, patience).await
+        } else {
+            node.execute_computed(requests, metadata, patience).await
+        };
+        return stored.map_err(|error| unstored(error, moves, statement));
+    }
+    let mut write = node.begin(finished.metadata(access));
+    decide(&mut write, requests, moves, statement).await?;
+    store(access, finished, write, moves, statement).await
+}
+
+/// Stores a transaction unless it conflicts with the current state, even if versions differ.
+async fn store_checked(
+    access: &Access,
+    finished: &Arc<Finished>,
+    moves: &mut Moves,
+    statement: &running::Statement,
+) -> Result<Outcome, Unstored> {
+    let node = access.database.node();
+    let mut write = node.begin(finished.metadata(access));
+    let held = finished.held(node.shards(), &|id| node.shard_of(id));
+    let after = statement.wait(write.hold(&held)).await?;
+    let after = after.map_err(|error| unstored(error, moves, statement))?;
+    access.visibility.wait_for(&after, statement).await?;
+    let newest = access.database.shared().projections.snapshot();
+    let (checked, seen, cancel) = (Arc::clone(finished), newest.clone(), statement.cancel());
+    let found = blocking(move || checked.conflict(&seen, &cancel)).await;
+    if let Some(found) = found.map_err(|error| statement.explain(error))? {
+        return Err(Unstored::Failed(describe(found, &newest)));
+    }
+    // Shards in which nothing happens take part as well: what they hold stands until the block is stored.
+    let looked_at: BTreeSet<AggregateId> = held.into_iter().map(|(id, _)| id).collect();
+    let looked_at: Vec<_> = looked_at.into_iter().filter(|it| !finished.writes(it)).collect();
+    for ids in looked_at.chunks(CHUNK_REQUESTS) {
+        let check = |id: &AggregateId| Ok(Request::check(*id, newest.version(id)?));
+        let checks = ids.iter().map(check).collect::<Result<_>>()?;
+        decide(&mut write, checks, moves, statement).await?;
+    }
+    let all: Vec<usize> = finished.indexes().collect();
+    for indexes in all.chunks(CHUNK_REQUESTS) {
+        let requests = finished.commands(indexes, |id| Ok(newest.version(id)?))?;
+        decide(&mut write, requests, moves, statement).await?;
+    }
+    store(access, finished, write, moves, statement).await
+}
+
+async fn decide(
+    write: &mut Write<Schedule>,
+    requests: Vec<Request<Schedule>>,
+    moves: &mut Moves,
+    statement: &running::Statement,
+) -> Result<(), Unstored> {
+    let decided = statement.wait(write.decide(requests, CHUNK_DEADLINE)).await?;
+    decided.map(drop).map_err(|error| unstored(error, moves, statement))
+}
+
+async fn store(
+    access: &Access,
+    finished: &Finished,
+    mut write: Write<Schedule>,
+    moves: &mut Moves,
+    statement: &running::Statement,
+) -> Result<Outcome, Unstored> {
+    moves.get_on();
+    if finished.leg_ids.needs_check() {
+        let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
+        checked.map_err(|error| unstored(error, moves, statement))?;
+    }
+    statement.check()?;
+    // From here on it cannot be stopped: the client is told how it ended.
+    let stored = write.commit(STORE_DEADLINE).await;
+    stored.map_err(|error| unstored(error, moves, statement))
+}
+
+fn unstored(
+    error: WriteError<Schedule>,
+    moves: &Moves,
+    statement: &running::Statement,
+) -> Unstored {
+    if moves.explain(&error) && !matches!(error, WriteError::Conflict) {
+        return Unstored::Moved(Undecided::from(error).into_sql_error(statement));
+    }
+    match error {
+        WriteError::Refused { refusal, .. } => Unstored::Refused(refused(&refusal)),
+        WriteError::VersionMismatch { .. } => Unstored::Changed(conflict()),
+        WriteError::Conflict => Unstored::Busy(conflict()),
+        error => Unstored::Failed(Undecided::from(error).into_sql_error(statement)),
+    }
+}
+
+impl Finished {
+    /// Who stores it, and what it takes back.
+    fn metadata(&self, access: &Access) -> Metadata {
+        Metadata { undoes: self.undone.clone().into(), ..access.metadata() }
+    }
+
+    /// How many requests it is, checks of what it has read included.
+    fn length(&self) -> usize {
+        self.events.len() + self.required.len() + self.reads.aggregates().count()
+    }
+
+    /// Where its commands stand: behind those of its events come the rotations that have to exist.
+    fn indexes(&self) -> std::ops::Range<usize> {
+        0..self.events.len() + self.required.len()
+    }
+
+    /// Whether it has a command for an aggregate.
+    fn writes(&self, id: &AggregateId) -> bool {
+        self.bases.contains_key(id)
+    }
+
+    /// The commands and checks, shard after shard, for aggregates that have the versions that the block knew.
+    fn as_known(
+        &self,
+        shard_of: &impl Fn(&AggregateId) -> ShardId,
+    ) -> Result<Vec<Request<Schedule>>> {
+        let all: Vec<usize> = self.indexes().collect();
+        let mut requests = self.commands(&all, |id| Ok(self.bases[id]))?;
+        let looked_at = self.reads.aggregates().filter(|(id, _)| !self.writes(id));
+        requests.extend(looked_at.map(|(id, read)| Request::check(*id, read.version)));
+        if let (true, Some((id, ..))) = (self.serializable, self.events.first()) {
+            let id = serial_aggregate(shard_of(id), shard_of);
+            requests.push(Request { id, expected_version: None, command: None });
+        }
+        // Stable: the commands to one aggregate stay in their order.
+        requests.sort_by_cached_key(|request| shard_of(&request.id));
+        Ok(requests)
+    }
+
+    /// The aggregate of a command.
+    fn id_at(&self, index: usize) -> AggregateId {
+        match self.events.get(index) {
+            Some((id, ..)) => *id,
+            None => AggregateId::Rotation(self.required[index - self.events.len()]),
+        }
+    }
+
+    /// The commands at some places. The first one to each aggregate says which version that has.
+    fn commands(
+        &self,
+        indexes: &[usize],
+        version_of: impl Fn(&AggregateId) -> Result<Version>,
+    ) -> Result<Vec<Request<Schedule>>> {
+        let request = |index: &usize| {
+            let id = self.id_at(*index);
+            let Some((_, version, event)) = self.events.get(*index) else {
+                return Ok(Request::new(id, Command::RequireRotation));
+            };
+            let is_first = *version == self.bases[&id].next();
+            let expected = is_first.then(|| version_of(&id)).transpose()?;
+            let command = match command_of(event.clone()) {
+                // Others may have given the airplane one, too.
+                Command::AssignRotation(rotation) if self.adds_rotations => {
+                    Command::AddRotation(rotation)
+                }
+                command => command,
+            };
+            Ok(Request::new(id, command).expecting(expected))
+        };
+        indexes.iter().map(request).collect()
+    }
+
+    /// The existing rows that it changes.
+    fn changed_rows(&self) -> Vec<RowLock<Schedule>> {
+        let row = |(id, _, event): &Pending| {
+            Some((*id, Schedule::changed_part(&command_of(event.clone()))?))
+        };
+        let rows: BTreeSet<_> = self.events.iter().filter_map(row).collect();
+        rows.into_iter().map(|row| RowLock { row, shared: false }).collect()
+    }
+
+    /// The aggregates that are held while it is checked.
+    fn held(
+        &self,
+        shards: u16,
+        shard_of: &impl Fn(&AggregateId) -> ShardId,
+    ) -> BTreeSet<Subject<Schedule>> {
+        let required = self.required.iter().copied().map(AggregateId::Rotation);
+        let ids = self.reads.aggregates().map(|(id, _)| *id).chain(required);
+        let mut held: BTreeSet<_> =
+            ids.chain(self.bases.keys().copied()).map(|id| (id, None)).collect();
+        if self.serializable || self.reads.has_ranges() {
+            held.extend(
+                (0..shards).map(|shard| (serial_aggregate(ShardId(shard), shard_of), None)),
+            );
+        }
+        held
+    }
+}
+
+/// The aggregate of a shard that stands for what no version does.
+fn serial_aggregate(shard: ShardId, shard_of: &impl Fn(&AggregateId) -> ShardId) -> AggregateId {
+    let mut ids = (SERIAL_ROTATIONS..)
+        .map(|number| AggregateId::Rotation(RotationId(Uuid::from_u128(number))));
+    ids.find(|id| shard_of(id) == shard).expect("a hash meets every shard")
+}
+
+fn same_shard(requests: &[Request<Schedule>], shard_of: &impl Fn(&AggregateId) -> ShardId) -> bool {
+    match (requests.first(), requests.last()) {
+        (Some(first), Some(last)) => shard_of(&first.id) == shard_of(&last.id),
+        _ => true,
+    }
+}
+
+/// 40001: another session was faster.
+fn conflict() -> SqlError {
+    let mut error = sqlstate::conflict();
+    error.hint = Some("The transaction might succeed if retried.".to_owned());
+    error
+}
+
+/// The same, because what the block does cannot be done any more.
+fn refused(refusal: &Refusal) -> SqlError {
+    let refused = sqlstate::refused(refusal);
+    let detail = refused.detail.unwrap_or(refused.message);
+    conflict().with_detail(detail)
+}
+
+/// The same, with what has changed in the planners' words.
+fn describe(found: Conflict, newest: &Snapshot) -> SqlError {
+    let what = match found {
+        Conflict::Anything => {
+            let detail = "More has changed since the transaction began than can be told apart.";
+            return conflict().with_detail(detail);
+        }
+        Conflict::Leg(leg) => match newest.leg(leg) {
+            Ok(Some(row)) => {
+                let designator = row.leg.designator;
+                format!("Leg {designator} of {} ({leg}) has", designator.day_of_origin)
+            }
+            Ok(None) | Err(_) => format!("Leg {leg} has"),
+        },
+        Conflict::Aggregate(AggregateId::Airport(code)) => format!("Airport {code} has"),
+        Conflict::Aggregate(AggregateId::Airplane(registration)) => {
+            format!("Airplane {registration} has")
+        }
+        Conflict::Aggregate(id @ AggregateId::Flight(_)) => {
+            format!("Flight {id} has")
+        }
+        Conflict::Aggregate(AggregateId::Rotation(id)) => {
+            match newest.rotation(id).ok().flatten().and_then(|row| row.name) {
+                Some(name) => format!("Rotation \"{name}\" ({id}) has"),
+                None => format!("Rotation {id} has"),
+            }
+        }
+    };
+    conflict().with_detail(format!("{what} changed since the transaction read or wrote it."))
+}

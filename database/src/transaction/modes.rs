@@ -1,0 +1,183 @@
+//! The modes of transactions: isolation, whether they may write, and how SET and SHOW say so.
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{Isolation, TransactionModes};
+
+use super::block::Modes;
+use crate::read::check_present;
+use crate::session::access::Access;
+
+/// The modes of a transaction that nothing else is said of.
+pub(super) fn default_modes(access: &Access) -> Modes {
+    let isolation = match access.settings.get("default_transaction_isolation") {
+        Ok("serializable") => Isolation::Serializable,
+        Ok("repeatable read") => Isolation::RepeatableRead,
+        Ok("read uncommitted") => Isolation::ReadUncommitted,
+        _ => Isolation::ReadCommitted,
+    };
+    let is_on = |name: &str| access.settings.get(name) == Ok("on");
+    let on_replica = access.database.replica().is_some();
+    Modes {
+        isolation,
+        read_only: on_replica || is_on("default_transaction_read_only"),
+        deferrable: is_on("default_transaction_deferrable"),
+    }
+}
+
+/// SET TRANSACTION.
+pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> Result<()> {
+    if access.transaction.block().is_none() {
+        access.notices.warn(
+            SqlState::NO_ACTIVE_SQL_TRANSACTION,
+            "SET TRANSACTION can only be used in transaction blocks",
+        );
+        return Ok(());
+    }
+    set_modes(access, modes)
+}
+
+/// Changes the modes of the transaction, if there is one with a block.
+pub(super) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
+    check_modes(access, modes)?;
+    let Some(block) = access.transaction.block_mut() else { return Ok(()) };
+    let too_late = |what: &str| {
+        let message = format!("{what} before any query");
+        Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message))
+    };
+    if let Some(isolation) = modes.isolation {
+        if block.queried && isolation != block.modes.isolation {
+            return too_late("SET TRANSACTION ISOLATION LEVEL must be called");
+        }
+        block.modes.isolation = isolation;
+    }
+    if let Some(read_only) = modes.read_only {
+        if block.queried && block.modes.read_only && !read_only {
+            return too_late("transaction read-write mode must be set");
+        }
+        block.modes.read_only = read_only;
+    }
+    if let Some(deferrable) = modes.deferrable {
+        if block.queried {
+            return too_late("SET TRANSACTION [NOT] DEFERRABLE must be called");
+        }
+        block.modes.deferrable = deferrable;
+    }
+    show_modes(access);
+    Ok(())
+}
+
+/// Refuses what no transaction on a read replica can be, as a PostgreSQL standby does.
+fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
+    if access.database.replica().is_none() {
+        return Ok(());
+    }
+    if modes.read_only == Some(false) {
+        let message = "cannot set transaction read-write mode during recovery";
+        return Err(SqlError::unsupported(message));
+    }
+    if modes.isolation == Some(Isolation::Serializable) {
+        let message = "cannot use serializable mode in a hot standby database";
+        return Err(
+            SqlError::unsupported(message).with_hint("You can use REPEATABLE READ instead.")
+        );
+    }
+    Ok(())
+}
+
+/// Has `SHOW` tell the block's modes.
+pub(super) fn show_modes(access: &mut Access) {
+    let Some(modes) = access.transaction.block().map(|block| block.modes) else { return };
+    let on = |is_on| if is_on { "on" } else { "off" };
+    for (name, value) in [
+        ("transaction_isolation", isolation_name(modes.isolation)),
+        ("transaction_read_only", on(modes.read_only)),
+        ("transaction_deferrable", on(modes.deferrable)),
+    ] {
+        access.settings.set_fixed(name, value.to_owned());
+    }
+}
+
+/// SET SESSION CHARACTERISTICS.
+pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) -> Result<()> {
+    let on = |is_on| if is_on { "on" } else { "off" };
+    let values = [
+        ("default_transaction_isolation", modes.isolation.map(isolation_name)),
+        ("default_transaction_read_only", modes.read_only.map(on)),
+        ("default_transaction_deferrable", modes.deferrable.map(on)),
+    ];
+    for (name, value) in values {
+        if let Some(value) = value {
+            access.settings.set(name, value)?;
+        }
+    }
+    follow_defaults(access);
+    Ok(())
+}
+
+/// Outside a block the transaction's modes are those of the next one.
+pub(crate) fn follow_defaults(access: &mut Access) {
+    access.follow_role();
+    if access.transaction.block().is_some() {
+        return;
+    }
+    for name in ["transaction_isolation", "transaction_read_only", "transaction_deferrable"] {
+        let default = access.settings.get(&format!("default_{name}")).unwrap_or_default();
+        let always = name == "transaction_read_only" && access.database.replica().is_some();
+        let default = if always { "on".to_owned() } else { default.to_owned() };
+        access.settings.set_fixed(name, default);
+    }
+}
+
+/// `SET transaction_isolation = …` and the like, which are SET TRANSACTION by another name.
+pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<Result<()>> {
+    let mut modes = TransactionModes::default();
+    match (name, value.to_ascii_lowercase().as_str()) {
+        ("transaction_isolation", "serializable") => {
+            modes.isolation = Some(Isolation::Serializable);
+        }
+        ("transaction_isolation", "repeatable read") => {
+            modes.isolation = Some(Isolation::RepeatableRead);
+        }
+        ("transaction_isolation", "read committed") => {
+            modes.isolation = Some(Isolation::ReadCommitted);
+        }
+        ("transaction_isolation", "read uncommitted") => {
+            modes.isolation = Some(Isolation::ReadUncommitted);
+        }
+        ("transaction_read_only", "on" | "true" | "yes" | "1") => modes.read_only = Some(true),
+        ("transaction_read_only", "off" | "false" | "no" | "0") => modes.read_only = Some(false),
+        _ => return None,
+    }
+    if let Err(error) = check_modes(access, modes) {
+        return Some(Err(error));
+    }
+    // Outside a block it is over as soon as it is set.
+    let has_block = access.transaction.block().is_some();
+    Some(if has_block { set_modes(access, modes) } else { Ok(()) })
+}
+
+/// 25006 in a transaction that may not write.
+pub(crate) fn check_writable(access: &Access, command: &str) -> Result<()> {
+    check_present(access, command)?;
+    if let Some(replica) = access.database.replica() {
+        return Err(replica.refusal(command));
+    }
+    let read_only = match access.transaction.block() {
+        Some(block) => block.modes.read_only,
+        None => access.settings.is_read_only(),
+    };
+    if read_only {
+        let message = format!("cannot execute {command} in a read-only transaction");
+        return Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message));
+    }
+    Ok(())
+}
+
+fn isolation_name(isolation: Isolation) -> &'static str {
+    match isolation {
+        Isolation::ReadUncommitted => "read uncommitted",
+        Isolation::ReadCommitted => "read committed",
+        Isolation::RepeatableRead => "repeatable read",
+        Isolation::Serializable => "serializable",
+    }
+}

@@ -1,0 +1,59 @@
+//! The primary key of `legs` at COMMIT. A transaction holds no lock while it runs, so it learns of a concurrent insert only here.
+
+use rotabase_engine::schedule::{Refusal, Schedule};
+use rotabase_queries::error::Result;
+use rotabase_queries::projection::LegIdChanges;
+use rotabase_raft::{Write, WriteError};
+
+use super::block::Finished;
+use crate::leg_ids::{self, LegIdSource};
+use crate::read::blocking;
+use crate::session::access::Access;
+use crate::session::running;
+use crate::sqlstate;
+
+/// Checks the ids of the legs that a decided transaction inserts. The outer error ends the transaction. The inner one is
+/// handled like any other failure of the write.
+pub(super) async fn check(
+    access: &Access,
+    finished: &Finished,
+    write: &mut Write<Schedule>,
+    statement: &running::Statement,
+) -> Result<std::result::Result<(), WriteError<Schedule>>> {
+    let checked = leg_ids::check(write, access.database.projections(), changes_of(finished));
+    match statement.wait(checked).await? {
+        Err(error) if leg_ids::is_taken(&error) && finished.leg_ids == LegIdSource::Client => {
+            Err(sqlstate::write_error(error))
+        }
+        checked => Ok(checked),
+    }
+}
+
+/// Fails with a unique violation if a transaction that has had a serialization failure inserts an id that is now taken. Two
+/// inserts of one id into the same aggregate conflict before their ids are checked.
+///
+/// As in PostgreSQL, a transaction that has searched for rows keeps its serialization failure: a retry may not insert the id.
+pub(super) async fn report_taken(
+    access: &mut Access,
+    finished: &Finished,
+    statement: &running::Statement,
+) -> Result<()> {
+    if finished.leg_ids != LegIdSource::Client || finished.reads.has_ranges() {
+        return Ok(());
+    }
+    access.visibility.wait_until_current(statement).await?;
+    let (changes, snapshot) = (changes_of(finished), access.database.projections().snapshot());
+    let taken = blocking(move || match changes.into_new_ids() {
+        Ok(ids) => Ok(ids.first_taken(&snapshot)?),
+        Err(repeated) => Ok(Some(repeated)),
+    });
+    taken.await?.map_or(Ok(()), |id| Err(sqlstate::refused(&Refusal::LegExists(id))))
+}
+
+fn changes_of(finished: &Finished) -> LegIdChanges {
+    let mut changes = LegIdChanges::default();
+    for (_, _, event) in &finished.events {
+        changes.note_event(event);
+    }
+    changes
+}

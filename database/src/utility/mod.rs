@@ -1,0 +1,136 @@
+//! Everything that is neither reading nor writing rows: transactions, settings, cursors, channels, roles, views.
+
+mod defaults;
+mod memberships;
+mod roles;
+mod settings;
+
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{Discard, Utility};
+
+use crate::node::channels::VIOLATIONS_CHANNEL;
+use crate::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
+use crate::roles::Privilege;
+use crate::session::access::Access;
+use crate::session::api::Execution;
+use crate::session::client::Session;
+use crate::session::portals::no_cursor;
+use crate::session::running;
+use crate::transaction::{follow_defaults, set_characteristics, set_transaction};
+
+pub(crate) use roles::create_view;
+
+impl Session {
+    /// Carries out a statement that needs no plan.
+    pub(crate) async fn utility(
+        &mut self,
+        utility: &Utility,
+        statement: &running::Statement,
+    ) -> Result<Execution> {
+        let access = &mut self.access;
+        match utility {
+            Utility::Begin(modes, _) => self.begin(*modes)?,
+            Utility::Commit { chain } => return self.commit(*chain, statement).await,
+            Utility::Rollback { chain } => self.roll_back(*chain)?,
+            Utility::Savepoint(name) => self.savepoint(name)?,
+            Utility::Release(name) => self.release(name)?,
+            Utility::RollbackTo(name) => self.roll_back_to(name)?,
+            Utility::SetTransaction(modes) => set_transaction(access, *modes)?,
+            Utility::SetSessionCharacteristics(modes) => set_characteristics(access, *modes)?,
+            Utility::Set(set) => settings::set(access, set)?,
+            Utility::Reset(name) => {
+                access.settings.reset(name)?;
+                follow_defaults(access);
+            }
+            Utility::ResetAll => {
+                access.settings.reset_all()?;
+                follow_defaults(access);
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(INSTANT_BARRIER) => {
+                return settings::show_instant_barrier(access, statement).await;
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(BACKED_UP) => {
+                return settings::note_backup(access);
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(BARRIER) => {
+                return settings::show_barrier(access, statement).await;
+            }
+            Utility::Show(name) => return settings::show(access, name),
+            Utility::ShowAll => return settings::show_all(access),
+            Utility::Discard(what) => self.discard(*what)?,
+            Utility::Fetch(fetch) => return self.fetch_rows(fetch).await,
+            Utility::Move(fetch) => return self.skip_rows(fetch).await,
+            Utility::Close(Some(name)) => {
+                if !self.portals.close(name) {
+                    return Err(no_cursor(name));
+                }
+            }
+            Utility::Close(None) => self.portals.clear(),
+            Utility::Deallocate(Some(name)) => {
+                self.statements.get(name)?;
+                self.statements.remove(name);
+            }
+            Utility::Deallocate(None) => self.statements.clear(),
+            Utility::Listen(channel) => {
+                // What the database tells on its own channel is what a view shows.
+                if channel == VIOLATIONS_CHANNEL {
+                    access.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
+                }
+                self.listening.listen(channel)?;
+            }
+            Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
+            Utility::Notify { channel, payload } => {
+                access.settings.shared().notifications.request(channel, payload)?;
+            }
+            Utility::Nothing(_) => {}
+            _ => {
+                define(access, utility)?;
+                self.log_definition(utility);
+            }
+        }
+        Ok(Execution::Done(utility.tag().to_owned()))
+    }
+
+    fn discard(&mut self, what: Discard) -> Result<()> {
+        if what != Discard::All {
+            return Ok(());
+        }
+        if !self.access.transaction.is_idle() || self.access.in_transaction() {
+            let message = "DISCARD ALL cannot run inside a transaction block";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        self.portals.clear();
+        self.statements.clear();
+        self.listening.unlisten(None)?;
+        self.access.transaction.unlock_all_advisory();
+        self.access.settings.reset("session_authorization")?;
+        self.access.settings.reset_all()?;
+        follow_defaults(&mut self.access);
+        Ok(())
+    }
+}
+
+/// Changes roles, grants or views.
+fn define(access: &mut Access, utility: &Utility) -> Result<()> {
+    match utility {
+        Utility::CreateRole(create) => {
+            roles::create_role(access, &create.name, &create.options)?;
+        }
+        Utility::AlterRole { role, options } => roles::alter_role(access, role, options)?,
+        Utility::AlterDefaults { role, database, change, .. } => {
+            defaults::alter_defaults(access, role.as_ref(), database.as_deref(), change)?;
+        }
+        Utility::RenameRole { role, name } => roles::rename_role(access, role, name)?,
+        Utility::DropRole { roles, if_exists } => {
+            roles::drop_roles(access, roles, *if_exists)?;
+        }
+        Utility::Grant(grant) => roles::grant(access, grant)?,
+        Utility::GrantRole(grant) => memberships::grant_role(access, grant)?,
+        Utility::DropView { views, if_exists, .. } => {
+            roles::drop_views(access, views, *if_exists)?;
+        }
+        _ => return Err(SqlError::internal("a statement that defines nothing")),
+    }
+    Ok(())
+}

@@ -1,0 +1,119 @@
+//! SET and SHOW.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Batch;
+use rotabase_queries::plan::OutputColumn;
+use rotabase_queries::sql::{Set, Utility};
+use rotabase_queries::types::{Datum, PgType};
+
+use crate::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
+use crate::session::access::Access;
+use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::running;
+use crate::session::settings::SessionSettings;
+use crate::transaction::{follow_defaults, set_mode};
+
+pub(super) fn set(access: &mut Access, set: &Set) -> Result<()> {
+    if let Some([value]) = set.values.as_deref()
+        && let Some(done) = set_mode(access, &set.name, value)
+    {
+        return done;
+    }
+    if set.local && !access.settings.in_transaction() {
+        access.notices.warn(
+            SqlState::NO_ACTIVE_SQL_TRANSACTION,
+            "SET LOCAL can only be used in transaction blocks",
+        );
+        return Ok(());
+    }
+    access.names.check_may_set(&set.name)?;
+    if let Some([value]) = set.values.as_deref() {
+        access.names.check_identity(&set.name, value)?;
+    }
+    match &set.values {
+        None if set.local => access.settings.reset_local(&set.name),
+        None => access.settings.reset(&set.name),
+        Some(values) => {
+            let value = SessionSettings::joined(&set.name, values);
+            if set.local {
+                access.settings.set_local(&set.name, &value)
+            } else {
+                access.settings.set_for_session(&set.name, &value)
+            }
+        }
+    }?;
+    follow_defaults(access);
+    Ok(())
+}
+
+/// The positions that cover everything that was acknowledged anywhere before, for those who have to wait for it.
+pub(super) async fn show_barrier(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let positions = statement.wait(access.database.read_barrier()).await??;
+    Ok(shown(BARRIER, positions.to_string()))
+}
+
+/// The same for everything that happens up to now.
+pub(super) async fn show_instant_barrier(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let now = Timestamp(u64::MAX);
+    let positions = statement.wait(access.database.instant_barrier(now)).await??;
+    Ok(shown(INSTANT_BARRIER, positions.to_string()))
+}
+
+/// Brings the token up to date that another session is given, to see all that this one has written and was to see.
+fn tell_position(access: &mut Access) {
+    let mut position = access.visibility.written().clone();
+    if let Some(read_after) = access.settings.read_after() {
+        position.merge(read_after);
+    }
+    access.settings.set_fixed("rotabase.position", position.to_string());
+}
+
+pub(super) fn show(access: &mut Access, name: &str) -> Result<Execution> {
+    if name.eq_ignore_ascii_case("rotabase.position") {
+        tell_position(access);
+    }
+    let value = access.settings.get(name)?.to_owned();
+    Ok(shown(SessionSettings::column_name(name), value))
+}
+
+pub(super) fn show_all(access: &mut Access) -> Result<Execution> {
+    tell_position(access);
+    let columns =
+        Utility::ShowAll.columns().ok_or_else(|| SqlError::internal("SHOW ALL has columns"))?;
+    let rows = access.settings.rows();
+    let batch = Batch {
+        width: 3,
+        rows: rows.len(),
+        values: rows.into_iter().flatten().map(Datum::text).collect(),
+    };
+    Ok(Execution::Rows(Rows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch)))
+}
+
+/// What SHOW gives.
+fn shown(column: impl Into<String>, value: String) -> Execution {
+    let columns = Arc::from([OutputColumn::computed(column, PgType::Text)]);
+    let batch = Batch { width: 1, rows: 1, values: vec![Datum::text(value)] };
+    Execution::Rows(Rows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch))
+}
+
+/// Notes that a backup was saved, for those who watch how old the last one is; says when.
+pub(super) fn note_backup(access: &Access) -> Result<Execution> {
+    if !access.names.may_replicate() {
+        let message = "permission denied to note a backup";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    let shared = access.database.shared();
+    let now = shared.config.clock.now_microseconds();
+    shared.backed_up.store(now, Ordering::Relaxed);
+    Ok(shown(BACKED_UP, now.to_string()))
+}

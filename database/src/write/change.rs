@@ -1,0 +1,225 @@
+//! UPDATE and DELETE: rows that are found become commands to their aggregates, which say what was read.
+
+use std::sync::Arc;
+
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{Command, Leg, Registration, RotationId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::plan::Expr;
+use rotabase_queries::projection::TimeZones;
+use rotabase_queries::relation::Relation;
+use rotabase_queries::sql::{Bound, Delete, Returning, Update};
+use rotabase_queries::tables::command::{self, Target};
+use rotabase_queries::tables::{follow_clocks, rotations};
+use rotabase_queries::types::Datum;
+
+use super::flown::keep_flown;
+use super::rows::{ChangedRow, Changes, Wanted, read_version, row_key, wanted_version};
+use super::submit::{submit, too_late, warn_of_ground_times};
+use super::target::target_of;
+use crate::read::{
+    Locked, collect, exec_context, lock_written, locks_written, look_back, wait_until_current,
+};
+use crate::roles::Privilege;
+use crate::session::access::Access;
+use crate::session::api::Execution;
+use crate::session::bound::BoundStatement;
+use crate::session::running;
+
+/// A statement that changes rows which are there.
+#[derive(Clone, Copy)]
+enum Change<'a> {
+    Update(&'a Update),
+    Delete(&'a Delete),
+}
+
+impl Change<'_> {
+    fn tag(&self) -> &'static str {
+        match self {
+            Self::Update(_) => "UPDATE",
+            Self::Delete(_) => "DELETE",
+        }
+    }
+
+    fn table(&self) -> &Arc<dyn Relation> {
+        match self {
+            Self::Update(update) => &update.table,
+            Self::Delete(delete) => &delete.table,
+        }
+    }
+
+    fn privilege(&self) -> Privilege {
+        match self {
+            Self::Update(_) => Privilege::Update,
+            Self::Delete(_) => Privilege::Delete,
+        }
+    }
+
+    fn expected_version(&self) -> Option<&Expr> {
+        match self {
+            Self::Update(update) => update.expected_version.as_ref(),
+            Self::Delete(delete) => delete.expected_version.as_ref(),
+        }
+    }
+
+    fn returning(&self) -> Option<&Returning> {
+        match self {
+            Self::Update(update) => update.returning.as_ref(),
+            Self::Delete(delete) => delete.returning.as_ref(),
+        }
+    }
+
+    /// The commands of a row of the statement's plan.
+    fn row(
+        &self,
+        target: Target,
+        row: &[Datum],
+        expected: Option<Version>,
+        (context, time_zones): (&ExecContext, &TimeZones),
+    ) -> Result<ChangedRow> {
+        let (old, rest) = row.split_at(target.columns().len());
+        match self {
+            Self::Update(update) => {
+                let (beside, values) = rest.split_at(rest.len() - update.columns.len());
+                let mut new = old.to_vec();
+                for (column, value) in update.columns.iter().zip(values) {
+                    new[*column] = value.clone();
+                }
+                follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
+                if target == Target::Airplanes {
+                    keep_flown(old, &mut new, &context.snapshot)?;
+                }
+                let change = command::update(target, old, &new, expected)?;
+                Ok(ChangedRow { change, beside: beside.to_vec() })
+            }
+            Self::Delete(_) => {
+                let (legs, airplanes) = held_by(target, old, context)?;
+                let change = command::delete(target, old, expected, &legs, &airplanes)?;
+                Ok(ChangedRow { change, beside: rest.to_vec() })
+            }
+        }
+    }
+}
+
+/// Carries out an UPDATE or a DELETE.
+pub(crate) async fn update_or_delete(
+    access: &mut Access,
+    bound: &BoundStatement,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<Execution> {
+    let work = match &bound.bound {
+        Bound::Update(update) => Change::Update(update),
+        Bound::Delete(delete) => Change::Delete(delete),
+        _ => return Err(SqlError::internal("the statement changes no rows")),
+    };
+    let target = target_of(access, work.table(), work.privilege())?;
+    let planned = bound.rows()?;
+    let (mut parameters, mut locked) = (parameters, Locked::new());
+    let (changes, context) = loop {
+        wait_until_current(access, statement).await?;
+        let mut context = exec_context(access, statement, parameters)?;
+        look_back(access, &planned.instants, &mut context, statement).await?;
+        let (rows, context) = collect(access, planned, context, statement).await?;
+        let (changes, is_behind) = changed_rows(access, work, target, rows, &context)?;
+        if is_behind {
+            return Err(too_late(access, &changes, &context.parameters));
+        }
+        if !locks_written(access) {
+            break (changes, context);
+        }
+        let (locks, read) = (changes.locks(), &context.snapshot);
+        if !Box::pin(lock_written(access, locks, &mut locked, read, statement)).await? {
+            break (changes, context);
+        }
+        parameters = context.parameters.to_vec();
+    };
+    let decided = submit(access, target, &changes, statement, &context.parameters).await?;
+    warn_of_ground_times(access, target, &changes);
+    if let (Change::Delete(_), Target::Rotations) = (work, target) {
+        tell_open_legs(access, &changes);
+    }
+    changes.into_execution(target, work.tag(), &decided, work.returning(), &context)
+}
+
+/// Says how many legs have no rotation any more because theirs was deleted.
+fn tell_open_legs(access: &mut Access, changes: &Changes) {
+    let commands = changes.rows.iter().flat_map(|row| &row.change.requests);
+    let opened = commands.filter(|it| matches!(it.command, Command::ScheduleOpenLeg(_))).count();
+    let message = match opened {
+        0 => return,
+        1 => "1 leg is open now".to_owned(),
+        legs => format!("{legs} legs are open now"),
+    };
+    access.notices.tell(&[SqlError::new(SqlState("00000"), message)]);
+}
+
+/// What the rows of the statement's plan become, and whether some were read too early to say.
+fn changed_rows(
+    access: &mut Access,
+    work: Change<'_>,
+    target: Target,
+    rows: Vec<Vec<Datum>>,
+    context: &ExecContext,
+) -> Result<(Changes, bool)> {
+    let wanted = wanted_version(work.expected_version(), context)?;
+    let mut changes = Changes::of(Vec::with_capacity(rows.len()), true);
+    let time_zones = context.snapshot.time_zones()?;
+    let mut is_behind = false;
+    for row in rows {
+        let read = read_version(target, &row, &context.snapshot)?;
+        let Some(expected) = expected_version(access, target, wanted, read) else { continue };
+        if access.parts.is_changed_already(|| row_key(target, &row)) {
+            continue;
+        }
+        is_behind |= expected.is_some_and(|expected| expected > read);
+        changes.rows.push(work.row(target, &row, expected, (context, &time_zones))?);
+    }
+    if target == Target::Legs {
+        changes.arrange();
+    }
+    Ok((changes, is_behind))
+}
+
+/// The version that a row's aggregate has to have when it decides, if any; none of both if the row is not wanted.
+#[expect(clippy::option_option, reason = "a row may be wanted at any version")]
+fn expected_version(
+    access: &Access,
+    target: Target,
+    wanted: Wanted,
+    read: Version,
+) -> Option<Option<Version>> {
+    // A block is checked when it commits, and nobody else changes what is held.
+    let is_newest = access.transaction.block().is_some() || access.parts.hold();
+    match wanted {
+        Wanted::Never => None,
+        Wanted::Version(version) if version < read || (version > read && is_newest) => None,
+        Wanted::Version(version) => Some(Some(version)),
+        Wanted::Any if access.transaction.block().is_some() => Some(None),
+        // The command says which leg was read; other legs of its aggregate may change.
+        Wanted::Any if target == Target::Legs => Some(None),
+        Wanted::Any => Some(Some(read)),
+    }
+}
+
+/// What a rotation holds that its removal has to release.
+fn held_by(
+    target: Target,
+    row: &[Datum],
+    context: &ExecContext,
+) -> Result<(Vec<Leg>, Vec<Registration>)> {
+    let (Target::Rotations, Datum::Uuid(id)) = (target, &row[rotations::ID]) else {
+        return Ok((Vec::new(), Vec::new()));
+    };
+    let rotation = RotationId(*id);
+    let legs =
+        context.snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
+    let airplanes = context
+        .snapshot
+        .airplanes_of_rotation(rotation)?
+        .into_iter()
+        .map(|row| row.registration)
+        .collect();
+    Ok((legs, airplanes))
+}

@@ -1,0 +1,133 @@
+//! INSERT INTO `airplane_rotations`: rotations are found by their names, and what is there already is no new row.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Part;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::Target;
+use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, complete, key_of};
+use rotabase_queries::types::Datum;
+
+use super::insert::insert_changes;
+use super::rows::Changes;
+use crate::read::newest_snapshot;
+use crate::session::access::Access;
+use crate::sqlstate;
+use crate::transaction::block::Block;
+
+/// What an airplane with several rotations is called where a cluster is not ready for it.
+pub(crate) const SEVERAL: &str = "an airplane with several rotations";
+
+/// The commands that give airplanes their rotations. Where a row is there already, it is left out or, unless the statement
+/// `skips` it, refused.
+pub(super) fn flown_changes(
+    access: &mut Access,
+    rows: Vec<Vec<Option<Datum>>>,
+    skips: bool,
+) -> Result<Changes> {
+    let snapshot = newest_snapshot(access)?;
+    let reads = access.transaction.block().and_then(Block::reads);
+    let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));
+    for mut row in rows {
+        name_rotation(&mut row, &snapshot)?;
+        let (registration, rotation) = key_of(&row)?;
+        if let (Some(reads), Some(Datum::Text(_))) = (&reads, &row[ROTATION]) {
+            // The statement has read the rotation's name.
+            let id = AggregateId::Rotation(rotation);
+            reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
+        }
+        let missing = |id| sqlstate::refused_row(&Refusal::Missing(id), "airplane_rotations");
+        if snapshot.airplane(registration)?.is_none() {
+            return Err(missing(AggregateId::Airplane(registration)));
+        }
+        if snapshot.rotation(rotation)?.is_none() {
+            return Err(missing(AggregateId::Rotation(rotation)));
+        }
+        let is_known = snapshot.flown_rotation(registration, rotation)?.is_some();
+        if given.insert((registration, rotation)) && !is_known {
+            complete(&mut row, &snapshot)?;
+            new.push(row);
+            continue;
+        }
+        if !skips {
+            return Err(sqlstate::flown_already(registration, rotation));
+        }
+        if let Some(reads) = &reads {
+            let id = AggregateId::Airplane(registration);
+            reads.note([(id, snapshot.version(&id)?, Part::Leg(LegId(rotation.0)))]);
+        }
+    }
+    let mut changes = insert_changes(access, Target::AirplaneRotations, &new, true)?;
+    guard(access, &snapshot, &mut changes)?;
+    Ok(changes)
+}
+
+/// Has the commands rest on what was read: of two sessions that give an airplane the same rotation, one has a new row.
+fn guard(access: &Access, snapshot: &Snapshot, changes: &mut Changes) -> Result<()> {
+    let is_alone = access.transaction.block().is_none();
+    changes.computed = is_alone;
+    let mut given = BTreeSet::new();
+    for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
+        let AggregateId::Airplane(registration) = request.id else { continue };
+        if is_alone {
+            request.expected_version = Some(snapshot.version(&request.id)?);
+        }
+        if access.all_know_planning() {
+            continue;
+        }
+        // A node of the version before takes a first rotation, by the command that it knows.
+        let has_others = !snapshot.rotations_of_airplane(registration)?.is_empty();
+        if has_others || !given.insert(registration) {
+            access.require_planning(SEVERAL)?;
+        }
+        if let Command::AddRotation(rotation) = request.command {
+            request.command = Command::AssignRotation(rotation);
+        }
+    }
+    Ok(())
+}
+
+/// Finds the rotation that a row gives by its name.
+fn name_rotation(row: &mut [Option<Datum>], snapshot: &Snapshot) -> Result<()> {
+    let Some(Datum::Text(name)) = &row[ROTATION] else { return Ok(()) };
+    let missing = |columns: &str, values: &str| {
+        let constraint = "airplane_rotations_rotation_id_fkey";
+        let message = format!(
+            "insert or update on table \"airplane_rotations\" violates foreign key constraint \"{constraint}\""
+        );
+        let mut error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_detail(
+            format!("Key {columns}=({values}) is not present in table \"rotations\"."),
+        );
+        error.table = Some("airplane_rotations".to_owned());
+        error.constraint = Some(constraint.to_owned());
+        error
+    };
+    if let Some(Datum::Uuid(id)) = &row[ROTATION_ID] {
+        let found = snapshot.rotation(RotationId(*id))?.and_then(|found| found.name);
+        if found.as_deref() == Some(name.as_ref()) {
+            return Ok(());
+        }
+        return Err(missing("(id, name)", &format!("{id}, {name}")));
+    }
+    let id = match snapshot.rotations_named(name, 2)?.as_slice() {
+        [] => return Err(missing("(name)", name)),
+        [id] => *id,
+        _ => return Err(sqlstate::shared_name(name)),
+    };
+    row[ROTATION_ID] = Some(Datum::Uuid(id.0));
+    Ok(())
+}
+
+/// A row of `airplanes` as a statement leaves it: a rotation that the airplane flies anyway is not another one.
+pub(crate) fn keep_flown(old: &[Datum], new: &mut [Datum], snapshot: &Snapshot) -> Result<()> {
+    let rotation_id = Target::Airplanes.columns().iter().position(|it| *it == "rotation_id");
+    let Some(at) = rotation_id else { return Ok(()) };
+    let (Datum::Text(registration), Datum::Uuid(id)) = (&old[0], &new[at]) else { return Ok(()) };
+    let Ok(registration) = registration.parse() else { return Ok(()) };
+    if snapshot.flown_rotation(registration, RotationId(*id))?.is_some() {
+        new[at] = old[at].clone();
+    }
+    Ok(())
+}

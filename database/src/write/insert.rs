@@ -1,0 +1,298 @@
+//! INSERT: rows that stand in the statement, or that a query gives, become commands to their aggregates.
+
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{LegId, Refusal};
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::{ExecContext, Part, evaluate};
+use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
+use rotabase_queries::tables::command::{self, Target};
+use rotabase_queries::tables::{follow_clocks, legs};
+use rotabase_queries::types::Datum;
+use rotabase_raft::{Decided, WriteError};
+
+use super::flown::{flown_changes, keep_flown};
+use super::rows::{
+    ChangedRow, Changes, changed_twice, find_row, insert_rows, needs_time_zones, read_version,
+    refuse_repeated_keys, row_key,
+};
+use super::submit::{not_written, submit, submit_undecided, warn_of_ground_times};
+use super::target::target_of;
+use crate::leg_ids::LegIdSource;
+use crate::read::{
+    Locked, collect, exec_context, lock_written, locks_written, look_back, newest_snapshot,
+    read_snapshot, wait_until_current, wait_until_readable,
+};
+use crate::roles::Privilege;
+use crate::session::access::Access;
+use crate::session::api::Execution;
+use crate::session::bound::BoundStatement;
+use crate::session::running;
+use crate::session::undecided::Undecided;
+use crate::sqlstate;
+use crate::transaction::block::Block;
+
+/// Carries out an INSERT.
+pub(crate) async fn insert(
+    access: &mut Access,
+    insert: &Insert,
+    bound: &Arc<BoundStatement>,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<Execution> {
+    let target = target_of(access, &insert.table, Privilege::Insert)?;
+    let planned = bound.rows()?;
+    // Rows that stand in the statement, or are computed, need no look at what is there: nothing has to be waited
+    // for.
+    let looks = !planned.relations.is_empty()
+        || insert.on_conflict.is_some()
+        || names_legs(target, insert)
+        || target == Target::AirplaneRotations;
+    if access.transaction.block().is_some() {
+        wait_until_current(access, statement).await?;
+    } else if looks {
+        wait_until_readable(access, statement).await?;
+    } else {
+        access.visibility.wait_if_ahead(statement).await?;
+    }
+    if needs_time_zones(target, insert) {
+        access.visibility.wait_for_time_zones(statement).await?;
+    }
+    let mut context = exec_context(access, statement, parameters)?;
+    look_back(access, &planned.instants, &mut context, statement).await?;
+    let (values, context) = collect(access, planned, context, statement).await?;
+    let rows = insert_rows(target, insert, values, &context.snapshot)?;
+    let upserts =
+        insert.on_conflict.as_ref().filter(|it| matches!(it.action, ConflictAction::Update { .. }));
+    if let Some(conflict) = upserts {
+        let upserting = upsert(access, target, insert, conflict, rows, statement, &context);
+        return Box::pin(upserting).await;
+    }
+    let skips = insert.on_conflict.is_some();
+    let mut changes = if target == Target::AirplaneRotations {
+        flown_changes(access, rows, skips)?
+    } else {
+        new_rows(access, target, insert, &rows, &context)?
+    };
+    let decided =
+        submit_inserts(access, target, &mut changes, skips, statement, &context.parameters).await?;
+    warn_of_ground_times(access, target, &changes);
+    changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
+}
+
+/// The commands of rows whose keys may be there already.
+fn new_rows(
+    access: &mut Access,
+    target: Target,
+    insert: &Insert,
+    rows: &[Vec<Option<Datum>>],
+    context: &ExecContext,
+) -> Result<Changes> {
+    let is_looked_at = insert.returning.is_some() || names_legs(target, insert);
+    let mut changes = insert_changes(access, target, rows, is_looked_at)?;
+    let skips = insert.on_conflict.is_some();
+    if names_legs(target, insert) {
+        changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
+        drop_known_ids(access, &mut changes, skips)?;
+    }
+    if skips && access.parts.are_open() {
+        drop_known_keys(access, target, &mut changes, context)?;
+    }
+    Ok(changes)
+}
+
+/// INSERT … ON CONFLICT DO UPDATE: rows that are there are updated, the others inserted.
+async fn upsert(
+    access: &mut Access,
+    target: Target,
+    insert: &Insert,
+    conflict: &OnConflict,
+    rows: Vec<Vec<Option<Datum>>>,
+    statement: &running::Statement,
+    context: &ExecContext,
+) -> Result<Execution> {
+    if target == Target::AirplaneRotations {
+        let message = "ON CONFLICT DO UPDATE is not supported for \"airplane_rotations\"";
+        return Err(SqlError::unsupported(message)
+            .with_detail("All that can be written of its rows is their key.")
+            .with_hint("Use ON CONFLICT DO NOTHING."));
+    }
+    refuse_repeated_keys(target, &rows)?;
+    let (mut context, mut locked) = (context.clone(), Locked::new());
+    let mut changes = loop {
+        let changes = upserted_rows(access, target, &conflict.action, &rows, &context)?;
+        let again = locks_written(access)
+            && lock_written(access, changes.locks(), &mut locked, &context.snapshot, statement)
+                .await?;
+        if !again {
+            break changes;
+        }
+        context.snapshot = read_snapshot(access)?;
+    };
+    if names_legs(target, insert) {
+        changes.leg_ids = LegIdSource::FoundFree;
+    }
+    let decided = submit(access, target, &changes, statement, &context.parameters).await?;
+    warn_of_ground_times(access, target, &changes);
+    changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
+}
+
+/// What the rows of an INSERT become, where those that are there are updated.
+fn upserted_rows(
+    access: &mut Access,
+    target: Target,
+    action: &ConflictAction,
+    rows: &[Vec<Option<Datum>>],
+    context: &ExecContext,
+) -> Result<Changes> {
+    let ConflictAction::Update { assignments, defaulted, condition } = action else {
+        return Err(SqlError::internal("DO UPDATE has assignments"));
+    };
+    let time_zones = context.snapshot.time_zones()?;
+    let decided_legs = access.parts.decided_legs();
+    let mut changes = Changes::of(Vec::with_capacity(rows.len()), true);
+    for row in rows {
+        let inserted =
+            insert_changes(access, target, std::slice::from_ref(row), true)?.rows.remove(0);
+        let key = &inserted.change.row[0];
+        if let (Target::Legs, Datum::Uuid(id)) = (target, key)
+            && decided_legs.get(&LegId(*id)) == Some(&true)
+        {
+            return Err(changed_twice(target));
+        }
+        let Some(old) = find_row(access, target, key, context)? else {
+            changes.rows.push(inserted);
+            continue;
+        };
+        if access.parts.is_changed_already(|| row_key(target, &old)) {
+            return Err(changed_twice(target));
+        }
+        let both: Vec<Datum> = old.iter().chain(&inserted.change.row).cloned().collect();
+        if let Some(condition) = condition
+            && !matches!(evaluate(condition, &both, context)?, Datum::Bool(true))
+        {
+            if let (Some(reads), Some(first)) = (&context.reads, inserted.change.requests.first()) {
+                let version = read_version(target, &old, &context.snapshot)?;
+                reads.note([(first.id, version, Part::Itself)]);
+            }
+            continue;
+        }
+        let mut new = old.clone();
+        for (column, value) in assignments {
+            new[*column] = evaluate(value, &both, context)?;
+        }
+        follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
+        // A leg says itself what it was; the version is that of all legs beside it.
+        let is_versioned = access.transaction.block().is_none() && target != Target::Legs;
+        let version = read_version(target, &old, &context.snapshot)?;
+        let version = is_versioned.then_some(version);
+        if target == Target::Airplanes {
+            keep_flown(&old, &mut new, &context.snapshot)?;
+        }
+        let change = command::update(target, &old, &new, version)?;
+        changes.rows.push(ChangedRow { change, beside: Vec::new() });
+    }
+    Ok(changes)
+}
+
+/// The commands of rows that are to be inserted, and whether somebody will look at these rows.
+pub(super) fn insert_changes(
+    access: &Access,
+    target: Target,
+    rows: &[Vec<Option<Datum>>],
+    is_looked_at: bool,
+) -> Result<Changes> {
+    let config = &access.database.shared().config;
+    let now = config.clock.now_microseconds();
+    let mut new_id = || config.random.uuid_v7(now);
+    let mut changes = Changes::of(Vec::with_capacity(rows.len()), false);
+    for row in rows {
+        let change = command::insert(target, row, is_looked_at, &mut new_id)?;
+        changes.rows.push(ChangedRow { change, beside: Vec::new() });
+    }
+    Ok(changes)
+}
+
+/// Rejects the legs whose ids exist or occur earlier in the statement, or with `skips` leaves them out. Concurrent writes are
+/// checked later ([`crate::leg_ids`]).
+fn drop_known_ids(access: &mut Access, changes: &mut Changes, skips: bool) -> Result<()> {
+    let snapshot = newest_snapshot(access)?;
+    let mut kept = Vec::with_capacity(changes.rows.len());
+    let reads = access.transaction.block().and_then(Block::reads);
+    let mut is_present = access.parts.decided_legs();
+    for row in changes.rows.drain(..) {
+        let Datum::Uuid(id) = row.change.row[legs::ID] else {
+            return Err(SqlError::internal("an inserted leg has no id"));
+        };
+        let id = LegId(id);
+        let in_statement = is_present.insert(id, true);
+        let stored = if in_statement.is_none() { snapshot.leg(id)? } else { None };
+        if !in_statement.unwrap_or(stored.is_some()) {
+            kept.push(row);
+        } else if !skips {
+            return Err(sqlstate::refused(&Refusal::LegExists(id)));
+        } else if let (Some(reads), Some(stored)) = (&reads, stored) {
+            let holder = stored.owner.aggregate();
+            reads.note([(holder, snapshot.version(&holder)?, Part::Leg(id))]);
+        }
+    }
+    changes.rows = kept;
+    Ok(())
+}
+
+/// Leaves out rows whose key is there already. They would be refused, and a refusal ends the write that holds what other
+/// parts of the statement are about.
+fn drop_known_keys(
+    access: &Access,
+    target: Target,
+    changes: &mut Changes,
+    context: &ExecContext,
+) -> Result<()> {
+    if target == Target::Legs {
+        return Ok(());
+    }
+    let mut kept = Vec::with_capacity(changes.rows.len());
+    for row in changes.rows.drain(..) {
+        if find_row(access, target, &row.change.row[0], context)?.is_none() {
+            kept.push(row);
+        }
+    }
+    changes.rows = kept;
+    Ok(())
+}
+
+/// Sends the rows of an INSERT; with ON CONFLICT DO NOTHING those whose key is there are left out.
+pub(super) async fn submit_inserts(
+    access: &mut Access,
+    target: Target,
+    changes: &mut Changes,
+    skips: bool,
+    statement: &running::Statement,
+    parameters: &Arc<[Datum]>,
+) -> Result<Decided> {
+    loop {
+        match submit_undecided(access, changes, statement).await {
+            Ok(decided) => return Ok(decided),
+            Err(Undecided::Write(WriteError::Refused {
+                request,
+                refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
+            })) if skips => {
+                let row = changes.row_of(request);
+                changes.rows.remove(row);
+                if changes.leg_ids.needs_check() {
+                    // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
+                    drop_known_ids(access, changes, skips)?;
+                }
+                access.visibility.note_heard_of_others();
+            }
+            Err(error) => {
+                return Err(not_written(access, error, changes, target, statement, parameters));
+            }
+        }
+    }
+}
+
+/// Whether the client says which ids the legs have: no aggregate can see whether one is taken.
+fn names_legs(target: Target, insert: &Insert) -> bool {
+    target == Target::Legs && insert.columns.contains(&legs::ID)
+}

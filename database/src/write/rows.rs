@@ -1,0 +1,363 @@
+//! The rows of a statement that writes, as commands, and what their refusals mean for them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{AggregateId, LegId, Refusal, RotationId, Schedule};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::{Batch, Evaluator, ExecContext, Part, Reads, evaluate};
+use rotabase_queries::plan::Expr;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::relation;
+use rotabase_queries::sql::{Insert, Returning};
+use rotabase_queries::tables::command::{CommandRequest, RowChange, Target};
+use rotabase_queries::tables::order::{Place, arrange};
+use rotabase_queries::tables::{fill_in_offsets, leaves_out_offsets};
+use rotabase_queries::types::Datum;
+use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
+
+use crate::leg_ids::LegIdSource;
+use crate::session::access::Access;
+use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::undecided::Undecided;
+use crate::transaction::block::Block;
+
+/// The commands of a statement, row by row.
+#[derive(Debug)]
+pub(super) struct Changes {
+    pub(super) rows: Vec<ChangedRow>,
+    /// Whether they rest on rows that were read.
+    pub(super) computed: bool,
+    /// Where the ids of the legs that they insert come from.
+    pub(super) leg_ids: LegIdSource,
+    /// The order of their commands, where it is another one than that of the rows.
+    order: Option<Vec<Place>>,
+}
+
+/// A row that a statement changes, with what `RETURNING` may look at beside it.
+#[derive(Debug)]
+pub(super) struct ChangedRow {
+    pub(super) change: RowChange,
+    pub(super) beside: Vec<Datum>,
+}
+
+impl Changes {
+    /// Those of these rows.
+    pub(super) fn of(rows: Vec<ChangedRow>, computed: bool) -> Self {
+        Self { rows, computed, leg_ids: LegIdSource::Generated, order: None }
+    }
+
+    /// Puts the commands in an order in which legs can take each other's places: overlaps count at the statement's end.
+    pub(super) fn arrange(&mut self) {
+        let mut requests: Vec<_> =
+            self.rows.iter_mut().map(|row| &mut row.change.requests).collect();
+        self.order = arrange(&mut requests);
+        if self.order.is_some() {
+            // A leg that was taken out has one command more; the last one says where it is.
+            for row in &mut self.rows {
+                row.change.versioned_by = row.change.requests.len().saturating_sub(1);
+            }
+        }
+    }
+
+    /// All commands in order.
+    pub(super) fn requests(&self) -> Vec<Request<Schedule>> {
+        if let Some(order) = &self.order {
+            let at = |(row, at): &Place| request(&self.rows[*row].change.requests[*at]);
+            return order.iter().map(at).collect();
+        }
+        let requests = self.rows.iter().map(|row| row.change.requests.len()).sum();
+        let mut all = Vec::with_capacity(requests);
+        all.extend(self.rows.iter().flat_map(|row| &row.change.requests).map(request));
+        all
+    }
+
+    /// For each row the place among all commands of the one that gives it its version.
+    fn versioned_by(&self) -> Vec<usize> {
+        let mut first = 0;
+        let in_rows = self.rows.iter().map(|ChangedRow { change, .. }| {
+            let place = first + change.versioned_by;
+            first += change.requests.len();
+            place
+        });
+        let mut places: Vec<usize> = in_rows.collect();
+        for (place, (row, at)) in self.order.iter().flatten().enumerate() {
+            if *at == self.rows[*row].change.versioned_by {
+                places[*row] = place;
+            }
+        }
+        places
+    }
+
+    /// What the statement gives: the command tag, and the rows of RETURNING.
+    pub(super) fn into_execution(
+        self,
+        target: Target,
+        command: &str,
+        decided: &Decided,
+        returning: Option<&Returning>,
+        context: &ExecContext,
+    ) -> Result<Execution> {
+        let tag = [command, " ", &self.rows.len().to_string()].concat();
+        let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
+        let evaluator = Evaluator::with_ctes(&returning.expressions, &returning.ctes, context)?;
+        let width = returning.columns.len();
+        let mut batch =
+            Batch { width, rows: 0, values: Vec::with_capacity(self.rows.len() * width) };
+        let versioned_by = self.versioned_by();
+        for (ChangedRow { change, beside }, place) in self.rows.into_iter().zip(versioned_by) {
+            let mut row = change.row;
+            let version = decided.versions.get(place).copied().unwrap_or_default();
+            if let Some(column) = target.version_column() {
+                row[column] = Datum::Int8(version.to_i64());
+            }
+            row.extend(beside);
+            evaluator.evaluate(&row, &mut batch.values)?;
+            batch.rows += 1;
+        }
+        Ok(Execution::Rows(Rows::complete(
+            Arc::clone(&returning.columns),
+            RowsTag::Fixed(tag),
+            batch,
+        )))
+    }
+
+    /// The row that a command belongs to.
+    pub(super) fn row_of(&self, request: usize) -> usize {
+        if let Some(order) = &self.order {
+            return order.get(request).map_or(0, |(row, _)| *row);
+        }
+        let mut first = 0;
+        for (row, changed) in self.rows.iter().enumerate() {
+            first += changed.change.requests.len();
+            if request < first {
+                return row;
+            }
+        }
+        self.rows.len().saturating_sub(1)
+    }
+
+    /// What they are about.
+    pub(super) fn subjects(&self) -> Vec<Subject<Schedule>> {
+        let commands = self.rows.iter().flat_map(|row| &row.change.requests);
+        commands.map(|it| (it.id, Schedule::changed_part(&it.command))).collect()
+    }
+
+    /// The rows that they change.
+    pub(super) fn locks(&self) -> Vec<RowLock<Schedule>> {
+        let lock =
+            |(id, part): Subject<Schedule>| Some(RowLock { row: (id, part?), shared: false });
+        self.subjects().into_iter().filter_map(lock).collect()
+    }
+
+    /// Whether they were not decided only because others were faster, or are about to be.
+    pub(super) fn are_late(&self, error: &Undecided) -> bool {
+        match error {
+            Undecided::Write(WriteError::Conflict) => true,
+            Undecided::Write(WriteError::VersionMismatch { .. }) => self.computed,
+            Undecided::Write(WriteError::Refused { request, refusal }) => {
+                self.computed && self.is_stale(*request, refusal)
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether a refusal only says that what was read has changed meanwhile: then the row is read again, and if
+    /// it is gone, it is no row of the statement.
+    fn is_stale(&self, request: usize, refusal: &Refusal) -> bool {
+        match refusal {
+            Refusal::LegMissing(_)
+            | Refusal::LegChanged(_)
+            | Refusal::RotationHasLegs(_)
+            | Refusal::AlreadyExists(_)
+            | Refusal::LegExists(_) => true,
+            // The row's own aggregate is gone, not one that the row refers to.
+            Refusal::Missing(id) => {
+                let row = self.row_of(request);
+                self.rows
+                    .get(row)
+                    .and_then(|row| row.change.requests.first())
+                    .is_some_and(|first| first.id == *id)
+            }
+            _ => false,
+        }
+    }
+}
+
+/// A command as the write path takes it.
+fn request(request: &CommandRequest) -> Request<Schedule> {
+    Request::new(request.id, request.command.clone()).expecting(request.expected_version)
+}
+
+/// The version that a statement's WHERE asks for.
+#[derive(Clone, Copy)]
+pub(super) enum Wanted {
+    Any,
+    Version(Version),
+    /// A version that no aggregate has.
+    Never,
+}
+
+/// Evaluates it.
+pub(super) fn wanted_version(expression: Option<&Expr>, context: &ExecContext) -> Result<Wanted> {
+    let Some(expression) = expression else { return Ok(Wanted::Any) };
+    let value = match evaluate(expression, &[], context)? {
+        Datum::Int8(value) => Some(value),
+        Datum::Int4(value) => Some(i64::from(value)),
+        Datum::Int2(value) => Some(i64::from(value)),
+        _ => None,
+    };
+    Ok(value
+        .and_then(|value| u64::try_from(value).ok())
+        .map_or(Wanted::Never, |it| Wanted::Version(Version(it))))
+}
+
+/// The version at which a row was read: its own column or, where it has none, that of its airplane.
+pub(super) fn read_version(target: Target, row: &[Datum], snapshot: &Snapshot) -> Result<Version> {
+    match (target.version_column().and_then(|column| row.get(column)), row.first()) {
+        (Some(Datum::Int8(version)), _) => Ok(Version(u64::try_from(*version).unwrap_or_default())),
+        (None, Some(Datum::Text(registration))) => match registration.parse() {
+            Ok(registration) => Ok(snapshot.version(&AggregateId::Airplane(registration))?),
+            Err(_) => Ok(Version::default()),
+        },
+        _ => Ok(Version::default()),
+    }
+}
+
+/// What tells a row of a table from others.
+pub(super) fn row_key(target: Target, row: &[Datum]) -> (&'static str, String) {
+    let key = row[..target.key_columns()].iter().map(|key| match key {
+        Datum::Uuid(id) => id.to_string(),
+        Datum::Text(key) => key.to_string(),
+        _ => String::new(),
+    });
+    (target.table(), key.collect::<Vec<_>>().join(" "))
+}
+
+/// Whether the UTC offsets of an INSERT's rows may follow from time zones.
+pub(super) fn needs_time_zones(target: Target, insert: &Insert) -> bool {
+    leaves_out_offsets(target, &insert.columns)
+        || (target == Target::Legs && !insert.defaulted.is_empty())
+}
+
+/// The rows of an INSERT, each with the values that the statement gives it, and the UTC offsets that follow from time
+/// zones.
+pub(super) fn insert_rows(
+    target: Target,
+    insert: &Insert,
+    values: Vec<Vec<Datum>>,
+    snapshot: &Snapshot,
+) -> Result<Vec<Vec<Option<Datum>>>> {
+    let rows = values.into_iter().map(|values| insert_row(target, &insert.columns, values));
+    let mut rows = rows.collect::<Result<Vec<_>>>()?;
+    for (row, column) in &insert.defaulted {
+        if let Some(row) = rows.get_mut(*row) {
+            row[*column] = None;
+        }
+    }
+    if needs_time_zones(target, insert) {
+        let time_zones = snapshot.time_zones()?;
+        for row in &mut rows {
+            fill_in_offsets(target, row, &time_zones)?;
+        }
+    }
+    Ok(rows)
+}
+
+/// A row of values in the order of the statement's columns, spread over the table's.
+fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<Vec<Option<Datum>>> {
+    let mut row = vec![None; target.columns().len()];
+    for (column, value) in columns.iter().zip(values) {
+        if !target.insertable(*column) {
+            if target.begins_with(*column, &value) {
+                continue;
+            }
+            let name = target.columns()[*column];
+            return Err(SqlError::new(
+                SqlState("428C9"),
+                format!("cannot insert a non-DEFAULT value into column \"{name}\""),
+            )
+            .with_detail(format!("Column \"{name}\" is a generated column.")));
+        }
+        row[*column] = Some(value);
+    }
+    Ok(row)
+}
+
+/// 21000: a statement cannot change a row twice.
+pub(super) fn refuse_repeated_keys(target: Target, rows: &[Vec<Option<Datum>>]) -> Result<()> {
+    let mut keys = BTreeSet::new();
+    for row in rows {
+        let key = match &row[0] {
+            Some(Datum::Text(key)) => key.to_ascii_uppercase(),
+            Some(Datum::Uuid(id)) => id.to_string(),
+            _ => continue,
+        };
+        if !keys.insert(key) {
+            return Err(changed_twice(target));
+        }
+    }
+    Ok(())
+}
+
+/// What the client is told of a row that an INSERT would change after it was changed.
+pub(super) fn changed_twice(target: Target) -> SqlError {
+    let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
+    SqlError::new(SqlState::CARDINALITY_VIOLATION, message).with_hint(format!(
+        "No two rows of one statement can have the same key of \"{}\".",
+        target.table()
+    ))
+}
+
+/// A row of a table by its key.
+pub(super) fn find_row(
+    access: &Access,
+    target: Target,
+    key: &Datum,
+    context: &ExecContext,
+) -> Result<Option<Vec<Datum>>> {
+    let table = access.database.shared().relation(target.table())?;
+    let columns: Vec<usize> = (0..target.columns().len()).collect();
+    let by_key = relation::Access::Index {
+        index: 0,
+        prefix: vec![key.clone()],
+        lower: relation::Bound::Open,
+        upper: relation::Bound::Open,
+        backward: false,
+    };
+    let mut row = Vec::new();
+    table.scan(context, &by_key, &columns)?.next(1, &mut row)?;
+    if row.is_empty() {
+        return Ok(None);
+    }
+    if let Some(reads) = access.transaction.block().and_then(Block::serializable_reads) {
+        note_found(&reads, target, key, &context.snapshot)?;
+    }
+    Ok(Some(row))
+}
+
+/// Records a row that `ON CONFLICT` has found. If the row stays unchanged, no command protects that read.
+fn note_found(reads: &Reads, target: Target, key: &Datum, snapshot: &Snapshot) -> Result<()> {
+    let itself = |id: AggregateId| (id, Part::Itself);
+    let read = match (target, key) {
+        (Target::Airports, Datum::Text(code)) => {
+            code.parse().ok().map(AggregateId::Airport).map(itself)
+        }
+        (Target::Airplanes, Datum::Text(it)) => {
+            it.parse().ok().map(AggregateId::Airplane).map(itself)
+        }
+        (Target::Rotations, Datum::Uuid(id)) => {
+            Some(itself(AggregateId::Rotation(RotationId(*id))))
+        }
+        (Target::Legs, Datum::Uuid(id)) => {
+            snapshot.leg(LegId(*id))?.map(|row| (row.owner.aggregate(), Part::Leg(row.leg.id)))
+        }
+        _ => None,
+    };
+    if let Some((id, part)) = read {
+        reads.note([(id, snapshot.version(&id)?, part)]);
+    }
+    Ok(())
+}

@@ -1,0 +1,158 @@
+//! Commands on their way to the shards: decided and stored at once, or kept until their transaction commits.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::tables::command::Target;
+use rotabase_queries::types::Datum;
+use rotabase_raft::{Decided, Request, WriteError};
+
+use super::parts::Late;
+use super::rows::Changes;
+use crate::copy::ground_times_given;
+use crate::leg_ids::{self, LegIdSource};
+use crate::read::blocking;
+use crate::session::access::Access;
+use crate::session::running;
+use crate::session::undecided::Undecided;
+use crate::sqlstate;
+use crate::transaction::block::Block;
+
+/// The commands of a block's statement that are decided on the connection's own task.
+const DECIDED_HERE_MAX: usize = 64;
+
+/// Sends the rows of a statement.
+pub(super) async fn submit(
+    access: &mut Access,
+    target: Target,
+    changes: &Changes,
+    statement: &running::Statement,
+    parameters: &Arc<[Datum]>,
+) -> Result<Decided> {
+    match submit_undecided(access, changes, statement).await {
+        Ok(decided) => Ok(decided),
+        Err(error) => Err(not_written(access, error, changes, target, statement, parameters)),
+    }
+}
+
+/// What the client is told of rows that were not written. If that is because others were faster, it is noted: then the
+/// statement is computed again.
+pub(super) fn not_written(
+    access: &mut Access,
+    error: Undecided,
+    changes: &Changes,
+    target: Target,
+    statement: &running::Statement,
+    parameters: &Arc<[Datum]>,
+) -> SqlError {
+    if access.transaction.block().is_none() && changes.are_late(&error) {
+        return too_late(access, changes, parameters);
+    }
+    row_error(error, target, statement)
+}
+
+/// Notes that a statement has to be computed again; what the client would be told otherwise.
+pub(super) fn too_late(
+    access: &mut Access,
+    changes: &Changes,
+    parameters: &Arc<[Datum]>,
+) -> SqlError {
+    let parameters = Arc::clone(parameters);
+    access.parts.note_late(Late { subjects: changes.subjects(), parameters });
+    sqlstate::conflict()
+}
+
+/// Sends the commands of a statement's rows, and leaves it to the caller what becomes of those that were refused.
+pub(super) async fn submit_undecided(
+    access: &mut Access,
+    changes: &Changes,
+    statement: &running::Statement,
+) -> Result<Decided, Undecided> {
+    let requests = changes.requests();
+    if requests.is_empty() {
+        return Ok(Decided::default());
+    }
+    send(access, requests, statement.timeout(), changes.computed, changes.leg_ids).await
+}
+
+/// Decides and stores commands, or keeps them for the block's end. `computed` says that they rest on rows that were
+/// read.
+pub(crate) async fn send(
+    access: &mut Access,
+    requests: Vec<Request<Schedule>>,
+    timeout: Option<Duration>,
+    computed: bool,
+    leg_ids: LegIdSource,
+) -> Result<Decided, Undecided> {
+    access.look_for_time_zones(&requests)?;
+    let patience = running::patience(timeout);
+    if access.parts.are_open() {
+        let (metadata, node) = (access.metadata(), access.database.node());
+        access.parts.note_leg_ids(leg_ids);
+        let deciding = access.parts.decide(requests, node, metadata, patience.taken_up);
+        return Ok(Box::pin(deciding).await?);
+    }
+    let Some(mut block) = access.transaction.lend_block() else {
+        let (metadata, commands) = (access.metadata(), requests.len());
+        let node = access.database.node();
+        let outcome = if leg_ids.needs_check() {
+            let store = (node, &**access.database.projections());
+            Box::pin(leg_ids::execute(store, requests, metadata, patience, computed)).await?
+        } else if computed {
+            node.execute_computed(requests, metadata, patience).await?
+        } else {
+            node.execute(requests, metadata, patience).await?
+        };
+        access.note_stored(&outcome);
+        access.visibility.note_commands(commands);
+        return Ok(Decided { versions: outcome.versions, emitted: outcome.emitted });
+    };
+    block.note_leg_ids(leg_ids);
+    if requests.len() <= DECIDED_HERE_MAX {
+        let decided = look_at_schedule(access, &mut block).and_then(|()| block.decide(&requests));
+        access.transaction.put_back(block);
+        return decided;
+    }
+    let prepared = look_at_schedule(access, &mut block);
+    let deciding = blocking(move || {
+        let decided = prepared.and_then(|()| block.decide(&requests));
+        Ok((block, decided))
+    });
+    let (block, decided) = deciding.await?;
+    access.transaction.put_back(block);
+    decided
+}
+
+/// Has a block look at the schedule that has not done so yet.
+fn look_at_schedule(access: &Access, block: &mut Block) -> Result<(), Undecided> {
+    if !block.has_view() {
+        block.advance(&access.database.shared().projections.snapshot())?;
+    }
+    Ok(())
+}
+
+/// What the client is told when rows of a table were refused.
+pub(super) fn row_error(
+    error: Undecided,
+    target: Target,
+    statement: &running::Statement,
+) -> SqlError {
+    match error {
+        Undecided::Write(WriteError::Refused { refusal, .. }) => {
+            sqlstate::refused_row(&refusal, target.table())
+        }
+        error => error.into_sql_error(statement),
+    }
+}
+
+/// Tells of minimum ground times that are likely to be misreadings.
+pub(super) fn warn_of_ground_times(access: &mut Access, target: Target, changes: &Changes) {
+    if matches!(target, Target::Airports | Target::Airplanes) {
+        let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
+        if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {
+            access.notices.add(notice.severity, notice.error);
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Statements of several writing parts: a `WITH` that changes data, and what comes behind it.
+//!
+//! The parts are decided one after the other into one write that is open until the last has given its rows; only then
+//! is it committed, so that an error in any part leaves no trace. All parts read what was there before any of them; what
+//! a part returns is handed to the later ones as rows. A single statement whose `RETURNING` may fail goes the same way.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::plan::{Expr, OutputColumn, Plan, PlanNode};
+use rotabase_queries::sql::{Bound, Returning, WritingWith};
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::Datum;
+
+use super::cascade::cascade_in_transaction;
+use super::change::update_or_delete;
+use super::insert::insert;
+use crate::read::{query, read_snapshot, wait_until_current};
+use crate::session::access::Access;
+use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::bind::plan_part;
+use crate::session::bound::BoundStatement;
+use crate::session::running;
+use crate::transaction::block::Block;
+
+/// A common table expression whose rows are known.
+type Known = (usize, Arc<Plan>);
+
+/// Whether a statement outside a transaction has work left between deciding its commands and committing them.
+pub(crate) fn needs_open_write(bound: &Bound) -> bool {
+    match bound {
+        Bound::With(_) => true,
+        // It has to look for assignments that its snapshot did not show.
+        Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
+        _ => returns_computed(bound),
+    }
+}
+
+/// Whether the rows that a statement returns are computed, so that they may fail after it has been decided.
+fn returns_computed(bound: &Bound) -> bool {
+    let plain = |expr: &Expr| matches!(expr, Expr::Column(..) | Expr::Literal(..));
+    returning(bound).is_some_and(|returning| !returning.expressions.iter().all(plain))
+}
+
+fn returning(bound: &Bound) -> Option<&Returning> {
+    match bound {
+        Bound::Insert(insert) => insert.returning.as_ref(),
+        Bound::Update(update) => update.returning.as_ref(),
+        Bound::Delete(delete) => delete.returning.as_ref(),
+        _ => None,
+    }
+}
+
+/// Carries out a statement that changes data, in one part or several.
+pub(crate) async fn run_all_parts(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    parameters: &[Datum],
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let Bound::With(with) = &bound.bound else {
+        return run_part(access, bound, parameters.to_vec(), statement).await;
+    };
+    wait_until_current(access, statement).await?;
+    let snapshot = read_snapshot(access)?;
+    access.parts.begin(snapshot);
+    let events = access.transaction.block().map_or(0, Block::events);
+    let execution = run_parts(access, with, bound, parameters, statement).await;
+    access.parts.end();
+    let execution = execution?;
+    cascade_in_transaction(access, events)?;
+    Ok(execution)
+}
+
+async fn run_parts(
+    access: &mut Access,
+    with: &WritingWith,
+    bound: &Arc<BoundStatement>,
+    parameters: &[Datum],
+    statement: &running::Statement,
+) -> Result<Execution> {
+    let mut known: Vec<Known> = Vec::with_capacity(with.writes.len());
+    for write in &with.writes {
+        let part = plan_part(bound, statement, with_known_rows(&write.statement, &known)).await?;
+        let execution = run_part(access, &part, parameters.to_vec(), statement).await?;
+        if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
+            known.push((write.number, Arc::new(rows_of(rows, &columns).await?)));
+        }
+    }
+    let body = plan_part(bound, statement, with_known_rows(&with.body, &known)).await?;
+    let execution = run_part(access, &body, parameters.to_vec(), statement).await?;
+    let Execution::Rows(mut rows) = execution else { return Ok(execution) };
+    // Nothing is committed before the last row is there.
+    let mut all = rotabase_queries::exec::Batch {
+        width: rows.columns.len(),
+        ..rotabase_queries::exec::Batch::default()
+    };
+    while let Some(batch) = rows.next_batch().await? {
+        all.rows += batch.rows;
+        all.values.extend(batch.values);
+    }
+    let tag = match &rows.tag {
+        RowsTag::Counted(word) => RowsTag::Counted(word),
+        RowsTag::Fixed(tag) => RowsTag::Fixed(tag.clone()),
+    };
+    Ok(Execution::Rows(Rows::complete(Arc::clone(&rows.columns), tag, all)))
+}
+
+async fn run_part(
+    access: &mut Access,
+    bound: &Arc<BoundStatement>,
+    parameters: Vec<Datum>,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    match &bound.bound {
+        Bound::Query(_) => query(access, bound, statement.begin_part(), parameters).await,
+        Bound::Insert(of_part) => insert(access, of_part, bound, statement, parameters).await,
+        Bound::Update(_) | Bound::Delete(_) => {
+            update_or_delete(access, bound, statement, parameters).await
+        }
+        _ => Err(SqlError::internal("a part of a WITH reads or changes data")),
+    }
+}
+
+/// A part of a statement, with the rows of the parts before it in sight.
+fn with_known_rows(part: &Bound, known: &[Known]) -> Bound {
+    let mut part = part.clone();
+    if let Some(source) = source_mut(&mut part)
+        && !known.is_empty()
+    {
+        let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
+        let body = Box::new(std::mem::replace(source, empty));
+        let columns = Arc::clone(&body.columns);
+        *source = Plan { node: PlanNode::With { ctes: known.to_vec(), body }, columns };
+    }
+    if let Some(returning) = returning_mut(&mut part) {
+        returning.ctes.splice(0..0, known.iter().cloned());
+    }
+    part
+}
+
+fn source_mut(bound: &mut Bound) -> Option<&mut Plan> {
+    match bound {
+        Bound::Query(query) => Some(&mut query.plan),
+        Bound::Insert(insert) => Some(&mut insert.source),
+        Bound::Update(update) => Some(&mut update.source),
+        Bound::Delete(delete) => Some(&mut delete.source),
+        _ => None,
+    }
+}
+
+fn returning_mut(bound: &mut Bound) -> Option<&mut Returning> {
+    match bound {
+        Bound::Insert(insert) => insert.returning.as_mut(),
+        Bound::Update(update) => update.returning.as_mut(),
+        Bound::Delete(delete) => delete.returning.as_mut(),
+        _ => None,
+    }
+}
+
+/// A plan of rows that are there already.
+async fn rows_of(mut rows: Rows, columns: &Arc<[OutputColumn]>) -> Result<Plan> {
+    let mut values = Vec::new();
+    while let Some(batch) = rows.next_batch().await? {
+        for row in batch.iter() {
+            let literals = row.iter().zip(columns.iter());
+            values
+                .push(literals.map(|(it, column)| Expr::Literal(it.clone(), column.ty)).collect());
+        }
+    }
+    Ok(Plan { node: PlanNode::Values(values), columns: Arc::clone(columns) })
+}
