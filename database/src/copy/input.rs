@@ -64,19 +64,19 @@ struct Records {
 
 /// Reads a COPY's input.
 pub(crate) struct Converter {
-    pub(super) copy: CopyFrom,
-    pub(super) output: Output,
+    pub(crate) copy: CopyFrom,
+    pub(crate) output: Output,
     settings: Arc<Settings>,
     now: i64,
-    pub(super) snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     clock: Arc<dyn Clock>,
     random: Arc<dyn Random>,
     /// The statement's condition, ready to be evaluated, and the defaults that it may look at.
     filter: Option<(Evaluator, Vec<Datum>)>,
     /// What rows that are there already are read with, where they are no error.
-    pub(super) existing: Option<ExecContext>,
+    pub(crate) existing: Option<ExecContext>,
     /// Whether the cluster is ready for airplanes with several rotations, or what to say.
-    pub(super) several_rotations: Result<()>,
+    pub(crate) several_rotations: Result<()>,
     /// Dates that may be meant to begin with the day.
     dates: RefCell<Doubtful>,
     cancel: Cancel,
@@ -94,11 +94,11 @@ pub(crate) struct Output {
     /// Where the legs of the input depart and arrive.
     airports: Airports,
     /// Where the ids of the legs come from, in the commands that are sent from now on.
-    pub(super) leg_ids: LegIdSource,
+    pub(crate) leg_ids: LegIdSource,
 }
 
 impl Output {
-    pub(super) fn new(chunks: mpsc::Sender<Chunk>) -> Self {
+    pub(crate) fn new(chunks: mpsc::Sender<Chunk>) -> Self {
         Self {
             chunks,
             chunk: Chunk::default(),
@@ -111,7 +111,7 @@ impl Output {
     }
 
     /// Takes the commands of a plan, which are of no record; what the client is told of it.
-    pub(super) fn planned(mut self, snapshot: &Snapshot, plan: &Planning) -> Result<ReadRows> {
+    pub(crate) fn planned(mut self, snapshot: &Snapshot, plan: &Planning) -> Result<ReadRows> {
         plan(snapshot, &mut self)?;
         self.flush()?;
         Ok(ReadRows { rows: 0, notices: self.notices })
@@ -369,7 +369,7 @@ impl Converter {
     }
 
     /// Takes the commands of a record.
-    pub(super) fn send(
+    pub(crate) fn send(
         &mut self,
         line: u64,
         requests: impl IntoIterator<Item = Request<Schedule>>,
@@ -378,17 +378,17 @@ impl Converter {
     }
 
     /// Keeps what the client is told once all is stored.
-    pub(super) fn notice(&mut self, notice: Notice) {
+    pub(crate) fn notice(&mut self, notice: Notice) {
         self.output.notice(notice.severity, notice.error);
     }
 
     /// Keeps a fault of a record.
-    pub(super) fn fault(&mut self, error: SqlError, table: &str, line: u64) {
+    pub(crate) fn fault(&mut self, error: SqlError, table: &str, line: u64) {
         self.output.fault(located(error, table, line));
     }
 
     /// Reads a field as a value of a type.
-    pub(super) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
+    pub(crate) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
         if self.copy.options.format == CopyFormat::Binary {
             let read = |bytes| recode::read(ty, bytes, self.settings.encoding);
             return record.field(at).map_or(Ok(Datum::Null), read);
@@ -407,12 +407,12 @@ impl Converter {
     }
 
     /// Reads a text as a value of a type.
-    pub(super) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
+    pub(crate) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
         text::read(ty, value, &text::ReadContext { settings: &self.settings, now: self.now })
     }
 
     /// Whether the statement's condition, if it has one, is true of a row without what is to be made up for it.
-    pub(super) fn wants(&self, row: &[Option<Datum>]) -> Result<bool> {
+    pub(crate) fn wants(&self, row: &[Option<Datum>]) -> Result<bool> {
         let Some((predicate, defaults)) = &self.filter else { return Ok(true) };
         let whole: Vec<Datum> = row
             .iter()
@@ -425,7 +425,7 @@ impl Converter {
     }
 
     /// A new id of version 7.
-    pub(super) fn new_id(&self) -> uuid::Uuid {
+    pub(crate) fn new_id(&self) -> uuid::Uuid {
         self.random.uuid_v7(self.clock.now_microseconds())
     }
 }

@@ -123,7 +123,7 @@ impl CopySource for EncodedRows {
 }
 
 /// Writes rows in one of the formats.
-pub(super) struct Encoder {
+pub(crate) struct Encoder {
     options: CopyOptions,
     columns: Arc<[OutputColumn]>,
     settings: Arc<Settings>,
@@ -135,7 +135,7 @@ pub(super) struct Encoder {
 }
 
 impl Encoder {
-    pub(super) fn new(
+    pub(crate) fn new(
         options: CopyOptions,
         columns: Arc<[OutputColumn]>,
         settings: Arc<Settings>,
@@ -145,7 +145,7 @@ impl Encoder {
     }
 
     /// Writes the line of names, if there is to be one.
-    pub(super) fn header(&mut self, out: &mut CopyRows) -> Result<()> {
+    pub(crate) fn header(&mut self, out: &mut CopyRows) -> Result<()> {
         if self.options.format == CopyFormat::Binary || self.options.header == CopyHeader::None {
             return Ok(());
         }
@@ -161,7 +161,7 @@ impl Encoder {
         Ok(())
     }
 
-    pub(super) fn rows(&mut self, batch: &Batch, out: &mut CopyRows) -> Result<()> {
+    pub(crate) fn rows(&mut self, batch: &Batch, out: &mut CopyRows) -> Result<()> {
         let mut next = 0;
         while next < batch.rows {
             next = self.rows_from(batch, next, out)?;
