@@ -1,4 +1,4 @@
-//! How long a statement is put again of which nothing is stored, because a leadership has moved.
+//! Decides how long a statement is retried after leader changes that stored nothing of it.
 
 use std::time::Duration;
 
@@ -9,76 +9,87 @@ use super::{LEADER_PATIENCE, LEADER_RETRY};
 use crate::error::WriteError;
 use crate::node::Node;
 
-/// How long a statement is put again that gets nowhere although all shards have leaders.
-const IN_VAIN_MAX: Duration = Duration::from_secs(30);
+/// How long a statement is retried without progress while all shards have leaders.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often a statement begins anew after it had got on: whoever loses so many leaders would lose the next one, too.
-const BEGUN_ANEW_MAX: u32 = 32;
+/// How often a statement may restart after it made progress. A statement that outlasts so many leaders would outlast
+/// the next one too.
+const RESTARTS_MAX: u32 = 32;
 
-/// The patience of one statement. Only the time without leaders counts: as long as they are moved from one machine to the
-/// next, one of them takes the statement.
+/// Restarts within this interval count as one. While a leader transfers its leadership, it still decides commands but
+/// refuses to commit them, so one transfer causes a restart every [`LEADER_RETRY`].
+const RESTART_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The retry budget of one statement. [`LEADER_PATIENCE`] limits only the time in which a shard has no leader.
 #[derive(Debug)]
 pub struct Moves {
-    /// When there were leaders last, as far as the statement knows.
-    led: Instant,
-    /// When it was put first, or refused after it had got on.
-    refused: Instant,
-    /// Whether it got on since it was put last.
-    gets_on: bool,
-    begun_anew: u32,
-    again: bool,
+    /// The last time at which all shards were seen with a leader.
+    leaders_seen: Instant,
+    /// The start of the statement, or its last counted restart.
+    restarted: Instant,
+    /// Whether the current attempt has decided any commands.
+    has_progress: bool,
+    restarts: u32,
+    is_retry: bool,
 }
 
 impl Default for Moves {
     fn default() -> Self {
         let now = tokio::time::Instant::now();
-        Self { led: now, refused: now, gets_on: false, begun_anew: 0, again: false }
+        Self {
+            leaders_seen: now,
+            restarted: now,
+            has_progress: false,
+            restarts: 0,
+            is_retry: false,
+        }
     }
 }
 
 impl Moves {
-    /// Some of the statement was decided.
+    /// Records that the current attempt has decided some of its commands.
     pub fn get_on(&mut self) {
-        self.gets_on = true;
+        self.has_progress = true;
     }
 
-    /// Whether nothing was stored only because a leadership has moved.
+    /// Whether a leader change explains the error, so that a retry is safe and may succeed.
     pub fn explain<D: Domain>(&self, error: &WriteError<D>) -> bool {
-        error.is_passing(self.again)
+        error.is_passing(self.is_retry)
     }
 
-    /// Waits a moment; whether the statement is to be put again then.
+    /// Pauses before a retry. Returns `false` at once if the budget is spent.
     pub async fn wait<D: Domain>(&mut self, node: &Node<D>) -> bool {
         self.wait_until(node, tokio::time::Instant::now() + LEADER_PATIENCE).await
     }
 
-    /// The same for a statement that has to be taken up by then.
+    /// Like [`Self::wait`], but also returns `false` once `deadline` has passed.
     pub(crate) async fn wait_until<D: Domain>(
         &mut self,
         node: &Node<D>,
-        taken_up: Instant,
+        deadline: Instant,
     ) -> bool {
         let has_leaders = node.leaderless().next().is_none();
-        if !self.allow(has_leaders, taken_up) {
+        if !self.allow(has_leaders, deadline) {
             return false;
         }
         tokio::time::sleep(LEADER_RETRY).await;
         true
     }
 
-    /// Whether the statement is to be put again, which was refused now.
-    fn allow(&mut self, has_leaders: bool, taken_up: Instant) -> bool {
+    /// Records a failed attempt, and returns whether another one is allowed.
+    fn allow(&mut self, has_leaders: bool, deadline: Instant) -> bool {
         let now = tokio::time::Instant::now();
-        if std::mem::take(&mut self.gets_on) {
-            (self.led, self.refused) = (now, now);
-            self.begun_anew += 1;
+        let has_progress = std::mem::take(&mut self.has_progress);
+        if has_progress && now >= self.restarted + RESTART_INTERVAL {
+            self.restarted = now;
+            self.restarts += 1;
         }
-        if has_leaders {
-            self.led = now;
+        if has_leaders || has_progress {
+            self.leaders_seen = now;
         }
-        let until = (self.led + LEADER_PATIENCE).min(self.refused + IN_VAIN_MAX).min(taken_up);
-        self.again = self.begun_anew <= BEGUN_ANEW_MAX && now < until;
-        self.again
+        let until = (self.leaders_seen + LEADER_PATIENCE).min(self.restarted + STALL_TIMEOUT);
+        self.is_retry = self.restarts <= RESTARTS_MAX && now < until.min(deadline);
+        self.is_retry
     }
 }
 
@@ -91,29 +102,40 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn patience_counts_while_nobody_leads() {
+    async fn the_leader_timeout_runs_only_without_leaders() {
         let mut moves = Moves::default();
         tokio::time::sleep(2 * LEADER_PATIENCE).await;
-        assert!(moves.allow(true, far()), "somebody leads");
+        assert!(moves.allow(true, far()), "all shards have leaders");
         tokio::time::sleep(LEADER_PATIENCE / 2).await;
         assert!(moves.allow(false, far()));
         tokio::time::sleep(LEADER_PATIENCE / 2).await;
-        assert!(!moves.allow(false, far()), "nobody has led for too long");
-        tokio::time::sleep(IN_VAIN_MAX).await;
-        assert!(!moves.allow(true, far()), "it gets nowhere");
-        assert!(!moves.allow(true, tokio::time::Instant::now()), "it was to be taken up by now");
+        assert!(!moves.allow(false, far()), "a shard had no leader for too long");
+        tokio::time::sleep(STALL_TIMEOUT).await;
+        assert!(!moves.allow(true, far()), "the statement makes no progress");
+        assert!(!moves.allow(true, tokio::time::Instant::now()), "the deadline has passed");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_statement_that_gets_on_is_put_again_however_long_it_takes() {
+    async fn a_long_statement_restarts_a_limited_number_of_times() {
         let mut moves = Moves::default();
-        for _ in 0..BEGUN_ANEW_MAX {
+        for _ in 0..RESTARTS_MAX {
             moves.get_on();
-            moves.get_on();
-            tokio::time::sleep(2 * IN_VAIN_MAX).await;
+            tokio::time::sleep(2 * STALL_TIMEOUT).await;
             assert!(moves.allow(false, far()));
         }
         moves.get_on();
-        assert!(!moves.allow(true, far()), "it would lose the next leader, too");
+        tokio::time::sleep(2 * STALL_TIMEOUT).await;
+        assert!(!moves.allow(true, far()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_statement_outlasts_a_slow_leader_transfer() {
+        let mut moves = Moves::default();
+        let transferred = tokio::time::Instant::now() + LEADER_PATIENCE;
+        while tokio::time::Instant::now() < transferred {
+            moves.get_on();
+            assert!(moves.allow(true, far()));
+            tokio::time::sleep(LEADER_RETRY).await;
+        }
     }
 }
