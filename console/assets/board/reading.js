@@ -105,7 +105,9 @@ export class Reading {
         const { board } = this;
         const [from, to] = board.span;
         const [start, end] = this.#filtered;
-        if (board.filter.length && (from < start || to > end)) this.lines(false).catch(error => board.fail(error));
+        // Before the first request there is no filtered span that the view could have left.
+        const hasLeftSpan = this.#lines.asked > 0 && (from < start || to > end);
+        if (board.filter.length && hasLeftSpan) this.lines(false).catch(error => board.fail(error));
         board.fold();
         board.scene.arrangePool(false);
         board.sheet.heads.renew(null);
