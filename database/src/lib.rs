@@ -1,27 +1,44 @@
-//! Rotabase as a library: a database that is opened from its directory, and sessions that run SQL on it.
+//! Rotabase as an embeddable library: a database stored in a directory, and sessions that run SQL on it.
 //!
-//! [`Database::open`] is the way in. A program that links this crate gets what a server has, short of the server: the
-//! package `rotabase` adds the PostgreSQL protocol, HTTP and the command line, and re-exports all of this.
+//! Start with [`Database::open`]. The package `rotabase` adds the PostgreSQL protocol, HTTP and the command line, and
+//! re-exports this crate.
 //!
-//! # What is here
+//! # Public modules
 //!
-//! | module | what it does |
+//! | Module | Purpose |
 //! | --- | --- |
-//! | [`database`] | opens a directory and owns what its sessions share |
-//! | [`session`] | parses, binds and runs one client's statements |
-//! | [`ssim`] | reads and writes schedules in the format of IATA's SSIM, chapter 7 |
-//! | [`roles`], [`definitions`], [`scram`] | roles, grants and views, how they change, and what is stored of a password |
-//! | [`cluster`], [`replica`] | the directory of a cluster's member, and a copy of another node's logs that serves reads |
-//! | [`backup`] | copies of a database beside it, and what brings one back |
-//! | [`health`], [`metrics`] | whether the database can serve, and its numbers in Prometheus' format |
-//! | [`mod@env`] | the system's clock and randomness |
+//! | [`database`] | Opens a data directory and owns the state that sessions share |
+//! | [`session`] | Holds the state of one connection, and parses, binds and dispatches its statements |
+//! | [`ssim`] | Reads and writes IATA SSIM Chapter 7 files (a re-export of the crate in `engine/ssim`) |
+//! | [`roles`], [`definitions`], [`scram`] | Roles, grants and views, changes to them, and password verifiers |
+//! | [`cluster`], [`replica`] | The data directory of a cluster member, and read replicas |
+//! | [`backup`] | Backup, archiving and restore |
+//! | [`health`], [`metrics`] | Health checks and Prometheus metrics |
+//! | [`mod@env`] | The system clock and random number generator |
 //!
-//! # What this crate must never know
+//! # Private modules
 //!
-//! How clients connect: it has no socket for them, no message of theirs, no configuration file and no command line. Nor
-//! does it decide anything about a schedule: rules are the engine's, reading is the queries crate's.
+//! A session passes each bound statement to the module for its kind.
+//!
+//! | Module | Purpose |
+//! | --- | --- |
+//! | `read` | Queries, cursors, snapshots and row locks |
+//! | `write` | INSERT, UPDATE, DELETE and TRUNCATE |
+//! | `transaction` | Open transactions, conflict detection and COMMIT |
+//! | `copy` | COPY FROM and COPY TO in all formats |
+//! | `ssim_merge` | The three-way merge of an SSIM file into the schedule |
+//! | `procedures` | CALL of the planning procedures and of undo |
+//! | `utility` | SET, SHOW, role management and other utility statements |
+//! | `subscriptions` | The event stream and the replication stream |
+//! | `node` | Node-wide state: advisory locks, notification channels, the session registry and the plan cache |
+//!
+//! # Boundaries
+//!
+//! Client sockets, protocol messages, configuration files and the command line belong to the server. The engine's
+//! aggregates validate commands, and the queries crate plans and executes SQL. This crate connects the two, and decides
+//! which commands a statement or an SSIM import produces.
 
-// A statement's future holds those of everything that it may have to wait for.
+// A statement's future nests the futures of everything that it awaits, which exceeds the default limit.
 #![recursion_limit = "256"]
 
 pub mod backup;

@@ -1,8 +1,9 @@
-//! What the sessions of a node were told is stored: every one of them has to see it.
+//! Tracks the writes that this node has acknowledged, so that later reads in any of its sessions see them.
 //!
-//! Mostly it is known up to where in the logs that reaches. Who is told that a key is taken, or that another session was
-//! faster, hears of something that may stand anywhere, and so did those who were told something before the node was
-//! started among others: then whoever reads next asks the leaders.
+//! The log positions of an acknowledged write are usually known. There are two exceptions. An error such as a duplicate
+//! key or a serialization failure reveals another session's write at an unknown position. A restarted cluster node also
+//! does not know what it acknowledged before the restart. In both cases the next read requests the commit positions
+//! from the shard leaders.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -10,46 +11,49 @@ use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Projections;
 
-/// What sessions were acknowledged.
+/// The log positions that cover all writes acknowledged by this node.
 #[derive(Debug)]
 pub(crate) struct Acknowledged {
     positions: SharedPositions,
-    /// How often somebody has heard of what others have stored.
+    /// The number of times that a session has learned of a write at an unknown position.
     heard: AtomicU64,
-    /// How much of that the positions cover.
+    /// The value of `heard` that `positions` is known to cover.
     found: AtomicU64,
 }
 
 impl Acknowledged {
-    /// Covers `before`; unless that is `all` that was told before the start, the leaders are asked for the rest.
+    /// Starts at the positions `before`. `all` specifies whether they cover every write acknowledged before the node
+    /// started. If not, the first read queries the leaders.
     pub(crate) fn new(shards: u16, before: &Positions, all: bool) -> Self {
         let positions = SharedPositions::start(shards);
         positions.merge(before);
         Self { positions, heard: AtomicU64::new(u64::from(!all)), found: AtomicU64::new(0) }
     }
 
-    /// A session is about to be told that everything up to there is stored.
+    /// Records that a write up to `positions` is about to be acknowledged.
     pub(crate) fn note(&self, positions: &Positions) {
         self.positions.merge(positions);
     }
 
-    /// A session is about to be told of something that others have stored.
+    /// Records that a session is about to learn of another session's write at an unknown position.
     pub(crate) fn note_others(&self) {
         self.heard.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Up to where it reaches, as far as that is known.
+    /// Returns the known positions, without querying the leaders.
     pub(crate) fn positions(&self) -> Positions {
         self.positions.get()
     }
 
-    /// Whether the projections show all of it, or do once they have folded what is missing. Cheap.
+    /// Returns whether the projections include all acknowledged writes, after applying any pending events. This check
+    /// is cheap.
     pub(crate) fn is_shown(&self, projections: &Projections) -> bool {
         self.found.load(Ordering::Acquire) >= self.heard.load(Ordering::Acquire)
             && projections.catch_up_with(&self.positions)
     }
 
-    /// Up to where all of it reaches; `barrier` asks the leaders, if that has to be.
+    /// Returns positions that cover all acknowledged writes. Awaits `barrier`, which queries the leaders, only if some
+    /// write has an unknown position.
     pub(crate) async fn all(
         &self,
         barrier: impl Future<Output = Result<Positions>>,
@@ -88,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn leaders_are_asked_for_what_was_only_heard_of() {
+    fn leaders_are_queried_only_for_writes_at_unknown_positions() {
         let acknowledged = Acknowledged::new(2, &at(3), true);
         assert_eq!(asked(&acknowledged, Ok(at(9))), (false, Ok(at(3))));
         acknowledged.note(&at(4));
@@ -100,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_before_the_start_is_asked_for_once() {
+    fn leaders_are_queried_once_after_a_restart() {
         let acknowledged = Acknowledged::new(2, &at(3), false);
         assert_eq!(asked(&acknowledged, Ok(at(5))), (true, Ok(at(5))));
         assert_eq!(asked(&acknowledged, Ok(at(6))), (false, Ok(at(5))));

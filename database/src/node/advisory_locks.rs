@@ -1,7 +1,7 @@
-//! The advisory locks of a node: who holds which, and who waits.
+//! The advisory lock table of a node, with deadlock detection.
 //!
-//! They are between the sessions of one node, as in PostgreSQL between those of one server, and end with their
-//! session or their transaction. Nothing of them is stored.
+//! Locks apply among the sessions of one node, as they do within one PostgreSQL server. They exist only in memory, and
+//! are released at the end of their session or transaction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,19 +13,19 @@ use rotabase_queries::catalog::{AdvisoryKey, AdvisoryLock, AdvisoryRow};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
 
-/// The most locks that all sessions may hold together.
+/// The maximum number of locks that all sessions together may hold.
 const LOCKS_MAX: usize = 100_000;
 
-/// How often a session that waits looks whether it has been cancelled.
+/// The interval at which a waiting session checks for cancellation.
 const WAIT_SLICE: Duration = Duration::from_millis(20);
 
 /// All advisory locks of a node.
 #[derive(Debug, Default)]
 pub(crate) struct AdvisoryLocks {
     state: Mutex<Locks>,
-    /// A lock was given back.
+    /// Signalled when a lock is released.
     released: Condvar,
-    /// How many are held until the end of a transaction.
+    /// The number of transaction-level acquisitions. While it is zero, ending a transaction skips the mutex.
     of_transactions: AtomicUsize,
 }
 
@@ -36,7 +36,7 @@ struct Locks {
     count: usize,
 }
 
-/// That a session holds a lock, how and how often.
+/// One session's hold on a lock: its mode, its scope and the number of times it was acquired.
 #[derive(Clone, Copy, Debug)]
 struct Hold {
     pid: i32,
@@ -45,7 +45,7 @@ struct Hold {
     times: usize,
 }
 
-/// Gives a session's locks back when it ends.
+/// A guard that releases a session's locks when it is dropped.
 #[derive(Debug)]
 pub(crate) struct SessionLocks {
     locks: Arc<AdvisoryLocks>,
@@ -53,7 +53,7 @@ pub(crate) struct SessionLocks {
 }
 
 impl Locks {
-    /// The other sessions that hold what stands in the way.
+    /// Returns the process ids of other sessions that hold `key` in a conflicting mode.
     fn blockers(&self, pid: i32, key: AdvisoryKey, shared: bool) -> impl Iterator<Item = i32> {
         let holds = self.held.get(&key).into_iter().flatten();
         holds.filter(move |hold| hold.pid != pid && !(shared && hold.shared)).map(|hold| hold.pid)
@@ -82,7 +82,7 @@ impl Locks {
         Ok(true)
     }
 
-    /// Whether a session waits for itself, through others.
+    /// Returns whether the session is part of a cycle in the wait-for graph.
     fn is_deadlocked(&self, pid: i32) -> bool {
         let mut seen = BTreeSet::new();
         let mut next = vec![pid];
@@ -100,7 +100,7 @@ impl Locks {
         false
     }
 
-    /// Drops a session's holds; how many there were.
+    /// Removes the holds that match `drop` and returns their number.
     fn drop_holds(&mut self, drop: impl Fn(&Hold) -> bool) -> usize {
         let mut dropped = 0;
         self.held.retain(|_, holds| {
@@ -115,19 +115,19 @@ impl Locks {
 }
 
 impl AdvisoryLocks {
-    /// A session's locks, which are given back when this is dropped.
+    /// Returns the guard for the locks of session `pid`.
     pub(crate) fn of_session(self: &Arc<Self>, pid: i32) -> SessionLocks {
         SessionLocks { locks: Arc::clone(self), pid }
     }
 
-    /// Takes a lock if nobody is in the way.
+    /// Acquires a lock without waiting. Returns `false` if another session holds a conflicting lock.
     pub(crate) fn try_lock(&self, pid: i32, lock: AdvisoryLock) -> Result<bool> {
         let taken = self.state.lock().take(pid, lock)?;
         self.of_transactions.fetch_add(usize::from(taken && lock.transaction), Ordering::Relaxed);
         Ok(taken)
     }
 
-    /// Takes a lock when nobody is in the way any more; 40P01 if that would never be, 55P03 after the timeout.
+    /// Blocks until the lock is acquired. Fails with 40P01 on deadlock and with 55P03 after `timeout`.
     pub(crate) fn lock(
         &self,
         pid: i32,
@@ -162,7 +162,7 @@ impl AdvisoryLocks {
         result.map(|_| ())
     }
 
-    /// Gives a lock of the session back once; whether it was held.
+    /// Releases one acquisition of a session-level lock. Returns whether the session held it.
     pub(crate) fn unlock(&self, pid: i32, lock: AdvisoryLock) -> bool {
         let mut state = self.state.lock();
         let Some(holds) = state.held.get_mut(&lock.key) else { return false };
@@ -180,13 +180,13 @@ impl AdvisoryLocks {
         true
     }
 
-    /// Gives back all locks of the session that do not end with its transaction.
+    /// Releases all session-level locks of session `pid`.
     pub(crate) fn unlock_all(&self, pid: i32) {
         self.state.lock().drop_holds(|hold| hold.pid == pid && !hold.transaction);
         self.released.notify_all();
     }
 
-    /// All locks that are held or waited for.
+    /// Returns a `pg_locks` row for each held or awaited lock.
     pub(crate) fn rows(&self) -> Vec<AdvisoryRow> {
         let state = self.state.lock();
         let held = state.held.iter().flat_map(|(key, holds)| {
@@ -208,12 +208,12 @@ impl AdvisoryLocks {
 }
 
 impl SessionLocks {
-    /// Gives back what is held until the session ends.
+    /// Releases all session-level locks.
     pub(crate) fn unlock_all(&self) {
         self.locks.unlock_all(self.pid);
     }
 
-    /// Gives back what is held until the end of the transaction.
+    /// Releases all transaction-level locks.
     pub(crate) fn end_transaction(&self) {
         if self.locks.of_transactions.load(Ordering::Relaxed) == 0 {
             return;
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_is_one_sessions_unless_it_is_shared() {
+    fn exclusive_locks_conflict_and_shared_locks_do_not() {
         let locks = Arc::new(AdvisoryLocks::default());
         let (one, two) = (locks.of_session(1), locks.of_session(2));
         assert_eq!(locks.try_lock(1, lock(7, false, false)), Ok(true));
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn sessions_that_wait_for_each_other_are_told() {
+    fn deadlock_fails_exactly_one_session() {
         let locks = Arc::new(AdvisoryLocks::default());
         for (pid, object) in [(1, 1), (2, 2)] {
             assert_eq!(locks.try_lock(pid, lock(object, false, false)), Ok(true));
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_ends_with_its_timeout_and_when_it_is_cancelled() {
+    fn lock_wait_ends_on_timeout_or_cancellation() {
         let locks = AdvisoryLocks::default();
         assert_eq!(locks.try_lock(1, lock(1, false, false)), Ok(true));
         let timeout = Some(Duration::from_millis(1));

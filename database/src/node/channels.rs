@@ -1,10 +1,10 @@
-//! `LISTEN` and `NOTIFY`: who listens on which channel, and what waits to be told.
+//! `LISTEN` and `NOTIFY`: the listeners of each channel, and each session's queue of undelivered notifications.
 //!
-//! As in PostgreSQL, what a transaction notifies is sent when it has committed, and what a session is sent it gets
-//! between transactions. One channel has a sender of its own: the database tells it each violation that appears.
+//! As in PostgreSQL, notifications are sent when their transaction commits, and are delivered between the listener's
+//! transactions. The database itself sends each new violation on [`VIOLATIONS_CHANNEL`].
 //!
-//! A session that does not take its notifications is not waited for: beyond [`WAITING_MAX`] they are lost, and the
-//! session is told how many.
+//! Senders never wait for a slow listener. Notifications beyond [`WAITING_MAX`] are dropped, and the listener gets a
+//! warning with their number.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -19,28 +19,28 @@ use rotabase_queries::projection::ViolationListener;
 use crate::session::api::Notification;
 use crate::session::wakeup::Wakeup;
 
-/// The channel on which the database tells each new violation.
+/// The channel on which the database announces each new violation.
 pub(crate) const VIOLATIONS_CHANNEL: &str = "schedule_violations";
 
-/// The channels with which a session can `LISTEN` on no more; those of its transaction do not count yet.
+/// The maximum number of channels that a session may listen on. Uncommitted `LISTEN` statements do not count.
 pub(crate) const CHANNELS_MAX: usize = 10_000;
 
-/// The notifications that may wait for one session.
+/// The maximum number of notifications queued for one session.
 pub(crate) const WAITING_MAX: usize = 10_000;
 
-/// The bytes of payload that may wait for one session.
+/// The maximum total payload, in bytes, queued for one session.
 pub(crate) const WAITING_BYTES_MAX: usize = 16 << 20;
 
 /// The channels of a node.
 #[derive(Debug, Default)]
 pub(crate) struct Channels {
     listeners: Mutex<BTreeMap<String, BTreeMap<u64, Arc<Mailbox>>>>,
-    /// The sessions that listen for violations.
+    /// The number of sessions that listen on [`VIOLATIONS_CHANNEL`].
     for_violations: AtomicUsize,
     next: AtomicU64,
 }
 
-/// What waits for one session.
+/// The queue of undelivered notifications of one session.
 #[derive(Debug)]
 struct Mailbox {
     number: u64,
@@ -57,7 +57,7 @@ struct Waiting {
 }
 
 impl Channels {
-    /// Sends a notification to whoever listens now.
+    /// Queues a notification for every current listener of `channel`.
     fn send(&self, pid: i32, channel: &str, payload: &str) {
         if let Some(listeners) = self.listeners.lock().get(channel) {
             for listener in listeners.values() {
@@ -127,7 +127,7 @@ impl Mailbox {
     }
 }
 
-/// A change that waits for its transaction.
+/// A LISTEN, UNLISTEN or NOTIFY that takes effect when its transaction commits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Change {
     Listen(String),
@@ -136,24 +136,24 @@ enum Change {
     Notify(String, String),
 }
 
-/// One session's part: where it listens, and what its transaction wants to change. It listens no more when this is
-/// dropped.
+/// One session's channels and the pending actions of its transaction. Dropping it unregisters the session from all
+/// channels.
 #[derive(Debug)]
 pub(crate) struct Listening {
     channels: Arc<Channels>,
     mailbox: Arc<Mailbox>,
     listening: BTreeSet<String>,
     changes: Vec<Change>,
-    /// What the transaction has notified already: the same is sent once.
+    /// The channel and payload of each pending notification, used to drop duplicates within a transaction.
     notified: BTreeSet<(String, String)>,
-    /// Names of savepoints, and how many changes there were.
+    /// The name of each savepoint and the length of `changes` when it was set.
     savepoints: Vec<(String, usize)>,
-    /// What the session's statements see of it.
+    /// State shared with the executor: the notifications that statements request, and the list of channels.
     shown: Arc<Notifications>,
 }
 
 impl Listening {
-    /// A session that listens on nothing.
+    /// Creates the state for a session that listens on no channel.
     pub(crate) fn new(
         channels: &Arc<Channels>,
         pid: i32,
@@ -174,7 +174,7 @@ impl Listening {
         }
     }
 
-    /// LISTEN, once the transaction commits.
+    /// Queues a LISTEN until the transaction commits.
     pub(crate) fn listen(&mut self, channel: &str) -> Result<()> {
         if self.listening.len() >= CHANNELS_MAX && !self.listening.contains(channel) {
             let message = format!("a session can listen on {CHANNELS_MAX} channels at most");
@@ -183,13 +183,13 @@ impl Listening {
         self.change(Change::Listen(channel.to_owned()))
     }
 
-    /// UNLISTEN of a channel or of all, once the transaction commits.
+    /// Queues an UNLISTEN until the transaction commits. `None` means all channels.
     pub(crate) fn unlisten(&mut self, channel: Option<&str>) -> Result<()> {
         let all = || Change::UnlistenAll;
         self.change(channel.map_or_else(all, |channel| Change::Unlisten(channel.to_owned())))
     }
 
-    /// Takes over what statements have notified, to be sent once the transaction commits.
+    /// Queues the notifications that statements have requested until the transaction commits.
     pub(crate) fn take_requested(&mut self) -> Result<()> {
         for (channel, payload) in self.shown.take() {
             if self.notified.insert((channel.clone(), payload.clone())) {
@@ -212,7 +212,7 @@ impl Listening {
         self.savepoints.push((name, self.changes.len()));
     }
 
-    /// Forgets what was asked for since a savepoint.
+    /// Discards the actions queued since the savepoint `name`.
     pub(crate) fn roll_back_to(&mut self, name: &str) {
         let Some(at) = self.savepoints.iter().rposition(|(it, _)| it == name) else { return };
         self.changes.truncate(self.savepoints[at].1);
@@ -224,7 +224,7 @@ impl Listening {
         self.notified = kept.collect();
     }
 
-    /// The transaction has committed: what it asked for happens.
+    /// Performs the queued actions after the transaction has committed.
     pub(crate) fn commit(&mut self) {
         if self.changes.is_empty() {
             return self.roll_back();
@@ -249,7 +249,7 @@ impl Listening {
         self.roll_back();
     }
 
-    /// The transaction has ended otherwise: nothing of it happens.
+    /// Discards the queued actions.
     pub(crate) fn roll_back(&mut self) {
         self.changes.clear();
         if !self.notified.is_empty() {
@@ -259,12 +259,12 @@ impl Listening {
         self.shown.take();
     }
 
-    /// A statement has failed: what it notified does not count.
+    /// Discards the notifications that a failed statement requested.
     pub(crate) fn shown_is_void(&self) {
         self.shown.take();
     }
 
-    /// What waits for the session, and how many were lost since it last asked.
+    /// Removes and returns the undelivered notifications, and the number dropped since the last call.
     pub(crate) fn take(&self) -> (Vec<Notification>, usize) {
         let waiting = std::mem::take(&mut *self.mailbox.waiting.lock());
         (waiting.notifications.into(), waiting.lost)
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_listens_on_so_many_channels_only() {
+    fn channels_per_session_are_limited() {
         let mut session = session(&Arc::default(), 1);
         for number in 0..CHANNELS_MAX {
             session.listen(&number.to_string()).expect("room");
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_transaction_notifies_is_sent_once_and_only_when_it_commits() {
+    fn notifications_are_deduplicated_and_sent_at_commit() {
         let channels = Arc::<Channels>::default();
         let (mut listener, mut sender) = (session(&channels, 1), session(&channels, 2));
         listener.listen("c").expect("room");
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_takes_nothing_loses_what_is_too_much_and_hears_of_it() {
+    fn full_queue_drops_and_counts_notifications() {
         let channels = Arc::<Channels>::default();
         let mut listener = session(&channels, 1);
         listener.listen(VIOLATIONS_CHANNEL).expect("room");

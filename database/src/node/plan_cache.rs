@@ -1,11 +1,10 @@
-//! Statements that several sessions have prepared, bound and planned once for all of them.
+//! A node-wide cache that lets sessions share the plans of identical prepared statements.
 //!
-//! The connections of a pool prepare the same few statements each. As long as one of them keeps a statement, the others are
-//! given the same plan: it takes no time to make and no further memory, and what many sessions run one after the other
-//! stays in the processor's caches.
+//! Pooled connections all prepare the same few statements. While one session holds a plan, the others reuse it. This
+//! saves planning time and memory, and keeps the plan in the CPU caches.
 //!
-//! What a plan is depends on the text, on the types that the client declared, on the catalog and on some settings; where
-//! all are the same, so is the plan ([`BoundStatement::is_for`]). Who may run it is asked when it runs.
+//! A plan depends on the statement text, the declared parameter types, the catalog and some settings, and is reused
+//! only if all of them match ([`BoundStatement::is_for`]). Privileges are checked at execution.
 
 use std::sync::{Arc, Weak};
 
@@ -16,23 +15,23 @@ use rustc_hash::FxHashMap;
 
 use crate::session::bound::BoundStatement;
 
-/// The texts that are remembered, beyond which those that nobody keeps are forgotten; if all are kept, no further one is
-/// remembered.
+/// The maximum number of cached statement texts. At the limit, texts that no session holds are evicted. If all are in
+/// use, new texts are not cached.
 const TEXTS_MAX: usize = 1024;
 
-/// Longer texts are planned for each session by itself: all that are remembered take 8 MiB at most.
+/// The maximum length of a cached text, which limits all keys together to 8 MiB. Each session plans longer statements
+/// itself.
 const TEXT_BYTES_MAX: usize = 8 << 10;
 
-/// The plans of one text that are remembered: sessions differ in few settings.
+/// The maximum number of plans per text. It is small because sessions rarely differ in their settings.
 const PLANS_MAX: usize = 8;
 
-/// The plans that sessions keep, by their texts.
+/// Weak references to the plans that sessions hold, keyed by statement text.
 #[derive(Debug, Default)]
 pub(crate) struct Plans(Mutex<FxHashMap<Box<str>, Vec<Weak<BoundStatement>>>>);
 
 impl Plans {
-    /// The plan of a text as these settings, this generation of the catalog and these declared types make it, if a session
-    /// keeps it.
+    /// Returns a cached plan for `text` that was bound with the same settings, catalog generation and declared types.
     pub(crate) fn find(
         &self,
         text: &str,
@@ -45,7 +44,7 @@ impl Plans {
         kept.find(|bound| bound.is_for(settings, generation, declared))
     }
 
-    /// Remembers a plan as long as somebody keeps it.
+    /// Caches a plan for as long as some session holds it.
     pub(crate) fn remember(&self, text: &str, bound: &Arc<BoundStatement>) {
         if text.len() > TEXT_BYTES_MAX || !bound.can_be_shared() {
             return;

@@ -1,4 +1,4 @@
-//! The sessions that there are: the rows of `pg_stat_activity` and `rotabase.sessions`.
+//! The registry of open sessions, which backs `pg_stat_activity` and `rotabase.sessions`.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,15 +13,15 @@ use rotabase_queries::sql::Statement;
 use crate::session::redaction::without_password;
 use crate::session::running::Running;
 
-/// All sessions of a database, by a number of their own.
+/// All open sessions of a node, keyed by a serial number.
 #[derive(Debug, Default)]
 pub(crate) struct Registry {
-    /// Sessions that were opened, transactions that were committed and rolled back.
+    /// The numbers of opened sessions, committed transactions and rolled-back transactions, in this order.
     pub(crate) counts: [AtomicU64; 3],
     sessions: Mutex<(u64, BTreeMap<u64, Arc<Known>>)>,
 }
 
-/// What is known of a session. Times are microseconds since 2000-01-01 UTC, 0 for never.
+/// The identity and current activity of one session. Times are microseconds since 2000-01-01 UTC, or 0 if unset.
 #[derive(Debug)]
 pub(crate) struct Known {
     pid: i32,
@@ -38,7 +38,7 @@ pub(crate) struct Known {
     state_change: AtomicI64,
     running: Arc<Running>,
     tls: bool,
-    /// What it has listed of what it has open.
+    /// The prepared statements and cursors that the session last published for the catalog views.
     open: Mutex<Open>,
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct Open {
     pub(crate) cursors: Vec<CursorRow>,
 }
 
-/// A session in the registry; it is taken out when this is dropped.
+/// A session's registration. Dropping it removes the session from the registry.
 #[derive(Debug)]
 pub(crate) struct SessionEntry {
     registry: Arc<Registry>,
@@ -57,12 +57,12 @@ pub(crate) struct SessionEntry {
     known: Arc<Known>,
 }
 
-/// Who a session is.
+/// The connection details with which a session registers.
 #[derive(Debug)]
 pub(crate) struct Identity {
     pub(crate) pid: i32,
     pub(crate) user: String,
-    /// The sessions that this user may have at once; none is any number.
+    /// The role's connection limit, or `None` if it is unlimited.
     pub(crate) sessions_max: Option<u32>,
     pub(crate) database: String,
     pub(crate) peer: Option<SocketAddr>,
@@ -71,7 +71,7 @@ pub(crate) struct Identity {
 }
 
 impl Registry {
-    /// Takes a session in; 53300 if its user has as many as it may have.
+    /// Registers a session. Fails with 53300 if its role has reached its connection limit.
     pub(crate) fn enter(
         self: &Arc<Self>,
         identity: Identity,
@@ -111,27 +111,28 @@ impl Registry {
         Ok(SessionEntry { registry: Arc::clone(self), number, known })
     }
 
-    /// A process id for a session that has no process in any sense: below zero, where no client's is.
+    /// Allocates a process id for an embedded session. It is negative, so it cannot collide with that of a protocol
+    /// client.
     pub(crate) fn embedded_pid(&self) -> i32 {
         let mut sessions = self.sessions.lock();
         sessions.0 += 1;
         -i32::try_from(sessions.0 % (1 << 31)).unwrap_or(i32::MAX)
     }
 
-    /// All sessions, oldest first.
+    /// Returns a row for each session, oldest first.
     pub(crate) fn rows(&self) -> Vec<SessionRow> {
         let sessions: Vec<Arc<Known>> = self.sessions.lock().1.values().cloned().collect();
         sessions.iter().map(|known| known.row()).collect()
     }
 
-    /// What a session has listed of what it has open.
+    /// Calls `look` with the prepared statements and cursors that session `pid` has published.
     pub(crate) fn open<T: Default>(&self, pid: i32, look: impl FnOnce(&Open) -> T) -> T {
         let sessions = self.sessions.lock();
         let known = sessions.1.values().find(|known| known.pid == pid);
         known.map(|known| look(&known.open.lock())).unwrap_or_default()
     }
 
-    /// Cancels what a session does; whether there is such a session.
+    /// Cancels the running statement of session `pid`. Returns whether that session exists.
     pub(crate) fn cancel(&self, pid: i32) -> bool {
         let sessions = self.sessions.lock();
         let known = sessions.1.values().find(|known| known.pid == pid);
@@ -140,7 +141,7 @@ impl Registry {
 }
 
 impl SessionEntry {
-    /// A statement begins.
+    /// Records the start of a statement.
     pub(crate) fn begin(&self, statement: &Arc<Statement>, now: i64) {
         *self.known.statement.lock() = Some(Arc::clone(statement));
         self.known.active.store(1, Ordering::Relaxed);
@@ -148,7 +149,8 @@ impl SessionEntry {
         self.known.state_change.store(now, Ordering::Relaxed);
     }
 
-    /// It has ended, and left the transaction in this state, which began then if there is one.
+    /// Records the end of a statement, with the transaction status (`I`, `T` or `E`) and the start time of the open
+    /// transaction, if any.
     pub(crate) fn end(&self, status: u8, transaction: Option<i64>, now: i64) {
         self.known.transaction_start.store(transaction.unwrap_or(0), Ordering::Relaxed);
         self.known.active.store(0, Ordering::Relaxed);
@@ -156,27 +158,27 @@ impl SessionEntry {
         self.known.state_change.store(now, Ordering::Relaxed);
     }
 
-    /// What it has listed of what it has open.
+    /// Locks the session's published list of prepared statements and cursors.
     pub(crate) fn open(&self) -> MutexGuard<'_, Open> {
         self.known.open.lock()
     }
 
-    /// The text of the running statement, without any password.
+    /// Returns the text of the current statement with passwords redacted.
     pub(crate) fn statement(&self) -> String {
         self.known.statement_text()
     }
 
-    /// What others see of it.
+    /// Returns the session's row in `pg_stat_activity`.
     pub(crate) fn row(&self) -> SessionRow {
         self.known.row()
     }
 
-    /// A transaction has ended.
+    /// Counts a committed or rolled-back transaction.
     pub(crate) fn end_transaction(&self, committed: bool) {
         self.registry.counts[if committed { 1 } else { 2 }].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// The client has changed its name.
+    /// Updates the session's `application_name`.
     pub(crate) fn rename(&self, application_name: &str) {
         application_name.clone_into(&mut self.known.application_name.lock());
     }

@@ -1,4 +1,4 @@
-//! Work that blocks or takes long: on threads for that, and so much of it at once.
+//! Runs slow work on Tokio's blocking threads, and limits the number of concurrent queries.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::session::panics::panic_error;
 use crate::session::running;
 
-/// Runs something that blocks or takes long on a thread for that.
+/// Runs `work` on a blocking thread and converts a panic into an error.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
@@ -19,7 +19,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     }
 }
 
-/// Waits until one more query may run.
+/// Waits for a permit to run a query. The wait can be cancelled.
 pub(crate) async fn permit(
     permits: &Arc<Semaphore>,
     statement: &running::Statement,

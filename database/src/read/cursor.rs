@@ -1,4 +1,4 @@
-//! DECLARE, and the rows that FETCH and MOVE find: [`Cursor`] goes over them.
+//! Executes DECLARE, FETCH and MOVE. [`Cursor`] implements the movement over the rows.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::session::cursor::{Again, Backward, Cursor, CursorKind};
 use crate::session::portals::{Formats, Portal, PortalState, Portals, RowCursor, cannot_run};
 use crate::session::running;
 
-/// DECLARE.
+/// Executes DECLARE.
 pub(crate) async fn declare_cursor(
     access: &mut Access,
     portals: &mut Portals<SessionStatement>,
@@ -71,7 +71,7 @@ async fn run(
     Ok(stream.into_rows(columns, RowsTag::Counted("FETCH")))
 }
 
-/// What runs a cursor's query again, over what it has read.
+/// Returns a function that reruns a cursor's query on its original snapshot.
 fn again(
     bound: &Arc<BoundStatement>,
     context: &ExecContext,
@@ -90,14 +90,14 @@ fn again(
 }
 
 impl Session {
-    /// FETCH.
+    /// Executes FETCH.
     pub(crate) async fn fetch_rows(&mut self, fetch: &Fetch) -> Result<Execution> {
         let timeout = self.access.settings.statement_timeout();
         let cursor = self.cursor(&fetch.cursor).await?;
         cursor.fetch(&fetch.cursor, fetch.direction, timeout).await.map(Execution::Rows)
     }
 
-    /// MOVE.
+    /// Executes MOVE.
     pub(crate) async fn skip_rows(&mut self, fetch: &Fetch) -> Result<Execution> {
         let timeout = self.access.settings.statement_timeout();
         let cursor = self.cursor(&fetch.cursor).await?;
@@ -105,7 +105,7 @@ impl Session {
         Ok(Execution::Done(format!("MOVE {passed}")))
     }
 
-    /// A cursor, made of what Bind has made if that is what the name stands for.
+    /// Returns the cursor called `name`. A portal created by Bind is first converted into a cursor.
     async fn cursor(&mut self, name: &str) -> Result<&mut Cursor> {
         if let Some(portal) = self.portals.take_bound(name)? {
             let cursor = self.cursor_of(name, portal).await?;
@@ -114,7 +114,7 @@ impl Session {
         self.portals.cursor_mut(name)
     }
 
-    /// In a box, since what runs may be a FETCH.
+    /// Boxes the future, because the portal's statement may itself be a FETCH, which makes the call recursive.
     fn running<'s>(
         &'s mut self,
         prepared: &'s Prepared<SessionStatement>,

@@ -1,4 +1,5 @@
-//! Reading: which state of the schedule a statement sees, and the rows that it gives.
+//! The read side of a session: chooses the snapshot that a statement sees, runs queries and cursors on it, and takes
+//! row locks.
 
 mod blocking;
 mod cursor;

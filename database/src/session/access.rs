@@ -1,7 +1,7 @@
-//! A session's access to the schedule: all that statements which read or write need of their session.
+//! The part of a session that statements need in order to read and write the schedule.
 //!
-//! Each field is an owner with an interface of its own; what belongs to the protocol's side of a session (prepared
-//! statements, cursors, channels) is not here.
+//! Each field manages its own state behind its own interface. Protocol-facing state (prepared statements, cursors and
+//! notification channels) stays in [`Session`](super::Session).
 
 use std::sync::Arc;
 
@@ -24,51 +24,51 @@ use crate::roles::Objects;
 use crate::transaction::Transaction;
 use crate::write::StatementParts;
 
-/// The version of the protocol between nodes from which on all of them know what planning stores.
+/// The first peer protocol version that can read the data stored by the planning features.
 const PLANNING_PROTOCOL: u16 = 5;
 
-/// A session's access to the schedule.
+/// The session state that is passed to the code that executes statements.
 #[derive(Debug)]
 pub(crate) struct Access {
     pub(crate) database: Database,
-    /// What statements may use of the machine.
+    /// The memory, threads and temporary files available to statements.
     pub(crate) resources: Arc<Resources>,
     pub(crate) settings: SessionSettings,
     pub(crate) notices: Notices,
-    /// Who the session is, and the names that it knows.
+    /// The session's role and its view of the catalog.
     pub(crate) names: Names,
-    /// What it has to see.
+    /// The writes that the session's reads must see.
     pub(crate) visibility: Visibility,
-    /// What it has read and written without a COMMIT.
+    /// The open transaction, with its uncommitted reads and writes.
     pub(crate) transaction: Transaction,
-    /// What the parts of the running statement have in common.
+    /// State shared by the data-modifying parts of the running statement.
     pub(crate) parts: StatementParts,
-    /// Where `EXPLAIN ANALYZE` wants to find what the plan of the running change has done.
+    /// Receives the plan statistics of a write that runs under `EXPLAIN ANALYZE`.
     pub(crate) measuring: Option<Measuring>,
     /// The id and the timestamp of the change whose verdict is still to be reported.
     pub(crate) stored: Option<(Uuid, Timestamp)>,
 }
 
-/// A place for what a plan has done.
+/// A shared slot for the execution statistics of a plan.
 pub(crate) type Measuring = Arc<Mutex<Option<Measured>>>;
 
 impl Access {
-    /// The wall clock, in PostgreSQL's microseconds.
+    /// Returns the wall-clock time in microseconds since 2000-01-01 UTC.
     pub(crate) fn now(&self) -> i64 {
         self.database.shared().config.clock.now_microseconds()
     }
 
-    /// When the transaction began; now outside of a block.
+    /// Returns the start time of the open transaction, or the current time if there is none.
     pub(crate) fn transaction_time(&self) -> i64 {
         self.transaction.block().map_or_else(|| self.now(), |block| block.started)
     }
 
-    /// Whether statements have been carried out that end together, with a block or without.
+    /// Returns whether an explicit or implicit transaction is open.
     pub(crate) fn in_transaction(&self) -> bool {
         self.transaction.block().is_some() || self.settings.in_transaction()
     }
 
-    /// Notes that something was stored, or that there was nothing to store.
+    /// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
     pub(crate) fn note_stored(&mut self, outcome: &Outcome) {
         self.visibility.note_written(&outcome.positions);
         // The outcome of a `Write` has no event counts, so only the log shows whether it stored a change.
@@ -79,15 +79,15 @@ impl Access {
         }
     }
 
-    /// The last change that was stored and not told of yet, if the session wants to be told.
+    /// Takes the id and timestamp of the change whose verdict is still to be reported.
     pub(crate) fn take_stored(&mut self) -> Option<(Uuid, Timestamp)> {
         self.stored.take()
     }
 
-    /// Who asks, for the metadata of events.
+    /// Returns the metadata to store with the session's events: user, application, correlation id and note.
     pub(crate) fn metadata(&self) -> Metadata {
         let settings = self.settings.shared();
-        // What the statement itself has set counts for it.
+        // Values that the statement itself sets with `set_config` already apply to its events.
         let requested = |name: &str| settings.requested.value(name);
         let application = requested("application_name");
         let correlation = requested("rotabase.correlation_id").filter(|it| !it.is_empty());
@@ -103,13 +103,14 @@ impl Access {
         }
     }
 
-    /// Whether all nodes of the cluster can read what only planning stores: notes, changes that were taken back, time zones,
-    /// airplanes with several rotations.
+    /// Returns whether every node of the cluster can read the data of the planning features: notes, undo records, time
+    /// zones and airplanes with several rotations.
     pub(crate) fn all_know_planning(&self) -> bool {
         self.database.node().protocol_level() >= PLANNING_PROTOCOL
     }
 
-    /// 55000 while a cluster is being upgraded and one of its nodes could not read what would be stored.
+    /// Fails with 55000 during a rolling upgrade while some node cannot read the data of the planning feature named by
+    /// `what`.
     pub(crate) fn require_planning(&self, what: &str) -> Result<()> {
         if self.all_know_planning() {
             return Ok(());
@@ -119,8 +120,8 @@ impl Access {
             .with_hint("Go on with the upgrade, and repeat it once all nodes are connected."))
     }
 
-    /// Looks whether commands change the time zones of airports: all nodes have to know of these, and who inserts a leg once
-    /// they are stored has to see them.
+    /// Handles commands that change airport time zones. Every node must support time zones, and later leg inserts must
+    /// see the change.
     pub(crate) fn look_for_time_zones(&mut self, requests: &[Request<Schedule>]) -> Result<()> {
         let commands = || requests.iter().filter_map(|request| request.command.as_ref());
         if commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
@@ -132,7 +133,7 @@ impl Access {
         Ok(())
     }
 
-    /// The role that is set is the one whose privileges count.
+    /// Switches privilege checks to the role that the settings currently select.
     pub(crate) fn follow_role(&mut self) {
         let (user, session_user) = self.settings.identity();
         if self.names.act_as(user, session_user) {
@@ -140,13 +141,14 @@ impl Access {
         }
     }
 
-    /// Has `is_superuser` say what the role is.
+    /// Updates the `is_superuser` setting from the current role.
     pub(crate) fn show_role(&mut self) {
         let is_superuser = if self.names.is_superuser() { "on" } else { "off" };
         self.settings.set_fixed("is_superuser", is_superuser.to_owned());
     }
 
-    /// Changes roles, grants or views: at once, or with the transaction.
+    /// Changes roles, grants or views. In a transaction the change is deferred until commit; otherwise it is stored
+    /// immediately.
     pub(crate) fn define(
         &mut self,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
@@ -161,7 +163,8 @@ impl Access {
         Ok(())
     }
 
-    /// Sees roles, grants and views as they are for all, whatever the transaction has changed of them.
+    /// Discards the transaction's changes to roles, grants and views, so that the session sees the committed ones
+    /// again.
     pub(crate) fn forget_definitions(&mut self) {
         if let Some(system) = self.names.forget_changes() {
             self.settings.show_objects(system);

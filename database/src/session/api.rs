@@ -1,11 +1,11 @@
-//! What the protocol layer asks of a session, and what it is handed.
+//! The interface between the protocol layer and a session.
 //!
-//! One call of [`SessionApi`] runs at a time. The protocol never drops a future of a session before it is
-//! done: a client that cancels or goes away is told to the session through its [`CancelHandle`], and the
-//! session alone knows where it may stop. Rows and COPY output stand on their own and borrow nothing from
-//! the session, so that a suspended portal stays readable while other statements run.
+//! Only one call of [`SessionApi`] runs at a time, and the protocol layer never drops a session's future before it
+//! completes. It reports a cancel request or a disconnect through the [`CancelHandle`], and the session stops at a safe
+//! point. Result rows and COPY output do not borrow from the session, so a suspended portal stays readable while other
+//! statements run.
 //!
-//! A session must never know message letters, formats of values on the wire or sockets.
+//! Message types, wire encodings and sockets belong to the protocol layer.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -25,90 +25,91 @@ use super::portals::{Formats, Portals};
 use super::wakeup::Wakeup;
 use crate::scram::ScramVerifier;
 
-/// The prepared statements that one session may hold.
+/// The maximum number of prepared statements per session.
 pub const STATEMENTS_MAX: usize = 10_000;
 
-/// What is said (0A000) of a prepared statement whose rows would have other columns than those that were described.
+/// The error message (0A000) for a prepared statement whose result columns have changed since it was described.
 pub const PLAN_CHANGED: &str = "cached plan must not change result type";
 
-/// The database as the protocol layer sees it: it knows roles and opens sessions.
+/// The database as the protocol layer sees it: looks up roles and opens sessions.
 pub trait Backend: Send + Sync + 'static {
-    /// The sessions it opens.
+    /// The type of its sessions.
     type Session: SessionApi;
 
-    /// How the role called `name` may log in; none if there is no such role.
+    /// Returns the login attributes of the role `name`, or `None` if it does not exist.
     fn login(&self, name: &str) -> Option<Login>;
 
-    /// Opens a session for a client that has been authenticated. An error here ends the connection; 3D000 for
-    /// an unknown database, 57P03 while the database cannot take sessions.
+    /// Opens a session for an authenticated client. An error closes the connection: 3D000 for an unknown database, or
+    /// 57P03 while the database cannot accept sessions.
     fn connect(&self, start: SessionStart) -> impl Future<Output = Result<Self::Session>> + Send;
 }
 
-/// How a role may log in.
+/// The attributes of a role that authentication needs.
 #[derive(Clone, Debug)]
 pub struct Login {
-    /// Whether it may log in at all.
+    /// Whether the role has the LOGIN attribute.
     pub can_login: bool,
-    /// Whether it may use the connections kept for administrators, and what `is_superuser` says.
+    /// Whether the role is a superuser, which may use the reserved connections. Reported as `is_superuser`.
     pub superuser: bool,
-    /// What proves its password; none if it has none.
+    /// The SCRAM verifier of the role's password, if it has one.
     pub verifier: Option<ScramVerifier>,
-    /// Whether its password proves nothing any more.
+    /// Whether the password has expired.
     pub is_expired: bool,
 }
 
-/// Who connects, and with which start-up parameters.
+/// The identity and start-up parameters of a new connection.
 #[derive(Clone, Debug)]
 pub struct SessionStart {
-    /// The role.
+    /// The name of the role.
     pub user: String,
-    /// The database; the user's name if the client named none.
+    /// The database name. Defaults to the user name.
     pub database: String,
-    /// The settings that the client asked for at start-up, in its order, `options=-c name=value` taken apart;
-    /// `client_encoding` and `application_name` among them.
+    /// The settings that the client requested at start-up, in order. Includes `client_encoding`, `application_name` and
+    /// each `-c name=value` in `options`.
     pub settings: Vec<(String, String)>,
-    /// The process id that the client knows the session by.
+    /// The process id that identifies the session to the client.
     pub pid: i32,
-    /// Where the client is; none if it is on this machine and came without an address.
+    /// The client's address, or `None` for a local connection without one.
     pub peer: Option<SocketAddr>,
     /// Whether the connection is encrypted.
     pub tls: bool,
-    /// Whether it may follow the logs: nodes have no certificates, or it has shown one.
+    /// Whether the connection may open the replication stream: it presented a peer certificate, or nodes do not use
+    /// certificates.
     pub may_follow: bool,
 }
 
-/// Which statements the log shows.
+/// The classes of statements that `log_statement` logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Logged {
-    /// None.
+    /// No statements.
     #[default]
     Nothing,
-    /// Those that change roles, grants or views.
+    /// Statements that change roles, grants or views.
     Definitions,
-    /// These, and those that change rows.
+    /// Statements that change roles, grants, views or rows.
     Changes,
-    /// All.
+    /// All statements.
     All,
 }
 
-/// What the log says of statements.
+/// The settings for statement logging.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StatementLog {
-    /// Which statements it shows before they run: `log_statement`.
+    /// The statements to log before they run (`log_statement`).
     pub statements: Logged,
-    /// Whether it says how long each has taken: `log_duration`.
+    /// Whether to log the duration of every statement (`log_duration`).
     pub durations: bool,
-    /// From which duration on it shows a statement with it: `log_min_duration_statement`.
+    /// The duration from which a statement is logged with its text (`log_min_duration_statement`).
     pub slower_than: Option<Duration>,
 }
 
 impl StatementLog {
-    /// Whether there is something to say of any statement.
+    /// Returns whether any statement logging is enabled.
     pub fn is_on(self) -> bool {
         self != Self::default()
     }
 
-    /// Whether statements with this effect are shown before they run.
+    /// Returns whether statements with this effect are logged before they run.
     pub fn shows(self, effect: Effect) -> bool {
         match self.statements {
             Logged::Nothing => false,
@@ -119,50 +120,51 @@ impl StatementLog {
     }
 }
 
-/// A statement that can be executed, and the shape of what it takes and gives.
+/// An executable statement with its parameter types and result columns.
 #[derive(Debug)]
 pub struct Prepared<S> {
-    /// The types of its parameters, all known.
+    /// The resolved types of its parameters.
     pub parameters: Vec<PgType>,
-    /// The columns of its rows; none if it gives no rows. For a statement of [`SessionApi::parse`] it may be
-    /// none although there are rows: [`Rows::columns`] is what counts.
+    /// The result columns, or `None` if it returns no rows. A statement from [`SessionApi::parse`] may have `None` here
+    /// and still return rows; [`Rows::columns`] is authoritative.
     pub columns: Option<Arc<[OutputColumn]>>,
-    /// How its columns are described to a client that takes values as text, once one has asked.
+    /// The cached description of the columns in text format, encoded on first use.
     pub described: OnceLock<Box<[u8]>>,
-    /// Its first word or words, as in a command tag: `SELECT`, `INSERT`, `COPY`, `BEGIN`. Empty for an empty
+    /// The command name as in a command tag, such as `SELECT`, `INSERT`, `COPY` or `BEGIN`. Empty for an empty
     /// statement.
     pub command: &'static str,
-    /// What the session keeps of it.
+    /// The session's own representation of the statement.
     pub statement: S,
 }
 
-/// How a statement is to be executed.
+/// Options for one execution of a statement.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExecuteOptions {
-    /// The rows that the client wants first; 0 for all. A hint: the protocol cuts the rows itself.
+    /// The number of rows that the client wants first, or 0 for all. This is only a hint: the protocol layer enforces
+    /// the limit.
     pub row_limit: usize,
-    /// Whether nothing else can follow in the implicit transaction. Outside a block a statement with this set
-    /// commits before it returns; without it, what it wrote is committed by [`SessionApi::sync`].
+    /// Whether this is the last statement of its implicit transaction. If so, it commits before it returns; otherwise
+    /// [`SessionApi::sync`] commits its writes. Has no effect in an explicit transaction.
     pub ends_transaction: bool,
 }
 
-/// What an execution gives.
+/// The result of executing a statement.
 #[derive(Debug)]
 pub enum Execution {
-    /// Rows.
+    /// The statement returns rows.
     Rows(Rows),
-    /// It is done; the command tag.
+    /// The statement completed with this command tag.
     Done(String),
-    /// COPY FROM STDIN has begun: rows are handed over with [`SessionApi::copy_data`].
+    /// COPY FROM STDIN has started. Pass its input to [`SessionApi::copy_data`].
     CopyIn(CopyInFormat),
-    /// COPY TO STDOUT.
+    /// COPY TO STDOUT has started.
     CopyOut(CopyOut),
-    /// There was no statement.
+    /// The statement was empty.
     Empty,
 }
 
 impl Execution {
-    /// Whether rows are still to be made: what follows may fail.
+    /// Returns whether rows are still to be produced, in which case the statement can still fail.
     pub fn is_streamed(&self) -> bool {
         match self {
             Self::Rows(rows) => rows.is_streamed(),
@@ -172,47 +174,47 @@ impl Execution {
     }
 }
 
-/// The command tag of a statement that gave rows.
+/// The command tag of a statement that returns rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RowsTag {
-    /// The word and the number of rows sent by this Execute: `SELECT 3`.
+    /// A command name, followed by the number of rows that this Execute message sent: `SELECT 3`.
     Counted(&'static str),
     /// A fixed tag: `INSERT 0 3`, `EXPLAIN`.
     Fixed(String),
 }
 
-/// More rows of a result. Dropping it ends the statement.
+/// A stream of result rows. Dropping it ends the statement.
 pub trait RowSource: Send {
-    /// The next rows; none at the end. Not called again after the end or an error.
+    /// Returns the next batch, or `None` at the end. Is not called again after the end or an error.
     fn next_batch(&mut self) -> BoxFuture<'_, Result<Option<Batch>>>;
 
-    /// The client has as many rows as it wanted for now: no time passes for the statement until it goes on.
+    /// Stops the statement timeout while the portal is suspended.
     fn pause(&mut self) {}
 
-    /// It wants more of them, within the time that a statement may take now.
+    /// Resumes a suspended statement with a new timeout.
     fn resume(&mut self, _timeout: Option<Duration>) {}
 }
 
 /// The rows of a result.
 pub struct Rows {
-    /// Their columns.
+    /// The result columns.
     pub columns: Arc<[OutputColumn]>,
-    /// What is said once all are sent.
+    /// The command tag to send after the last row.
     pub tag: RowsTag,
-    /// How a client takes them that has not said so.
+    /// The column formats to use if the client does not specify any.
     pub formats: Formats,
     ready: Option<Batch>,
-    /// Behind a lock only because a session, which may keep it, is shared by reference while it waits.
+    /// The mutex only makes `Rows` `Sync`: a session may own it and is shared by reference across awaits.
     source: Option<Mutex<Box<dyn RowSource>>>,
 }
 
 impl Rows {
-    /// A result that is complete.
+    /// Creates a result from a single complete batch.
     pub fn complete(columns: Arc<[OutputColumn]>, tag: RowsTag, batch: Batch) -> Self {
         Self { columns, tag, formats: Formats::Text, ready: Some(batch), source: None }
     }
 
-    /// A result whose rows are made as they are read; `first` may be there already.
+    /// Creates a result whose rows are produced on demand by `source`, after the optional batch `first`.
     pub fn streamed(
         columns: Arc<[OutputColumn]>,
         tag: RowsTag,
@@ -223,37 +225,37 @@ impl Rows {
         Self { columns, tag, formats: Formats::Text, ready: first, source }
     }
 
-    /// The next rows if they are there without waiting.
+    /// Takes the buffered batch, if there is one, without waiting.
     pub fn take_ready(&mut self) -> Option<Batch> {
         self.ready.take()
     }
 
-    /// Puts rows back in front of the next ones.
+    /// Puts a batch back, so that the next read returns it first.
     pub(crate) fn unread(&mut self, batch: Batch) {
         debug_assert!(self.ready.is_none(), "rows are put back once they have been taken");
         self.ready = Some(batch);
     }
 
-    /// Whether further rows may have to be made.
+    /// Returns whether the source may still produce rows.
     pub fn is_streamed(&self) -> bool {
         self.source.is_some()
     }
 
-    /// The client has as many rows as it wanted for now.
+    /// Stops the statement timeout while the portal is suspended.
     pub fn pause(&mut self) {
         if let Some(source) = &mut self.source {
             source.get_mut().pause();
         }
     }
 
-    /// It wants more of them, within the time that a statement may take now.
+    /// Resumes a suspended statement with a new timeout.
     pub fn resume(&mut self, timeout: Option<Duration>) {
         if let Some(source) = &mut self.source {
             source.get_mut().resume(timeout);
         }
     }
 
-    /// The next rows; none at the end.
+    /// Returns the next batch, or `None` at the end.
     pub async fn next_batch(&mut self) -> Result<Option<Batch>> {
         if let Some(batch) = self.ready.take() {
             return Ok(Some(batch));
@@ -276,7 +278,7 @@ impl fmt::Debug for Rows {
     }
 }
 
-/// What COPY FROM STDIN expects.
+/// The input format of a COPY FROM STDIN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CopyInFormat {
     /// Whether it is PostgreSQL's binary format.
@@ -285,13 +287,13 @@ pub struct CopyInFormat {
     pub columns: usize,
 }
 
-/// What COPY TO STDOUT gives.
+/// The output of a COPY TO STDOUT.
 pub struct CopyOut {
     /// Whether it is PostgreSQL's binary format.
     pub binary: bool,
     /// The number of columns.
     pub columns: usize,
-    /// The rows.
+    /// The stream of encoded rows.
     pub source: Box<dyn CopySource>,
 }
 
@@ -304,38 +306,38 @@ impl fmt::Debug for CopyOut {
     }
 }
 
-/// Rows of a COPY TO STDOUT. Dropping it ends the statement.
+/// The row stream of a COPY TO STDOUT. Dropping it ends the statement.
 pub trait CopySource: Send {
-    /// The next rows, or the end. Not called again after the end or an error. It may wait for ever, as
-    /// SUBSCRIBE does, until the session is cancelled.
+    /// Returns the next rows or the command tag. Is not called again after the end or an error. A SUBSCRIBE can wait
+    /// here indefinitely, until the session is cancelled.
     fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>>;
 
-    /// What the client is told beside the rows, once they have ended.
+    /// Takes the notices to send to the client after the last row.
     fn take_notices(&mut self) -> Vec<Notice> {
         Vec::new()
     }
 }
 
-/// A step of COPY TO STDOUT.
+/// One item of a [`CopySource`].
 #[derive(Debug)]
 pub enum CopyStep {
-    /// Some rows.
+    /// A batch of encoded rows.
     Rows(CopyRows),
-    /// The end; the command tag.
+    /// The end of the stream, with the command tag.
     Done(String),
 }
 
-/// Rows in a COPY format, one after the other. Each is sent as a message of its own, which is what clients
-/// that read row by row rely on.
+/// Consecutive rows encoded in a COPY format. Each is sent as a separate message, because clients that read row by row
+/// rely on that.
 #[derive(Clone, Debug, Default)]
 pub struct CopyRows {
-    /// The bytes of all rows, each with its line end.
+    /// The bytes of all rows, including their line terminators.
     pub bytes: Vec<u8>,
-    /// Where each row ends in `bytes`.
+    /// The end offset of each row in `bytes`.
     pub ends: Vec<usize>,
 }
 
-/// How bad a notice is.
+/// The severity of a notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
     /// `WARNING`.
@@ -350,28 +352,28 @@ pub enum Severity {
     Debug,
 }
 
-/// Something that the client is told beside the result.
+/// A notice or warning that is sent to the client in addition to the result.
 #[derive(Clone, Debug)]
 pub struct Notice {
-    /// How bad it is.
+    /// The severity level.
     pub severity: Severity,
-    /// What there is to say; `00000` and `01000` are states too.
+    /// The message fields. The SQLSTATE may be `00000` or `01000`.
     pub error: SqlError,
 }
 
-/// What `LISTEN` waits for.
+/// A notification delivered to a session that ran `LISTEN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notification {
-    /// The process id of the session that notified; this session's own for what the database notifies.
+    /// The process id of the sender. Notifications from the database itself carry the receiver's process id.
     pub pid: i32,
-    /// The channel.
+    /// The channel name.
     pub channel: String,
-    /// The text.
+    /// The payload string.
     pub payload: String,
 }
 
-/// Asks a session to stop what it is doing now; nothing happens if it does nothing. It may be called from
-/// any thread at any time and must return at once.
+/// Cancels the session's running statement, and has no effect on an idle session. It may be called from any thread at
+/// any time and must not block.
 pub type CancelHandle = Arc<dyn Fn() + Send + Sync>;
 
 /// The named prepared statements of a session. SQL's PREPARE and the protocol's Parse share them, as in
@@ -388,7 +390,7 @@ impl<S> Default for Statements<S> {
 }
 
 impl<S> Statements<S> {
-    /// The statement called `name`.
+    /// Returns the statement called `name`, or fails with 26000.
     pub fn get(&self, name: &str) -> Result<&Arc<Prepared<S>>> {
         self.by_name.get(name).ok_or_else(|| {
             let message = format!("prepared statement \"{name}\" does not exist");
@@ -396,7 +398,7 @@ impl<S> Statements<S> {
         })
     }
 
-    /// Keeps a statement; refused if the name is taken or [`STATEMENTS_MAX`] are held.
+    /// Adds a statement. Fails if the name is taken or the session already has [`STATEMENTS_MAX`] statements.
     pub fn insert(&mut self, name: &str, prepared: Arc<Prepared<S>>) -> Result<()> {
         self.check_free(name)?;
         if self.by_name.len() >= STATEMENTS_MAX {
@@ -417,17 +419,17 @@ impl<S> Statements<S> {
         Ok(())
     }
 
-    /// Forgets a statement; whether it was there.
+    /// Removes a statement and returns whether it existed.
     pub fn remove(&mut self, name: &str) -> bool {
         self.by_name.remove(name).is_some()
     }
 
-    /// Forgets all.
+    /// Removes all statements.
     pub fn clear(&mut self) {
         self.by_name.clear();
     }
 
-    /// All by name.
+    /// Iterates over the statements in name order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Arc<Prepared<S>>)> {
         self.by_name.iter().map(|(name, prepared)| (name.as_str(), prepared))
     }
@@ -435,14 +437,14 @@ impl<S> Statements<S> {
 
 /// One client's session.
 ///
-/// Transactions: outside a block, statements belong to an implicit transaction that [`SessionApi::sync`]
-/// commits, unless [`ExecuteOptions::ends_transaction`] let a statement commit at once.
+/// Outside an explicit transaction, statements belong to an implicit one that [`SessionApi::sync`] commits, unless
+/// [`ExecuteOptions::ends_transaction`] lets a statement commit immediately.
 pub trait SessionApi: Send + 'static {
-    /// What the session keeps of a prepared statement.
+    /// The session's own representation of a prepared statement.
     type Statement: Send + Sync + fmt::Debug + 'static;
 
-    /// Parses a text of several statements, each to be executed once, in order. They are not bound yet, since
-    /// each may depend on what the ones before it do. A text without statements gives none.
+    /// Parses a query string into statements, each to be executed once, in order. They are not bound yet, because each
+    /// may depend on the effects of earlier ones. Empty statements are omitted.
     fn parse(&mut self, sql: &str) -> Result<Vec<Arc<Prepared<Self::Statement>>>>;
 
     /// Like [`SessionApi::parse`], but a long text does not block the calling thread, and a cancel request or
@@ -454,19 +456,19 @@ pub trait SessionApi: Send + 'static {
         std::future::ready(self.parse(sql))
     }
 
-    /// Parses and binds one statement; 42601 if there are several. `parameter_oids` are the types the client
-    /// declares for the first parameters, 0 where the statement itself is to tell.
+    /// Parses and binds one statement, or fails with 42601 if `sql` has several. `parameter_oids` are the declared
+    /// types of the leading parameters, with 0 for a type that is to be inferred.
     fn prepare(
         &mut self,
         sql: &str,
         parameter_oids: &[u32],
     ) -> impl Future<Output = Result<Arc<Prepared<Self::Statement>>>> + Send;
 
-    /// The named prepared statements.
+    /// Returns the named prepared statements.
     fn statements(&mut self) -> &mut Statements<Self::Statement>;
 
-    /// Executes a statement with a value for each parameter. After an error the transaction has failed, an
-    /// implicit one included.
+    /// Executes a statement with a value for each parameter. An error fails the current transaction, whether explicit
+    /// or implicit.
     fn execute(
         &mut self,
         prepared: &Arc<Prepared<Self::Statement>>,
@@ -474,103 +476,103 @@ pub trait SessionApi: Send + 'static {
         options: ExecuteOptions,
     ) -> impl Future<Output = Result<Execution>> + Send;
 
-    /// Whether runs of a statement that the client has sent without waiting, each of them a transaction of its own, may
-    /// be given to [`SessionApi::execute_series`] as they stand.
+    /// Returns whether pipelined executions of this statement, each in its own transaction, may be passed to
+    /// [`SessionApi::execute_series`] in the session's current state.
     fn takes_series(&self, prepared: &Arc<Prepared<Self::Statement>>) -> bool;
 
-    /// Executes a statement once for each of the first few of `runs`, which it takes out, at least one. Each is a
-    /// transaction of its own, and all ends as if each had waited for the one before. The results are in order.
+    /// Removes one or more parameter sets from the front of `runs`, executes the statement for each, and returns the
+    /// results in order. Each execution is its own transaction, and the outcome equals that of sequential execution.
     fn execute_series(
         &mut self,
         prepared: &Arc<Prepared<Self::Statement>>,
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> impl Future<Output = Vec<Result<Execution>>> + Send;
 
-    /// Takes a piece of COPY input, cut anywhere. Returns whether [`SessionApi::copy_drain`] has to be called
-    /// before the next piece. An error ends the COPY.
+    /// Accepts a chunk of COPY input, which need not end at a row boundary. Returns whether [`SessionApi::copy_drain`]
+    /// must be called before the next chunk. An error ends the COPY.
     fn copy_data(&mut self, data: &[u8]) -> Result<bool>;
 
-    /// Waits until there is room for more COPY input. An error ends the COPY.
+    /// Waits until the session can accept more COPY input. An error ends the COPY.
     fn copy_drain(&mut self) -> impl Future<Output = Result<()>> + Send;
 
-    /// Ends the COPY input and carries it out; the command tag.
+    /// Ends the COPY input, executes the COPY and returns the command tag.
     fn copy_done(&mut self, options: ExecuteOptions)
     -> impl Future<Output = Result<String>> + Send;
 
-    /// Drops the COPY input: the client gave it up, or is gone.
+    /// Discards the COPY input after the client has aborted the COPY or disconnected.
     fn copy_abort(&mut self);
 
-    /// Ends the implicit transaction: commits it, or rolls it back after an error. Does nothing in a block.
+    /// Commits the implicit transaction, or rolls it back after an error. Does nothing in an explicit transaction.
     fn sync(&mut self) -> impl Future<Output = Result<()>> + Send;
 
-    /// Tells that something went wrong that the session did not see itself: the transaction fails. Does
-    /// nothing when it has failed already.
+    /// Fails the transaction because of an error outside the session, such as a protocol error. Does nothing if it has
+    /// already failed.
     fn fail(&mut self);
 
     /// `I` outside a transaction block, `T` in one, `E` in a failed one.
     fn transaction_status(&self) -> u8;
 
-    /// When the transaction began, in microseconds since 2000-01-01 UTC; the time now outside of one. It is
-    /// what `now` means in a parameter.
+    /// Returns the start time of the transaction in microseconds since 2000-01-01 UTC, or the current time outside a
+    /// transaction. The parameter value `now` resolves to this time.
     fn transaction_time(&self) -> i64;
 
-    /// The session's settings now.
+    /// Returns the session's current settings.
     fn settings(&self) -> Arc<Settings>;
 
-    /// What the client is told beside the results since the last call.
+    /// Takes the notices raised since the last call.
     fn take_notices(&mut self) -> Vec<Notice>;
 
-    /// The names and values of all settings that clients are told at start-up.
+    /// Returns the names and values of the settings that are reported to the client at start-up.
     fn reported_parameters(&self) -> Vec<(String, String)>;
 
-    /// Those of them that have changed since the last call, by SET or because the node's role changed.
+    /// Takes the reported settings that have changed since the last call, through SET or a change of the node's role.
     fn take_parameter_changes(&mut self) -> Vec<(String, String)>;
 
-    /// The notifications that have come since the last call. Asked for between transactions only.
+    /// Takes the notifications received since the last call. Is called only between transactions.
     fn take_notifications(&mut self) -> Vec<Notification>;
 
-    /// Notified when [`SessionApi::take_notifications`] or [`SessionApi::take_parameter_changes`] may have
-    /// something while the client is idle. Always the same object.
+    /// Returns the signal that fires when [`SessionApi::take_notifications`] or [`SessionApi::take_parameter_changes`]
+    /// may have something for an idle client. Every call returns the same object.
     fn wakeup(&self) -> Arc<Wakeup>;
 
-    /// Stops the running statement, whichever it is, and what begins before the client is answered. Valid for the
-    /// session's whole life.
+    /// Returns a handle that cancels the running statement, and any statement that starts before the client gets its
+    /// response. The handle is valid for the life of the session.
     fn cancel_handle(&self) -> CancelHandle;
 
-    /// The client has asked for something, or has its answer: what was cancelled before is over.
+    /// Marks the start (`true`) or the end (`false`) of a client request. Either clears an earlier cancellation.
     fn client_waits(&self, _waits: bool) {}
 
-    /// How long a statement may take now.
+    /// Returns the current `statement_timeout`, if one is set.
     fn statement_timeout(&self) -> Option<Duration> {
         None
     }
 
-    /// A statement is about to begin: what the server has changed of its settings may count from now on.
+    /// Adopts server settings that have changed. Is called before each statement.
     fn follow_server(&mut self) {}
 
-    /// What the log is to say of the session's statements.
+    /// Returns the session's settings for statement logging.
     fn statement_log(&self) -> StatementLog {
         StatementLog::default()
     }
 
-    /// What a statement does to the database, and its text without any password, for the log.
+    /// Returns a statement's effect and its text with passwords redacted, for logging.
     fn logged_form(&self, _prepared: &Prepared<Self::Statement>) -> (Effect, String) {
         (Effect::None, String::new())
     }
 
-    /// Writes to the server's log, with who the client is.
+    /// Writes a message to the server log, tagged with the client's identity.
     fn log(&self, _message: &str, _detail: Option<&str>) {}
 
-    /// The named portals. They end with their transaction, but for cursors that are held.
+    /// Returns the named portals. They close with their transaction, except for cursors declared WITH HOLD.
     fn portals(&mut self) -> &mut Portals<Self::Statement>;
 
-    /// Gives the next rows of a cursor among them, as many as the options say.
+    /// Fetches up to `options.row_limit` rows from the named cursor.
     fn fetch(
         &mut self,
         cursor: &str,
         options: ExecuteOptions,
     ) -> impl Future<Output = Result<Execution>> + Send;
 
-    /// Ends the session: an open transaction is rolled back.
+    /// Closes the session and rolls back any open transaction.
     fn close(self) -> impl Future<Output = ()> + Send;
 }

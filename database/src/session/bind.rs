@@ -1,4 +1,5 @@
-//! From a statement to what it is bound to, with the names and settings that its session has.
+//! Binds and plans statements against the session's catalog and settings, and rebinds prepared statements when these
+//! change.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use super::bound::{BoundStatement, SessionStatement};
 use super::preparation::{before_statement, briefly, in_background};
 use super::running::{self, Running};
 
-/// Binds and plans a statement against the names as they are now.
+/// Binds and plans a statement against the session's current catalog.
 pub(crate) async fn bind(
     access: &Access,
     running: &Arc<Running>,
@@ -58,7 +59,7 @@ impl BindingNames {
     }
 }
 
-/// Binds a statement that is prepared, or takes what another session has bound.
+/// Binds a statement that is being prepared, or reuses another session's plan from the plan cache.
 pub(crate) async fn bind_prepared(
     access: &Access,
     running: &Arc<Running>,
@@ -76,10 +77,11 @@ pub(crate) async fn bind_prepared(
     Ok(bound)
 }
 
-/// The bound form of a prepared statement; bound anew if what it was bound with has changed.
+/// Returns the bound form of a prepared statement, and rebinds it first if the catalog or the relevant settings have
+/// changed.
 ///
-/// It is lent where it can be: sessions share it, and each that counted itself among its owners would take that count
-/// away from the others' caches.
+/// The result is borrowed where possible. Sessions share the `Arc`, so cloning it would contend for the cache line of
+/// its reference count.
 pub(crate) async fn bound_form<'p>(
     access: &Access,
     running: &Arc<Running>,
@@ -95,7 +97,7 @@ pub(crate) async fn bound_form<'p>(
     bound.map(Cow::Owned)
 }
 
-/// The bound form of a prepared statement, unless it has to be bound first.
+/// Returns the bound form of a prepared statement, or `None` if it is unbound or stale.
 pub(crate) fn current_form<'p>(
     access: &Access,
     prepared: &'p SessionStatement,
@@ -107,8 +109,8 @@ pub(crate) fn current_form<'p>(
     prepared.again.lock().clone().filter(|again| is_current(access, again)).map(Cow::Owned)
 }
 
-/// Binds a prepared statement to the names as they are now. The client goes on sending its parameters and reading its
-/// rows as they were described: where these would be others, it has to prepare again.
+/// Rebinds a prepared statement against the current catalog. The client still uses the original description of the
+/// parameters and columns, so this fails if the result columns would change.
 async fn bind_again(
     access: &Access,
     running: &Arc<Running>,
@@ -143,7 +145,7 @@ pub(crate) async fn plan_part(
         .await
 }
 
-/// Whether nothing has changed of what a statement was bound with.
+/// Returns whether the catalog and the settings that a statement was bound with are still current.
 pub(crate) fn is_current(access: &Access, bound: &BoundStatement) -> bool {
     bound.is_current(&access.settings.shared(), access.names.generation())
 }

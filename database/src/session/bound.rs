@@ -1,8 +1,8 @@
-//! Bound statements: what is known of a statement before it runs, and kept with it while it is prepared.
+//! Bound and planned statements, as a session stores them between executions.
 //!
-//! A statement is bound against the catalog and the settings as they are ([`super::bind`]); its plan is optimised,
-//! and what its runs would otherwise find out each time is found out once ([`Planned`]). A bound statement whose names
-//! have changed since is bound anew.
+//! A statement is bound against the current catalog and settings ([`super::bind`]) and its plan is optimised.
+//! Properties that every execution needs are computed once ([`Planned`]). The statement is rebound after the catalog
+//! changes.
 
 use std::sync::Arc;
 
@@ -18,25 +18,25 @@ use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Statement};
 use rotabase_queries::types::PgType;
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 
-/// A statement as a session keeps it.
+/// A session's representation of a parsed or prepared statement.
 #[derive(Debug)]
 pub struct SessionStatement {
-    /// What was parsed.
+    /// The syntax tree.
     pub(crate) statement: Arc<Statement>,
-    /// What it was bound to, if it was prepared.
+    /// The bound form, if the statement was prepared.
     pub(crate) bound: Option<Arc<BoundStatement>>,
-    /// The types that the client declared.
+    /// The parameter types that the client declared.
     pub(crate) declared: Vec<PgType>,
-    /// What it was bound to anew, since names have changed.
+    /// The latest rebound form, which replaces `bound` after the catalog or the settings have changed.
     pub(crate) again: Mutex<Option<Arc<BoundStatement>>>,
-    /// When it was prepared.
+    /// The time of preparation, in microseconds since 2000-01-01 UTC.
     pub(crate) prepared_at: i64,
     /// Whether it was prepared by `PREPARE`.
     pub(crate) from_sql: bool,
 }
 
 impl SessionStatement {
-    /// A statement of a text that is executed once.
+    /// Wraps a statement of a simple query, which is bound when it is executed.
     pub(crate) fn unbound(statement: Statement) -> Self {
         let (statement, again) = (Arc::new(statement), Mutex::default());
         let (prepared_at, from_sql) = (0, false);
@@ -50,18 +50,18 @@ pub(crate) struct BoundStatement {
     pub(crate) bound: Bound,
     /// The privileges that are checked before each execution.
     pub(crate) privileges: Arc<RequiredPrivileges>,
-    /// The rows of a query, or those that a command works on.
+    /// The plan that produces the rows of a query, or the input rows of a write.
     pub(crate) rows: Option<Planned>,
     /// Whether it contains locking queries, which run before the rest of it.
     pub(crate) has_locking_queries: bool,
-    /// How many microseconds the optimiser took.
+    /// The time that the optimiser took.
     pub(crate) planning_microseconds: i64,
     /// Whether it was too large to be planned on the connection's task.
     pub(crate) is_large: bool,
     with: BoundWith,
 }
 
-/// What a statement was bound with, beside its text.
+/// The inputs of binding other than the statement text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct BoundWith {
     /// The generation of the catalog.
@@ -88,19 +88,19 @@ impl BoundWith {
     }
 }
 
-/// An optimised plan, and what can be said of it before it runs.
+/// An optimised plan with its precomputed properties.
 #[derive(Debug)]
 pub(crate) struct Planned {
     pub(crate) plan: Arc<Plan>,
-    /// The plan's short cut, if it has one.
+    /// The fast path that runs the plan on the connection's task, if it has one.
     pub(crate) direct: Option<DirectPlan>,
-    /// Whether it reads nothing: rows that stand in the statement, without a subquery over a relation.
+    /// Whether the plan is a VALUES list that reads no relation, not even in a subquery.
     pub(crate) literal: bool,
     /// Whether its rows are literal and so quick to compute that the connection's task can do it.
     pub(crate) inline: bool,
-    /// What it reads.
+    /// The relations that the plan reads.
     pub(crate) relations: Vec<Arc<RelationSchema>>,
-    /// The past instants that it reads as of.
+    /// The points in time of the plan's AS OF clauses.
     pub(crate) instants: Vec<Arc<Instant>>,
 }
 
@@ -129,7 +129,7 @@ fn has_literal_shape(plan: &Plan) -> bool {
 }
 
 impl BoundStatement {
-    /// What a statement was bound to, with an optimised plan; `now` tells the time that this takes.
+    /// Optimises the plan of a bound statement. `now` is the clock that measures the planning time.
     pub(crate) fn new(
         (bound, privileges): (Bound, RequiredPrivileges),
         settings: &Settings,
@@ -155,19 +155,19 @@ impl BoundStatement {
         })
     }
 
-    /// Whether nothing has changed of what it was bound with.
+    /// Returns whether the catalog generation, search path and time zone are unchanged since binding.
     pub(crate) fn is_current(&self, settings: &Settings, generation: u64) -> bool {
         self.with.generation == generation
             && self.with.search_path == settings.search_path
             && self.with.time_zone == settings.time_zone_name
     }
 
-    /// The rows that it gives or works on; a statement of a kind that has none is a bug.
+    /// Returns the statement's plan. Calling this for a kind of statement without a plan is an internal error.
     pub(crate) fn rows(&self) -> Result<&Planned> {
         self.rows.as_ref().ok_or_else(|| SqlError::internal("the statement works on no rows"))
     }
 
-    /// Another statement, bound with the same names and settings.
+    /// Plans another statement that was bound with the same catalog and settings, such as a part of this one.
     pub(crate) fn with_bound(&self, bound: Bound, budget: &PlanningBudget) -> Result<Self> {
         Ok(Self {
             rows: plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?,
@@ -180,13 +180,13 @@ impl BoundStatement {
         })
     }
 
-    /// Whether binding the same text would give the same.
+    /// Returns whether binding the same text with these inputs would produce this statement.
     pub(crate) fn is_for(&self, settings: &Settings, generation: u64, declared: &[PgType]) -> bool {
         self.with.generation == generation
             && self.with == BoundWith::new(settings, generation, declared)
     }
 
-    /// Whether it has nothing to do with the session that has prepared it.
+    /// Returns whether the statement is independent of the session that prepared it.
     pub(crate) fn can_be_shared(&self) -> bool {
         matches!(
             self.bound,
@@ -195,7 +195,7 @@ impl BoundStatement {
     }
 }
 
-/// The plan that a statement runs, if it runs one.
+/// Returns the plan that a statement executes, if it has one.
 fn plan_of(bound: &Bound) -> Option<&Plan> {
     match bound {
         Bound::Query(query) => Some(&query.plan),

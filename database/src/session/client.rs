@@ -1,9 +1,9 @@
-//! A session: what one client has said so far, and the statement that it runs now.
+//! The [`Session`] type, which holds one client's state and dispatches its statements.
 //!
-//! A statement goes from text to [`Bound`] once, is kept with what it was bound against, and is then carried
-//! out by the module for its kind: [`crate::read`] reads, [`crate::write`] sends commands, [`crate::copy`]
-//! moves many rows, [`crate::transaction`] begins and ends blocks, [`crate::utility`] does everything else. What these
-//! need of the session is its [`Access`] to the schedule. The session knows nothing of messages.
+//! A statement is parsed and bound to a [`Bound`] once, and then executed by the module for its kind: [`crate::read`]
+//! for queries, [`crate::write`] for INSERT, UPDATE and DELETE, [`crate::copy`] for COPY, [`crate::procedures`] for
+//! CALL, [`crate::transaction`] for transaction control and [`crate::utility`] for the rest. These modules work on the
+//! session's [`Access`]. Protocol messages are handled by the server.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -47,26 +47,26 @@ use crate::write::{
 /// One client's session.
 #[derive(Debug)]
 pub struct Session {
-    /// What its statements need to read and to write.
+    /// The state that statements need in order to read and write.
     pub(crate) access: Access,
     pub(crate) statements: Statements<SessionStatement>,
     pub(crate) portals: Portals<SessionStatement>,
     /// The channels that it listens on.
     pub(crate) listening: Listening,
-    /// What its client may cancel.
+    /// The cancellation state, shared with cancel handles.
     pub(crate) running: Arc<Running>,
-    /// What others see of it.
+    /// The session's entry in the node's session registry.
     pub(crate) entry: SessionEntry,
-    /// What it has taken over from the server.
+    /// The server settings that the session has adopted.
     pub(crate) followed: Followed,
-    /// The COPY whose input is coming.
+    /// The COPY FROM STDIN that is receiving input, if any.
     pub(crate) copy: Option<CopyIn>,
     pub(crate) wakeup: Arc<Wakeup>,
 }
 
 impl Session {
-    /// Executes a statement from its beginning to its end: settings that it asks for, notifications, and the commit where
-    /// it is a transaction by itself.
+    /// Executes one statement, applies its `set_config` calls, sends its notifications, and commits if it ends an
+    /// implicit transaction.
     async fn execute_one(
         &mut self,
         prepared: &Prepared<SessionStatement>,
@@ -81,10 +81,10 @@ impl Session {
         if !was_open {
             self.access.transaction.unlock_advisory();
         }
-        // What an earlier statement asked for whose rows were made after it had begun.
+        // An earlier statement may have called `set_config` while its rows were being streamed.
         self.apply_requested()?;
         let mut result = self.run_prepared(prepared, parameters, !options.ends_transaction).await;
-        // Rows that are still to be made may fail, and then all of the transaction does.
+        // A streamed result can still fail, and with it the whole transaction, so do not commit yet.
         if result.as_ref().is_ok_and(|execution| !execution.is_streamed())
             && let Err(error) = self.end_statement(options).await
         {
@@ -116,8 +116,9 @@ impl Session {
         self.run(&bound, parameters, in_sequence).await
     }
 
-    /// Carries out a bound statement; `in_sequence` says that others follow it in the same text or pipeline. What is not an
-    /// everyday statement is in a box: the state of the others is moved about with each of them, and stays small.
+    /// Dispatches a bound statement. `in_sequence` specifies that more statements follow in the same query string or
+    /// pipeline. The futures of uncommon statements are boxed to keep this future small, because it is moved for every
+    /// statement.
     #[expect(clippy::too_many_lines, reason = "a line or two for each kind of statement")]
     pub(crate) async fn run(
         &mut self,
@@ -211,8 +212,8 @@ impl Session {
         }
     }
 
-    /// Carries out what `set_config` asked for. What is local ends with its statement, unless others belong to the
-    /// transaction.
+    /// Applies pending `set_config` calls. A local setting is ignored outside a transaction, because it would end with
+    /// its statement.
     fn apply_requested(&mut self) -> Result<()> {
         let access = &mut self.access;
         for RequestedSetting { name, value, local } in access.settings.shared().requested.take() {
@@ -237,7 +238,7 @@ impl Session {
         Ok(())
     }
 
-    /// Sends what the statement has notified, or keeps it until the block commits.
+    /// Sends the statement's notifications, or queues them until the open transaction commits.
     fn notify(&mut self) -> Result<()> {
         self.listening.take_requested()?;
         if self.access.transaction.block().is_none() {
@@ -246,7 +247,8 @@ impl Session {
         Ok(())
     }
 
-    /// Carries out what a statement asked for that has ended, and commits the implicit transaction after its last one.
+    /// Applies a finished statement's `set_config` calls, and commits the implicit transaction after its last
+    /// statement.
     async fn end_statement(&mut self, options: ExecuteOptions) -> Result<()> {
         self.apply_requested()?;
         if options.ends_transaction && self.copy.is_none() && self.access.in_transaction() {
@@ -280,7 +282,7 @@ impl Session {
     }
 
     fn fail_transaction(&mut self) {
-        // What a statement that has failed asked for does not happen.
+        // Discard the `set_config` calls of the failed statement.
         self.access.settings.shared().requested.take();
         if self.access.transaction.is_idle() {
             self.drop_implicit();
@@ -289,7 +291,7 @@ impl Session {
         }
     }
 
-    /// What a statement is bound to, if runs of it that each are a transaction may be under way together.
+    /// Returns the bound statement if its pipelined executions, each in its own transaction, may be in flight together.
     fn series(&self, prepared: &Prepared<SessionStatement>) -> Option<Arc<BoundStatement>> {
         let access = &self.access;
         let is_alone = access.transaction.is_idle() && access.transaction.block().is_none();
@@ -357,7 +359,7 @@ impl Session {
         finish_copy(&mut self.access, copy, &statement).await
     }
 
-    /// What is left to do once the implicit transaction has ended.
+    /// Closes portals, releases advisory locks and sends notifications after the implicit transaction has ended.
     fn after_sync(&mut self, ended: Result<()>) -> Result<()> {
         if self.access.transaction.is_idle() {
             self.portals.end_statement();
@@ -369,13 +371,13 @@ impl Session {
         if self.access.transaction.block().is_none() && self.access.transaction.is_idle() {
             self.access.transaction.unlock_advisory();
         }
-        // What a statement has notified whose rows were made after it had begun.
+        // A statement may have called `pg_notify` while its rows were being streamed.
         self.notify()
     }
 }
 
-/// What the protocol awaits, in boxes: it is compiled with the server, and would compile all of a session again.
-/// Each of these entry points converts a panic into an error.
+/// The entry points that the protocol layer awaits. Their futures are boxed, because the server crate would otherwise
+/// compile the whole session again. Each converts a panic into an error.
 impl Session {
     #[inline(never)]
     fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<sql::Statement>>> {
@@ -446,7 +448,7 @@ impl Session {
     }
 }
 
-/// 25006 for a statement that writes, or locks rows, where the transaction may not.
+/// Fails with 25006 if the statement writes or locks rows in a read-only transaction.
 fn check_may_write(access: &Access, bound: &Bound) -> Result<()> {
     if bound.writes() {
         check_writable(access, bound.tag())?;
@@ -459,7 +461,7 @@ fn check_may_write(access: &Access, bound: &Bound) -> Result<()> {
     Ok(())
 }
 
-/// Whether a statement looks at the schedule, or changes it: a transaction's modes are fixed from then on.
+/// Returns whether a statement reads or writes data, after which the transaction's modes can no longer change.
 fn looks_at_data(bound: &Bound) -> bool {
     matches!(
         bound,
@@ -653,7 +655,7 @@ impl SessionApi for Session {
 
     async fn close(self) {
         self.log_disconnection();
-        // A block that is open has stored nothing: dropping it rolls it back.
+        // An open transaction has stored nothing, so dropping the session rolls it back.
         drop(self);
     }
 }

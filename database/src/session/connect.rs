@@ -1,4 +1,4 @@
-//! How sessions are opened: by the protocol, once a client has logged in, and by whoever links the library.
+//! Opens sessions, for authenticated protocol clients and for programs that embed the library.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,27 +24,27 @@ use crate::scram::ScramVerifier;
 use crate::transaction::{Transaction, follow_defaults};
 use crate::write::StatementParts;
 
-/// Who has a session through a server that does not speak PostgreSQL's protocol.
+/// The connection details of a client that uses a protocol other than PostgreSQL's, such as HTTP.
 #[derive(Clone, Debug, Default)]
 pub struct Visitor {
-    /// Where the client is; none if it is on this machine and came without an address.
+    /// The client's address, or `None` for a local connection without one.
     pub peer: Option<SocketAddr>,
     /// Whether the connection is encrypted.
     pub tls: bool,
-    /// The settings that the session begins with.
+    /// The session's initial settings.
     pub settings: Vec<(String, String)>,
-    /// Whether it may follow the logs.
+    /// Whether the connection may open the replication stream.
     pub may_follow: bool,
 }
 
 impl Database {
-    /// Opens a session for a role, as an embedded user. Roles are not asked for passwords here: whoever links
-    /// the library has the files.
+    /// Opens an embedded session as the role `user`. No password is required, because a program that embeds the library
+    /// can already read the data files.
     pub fn session(&self, user: &str) -> Result<Session> {
         self.session_of(user, Visitor { may_follow: true, ..Visitor::default() })
     }
 
-    /// Opens a session for somebody who has proved to a server of the caller's to be this role.
+    /// Opens a session for a client that the caller has already authenticated as the role `user`.
     pub fn session_of(&self, user: &str, visitor: Visitor) -> Result<Session> {
         let Visitor { peer, tls, settings, may_follow } = visitor;
         let pid = self.shared().sessions.embedded_pid();
@@ -55,7 +55,7 @@ impl Database {
 }
 
 impl Database {
-    /// Whether any role that may log in has a password.
+    /// Returns whether any role with the LOGIN attribute has a password.
     pub fn has_passwords(&self) -> bool {
         let objects = self.shared().objects.current();
         objects.roles.values().any(|role| role.login && role.verifier.is_some())
@@ -92,7 +92,6 @@ impl Backend for Database {
 }
 
 impl Session {
-    /// Opens a session.
     pub(crate) fn new(database: Database, start: SessionStart) -> Result<Self> {
         let shared = Arc::clone(database.shared());
         let now = shared.config.clock.now_microseconds();
@@ -152,7 +151,7 @@ impl Session {
         }
         access.show_role();
         follow_defaults(&mut access);
-        // The client is told all of them once it is in.
+        // The client receives all reported settings at start-up, so these changes need no separate report.
         access.settings.take_changes();
         Ok(Self {
             access,
@@ -168,13 +167,13 @@ impl Session {
     }
 }
 
-/// The sessions that a role may have at once, if it is not free to have any number.
+/// Returns the role's connection limit, if it has one. Superusers have none.
 fn sessions_max(objects: &Objects, user: &str) -> Option<u32> {
     objects.roles.get(user).filter(|role| !role.superuser)?.connection_limit
 }
 
-/// What is stored of the settings that a role's sessions begin with. A value that they cannot have is left out, with a
-/// warning: nobody is locked out by it.
+/// Returns the session defaults stored for all roles and for this role. An invalid value is skipped with a warning, so
+/// that it cannot lock the role out.
 fn stored_defaults(names: &Names, notices: &mut Notices) -> Vec<(String, String)> {
     let objects = names.objects();
     let roles = [PUBLIC_ROLE, names.user()].into_iter().filter_map(|name| objects.roles.get(name));

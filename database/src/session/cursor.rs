@@ -1,8 +1,8 @@
-//! A cursor: rows of a query that are given a few at a time, forward and, if it may, backward.
+//! SQL cursors, which return the rows of a query on demand, forward and optionally backward.
 //!
-//! One that only goes forward keeps no row that it has given. One that may go back keeps all, within
-//! [`CURSOR_ROWS_MAX`]: from the beginning if it was declared so, or else from when it is first asked to, when its query
-//! runs again over the state of the schedule that it began with.
+//! A forward-only cursor does not retain the rows that it has returned. A scrollable cursor buffers all of them, up to
+//! [`CURSOR_ROWS_MAX`]. A cursor declared SCROLL buffers from the start. Otherwise buffering starts at the first
+//! backward fetch, which reruns the query on its original snapshot.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,36 +16,36 @@ use rotabase_queries::sql::FetchDirection;
 use super::api::{Rows, RowsTag};
 use super::portals::{Formats, RowCursor, cannot_run};
 
-/// The rows that a cursor may keep, and that one FETCH of a number of rows may give.
+/// The maximum number of rows that a cursor may buffer, and that `FETCH n` may return.
 pub(crate) const CURSOR_ROWS_MAX: usize = 1_000_000;
 
-/// The rows that FETCH ALL gathers before it gives the others as they come.
+/// The number of rows that FETCH ALL collects before it streams the rest.
 const FETCHED_AT_ONCE: i64 = 10_000;
 
 const FETCHED: RowsTag = RowsTag::Counted("FETCH");
 
-/// Runs a cursor's query again, within the time that a statement may take.
+/// Reruns a cursor's query with the given statement timeout.
 pub(crate) type Again =
     Box<dyn Fn(Option<Duration>) -> BoxFuture<'static, Result<Rows>> + Send + Sync>;
 
-/// How a cursor goes back.
+/// How a cursor supports backward fetches.
 pub(crate) enum Backward {
-    /// Not at all.
+    /// The cursor is forward-only.
     Never,
-    /// Its rows are kept.
+    /// The cursor buffers every row that it reads.
     Kept,
-    /// Its query is run again, and its rows are kept from then on.
+    /// The first backward fetch reruns the query, and rows are buffered from then on.
     Again(Again),
 }
 
-/// What a cursor is from its beginning.
+/// The options with which a cursor was created.
 pub(crate) struct CursorKind {
     pub(crate) backward: Backward,
-    /// Whether it outlives its transaction.
+    /// Whether it outlives its transaction (WITH HOLD).
     pub(crate) hold: bool,
-    /// Whether FETCH gives values in their binary form to a client that does not say how it takes them.
+    /// Whether FETCH returns binary values unless the client requests a format.
     pub(crate) binary: bool,
-    /// How the client takes them that runs it as a portal, and what that is told with the number of rows.
+    /// The result formats and the command name to use when the protocol executes the cursor as a portal.
     pub(crate) formats: Formats,
     pub(crate) tag: &'static str,
 }
@@ -54,13 +54,13 @@ pub(crate) struct CursorKind {
 pub(crate) struct Cursor {
     columns: Arc<[OutputColumn]>,
     kind: CursorKind,
-    /// The rows that have not been read.
+    /// The rows that have not been read yet.
     source: RowCursor,
-    /// All that have been read, if it goes back.
+    /// All rows read so far, if the cursor buffers them.
     kept: Option<Batch>,
-    /// The row that it stands on, from 1; 0 is before the first.
+    /// The number of the current row, counted from 1. Position 0 is before the first row.
     position: usize,
-    /// The number of rows, once it is known. Behind the last row the position is one more.
+    /// The total number of rows, once it is known. The position after the last row is one greater.
     last: Option<usize>,
     failed: bool,
 }
@@ -72,7 +72,7 @@ impl std::fmt::Debug for Cursor {
 }
 
 impl Cursor {
-    /// A cursor over rows of which some may have been given.
+    /// Creates a cursor over `source`, which may already have returned some rows.
     pub(crate) fn new(source: RowCursor, kind: CursorKind) -> Self {
         let columns = Arc::clone(&source.rows.columns);
         let kept = matches!(kind.backward, Backward::Kept).then(|| Batch::of_width(columns.len()));
@@ -80,27 +80,26 @@ impl Cursor {
         Self { columns, kind, source, kept, position, last: None, failed: false }
     }
 
-    /// The columns of its rows.
     pub(crate) fn columns(&self) -> &Arc<[OutputColumn]> {
         &self.columns
     }
 
-    /// How the client takes values that runs it as a portal.
+    /// Returns the result formats to use when the protocol executes the cursor as a portal.
     pub(crate) fn formats(&self) -> &Formats {
         &self.kind.formats
     }
 
-    /// The command tag of such a run, without the number of rows.
+    /// Returns the command tag for execution as a portal, without the row count.
     pub(crate) fn tag(&self) -> &'static str {
         self.kind.tag
     }
 
-    /// Whether it outlives its transaction.
+    /// Returns whether the cursor outlives its transaction.
     pub(crate) fn is_held(&self) -> bool {
         self.kind.hold
     }
 
-    /// Reads all rows, since what they come from does not outlive the transaction.
+    /// Materialises all remaining rows, so that a held cursor no longer depends on its transaction.
     pub(crate) async fn read_all(&mut self) -> Result<()> {
         let Some(kept) = &mut self.kept else {
             let mut rows = Batch::of_width(self.columns.len());
@@ -114,12 +113,12 @@ impl Cursor {
         Ok(())
     }
 
-    /// Nothing of it runs until more is fetched.
+    /// Suspends the query and its timeout until the next fetch.
     pub(crate) fn pause(&mut self) {
         self.source.rows.pause();
     }
 
-    /// FETCH, within the time that a statement may take.
+    /// Executes FETCH within the statement timeout.
     pub(crate) async fn fetch(
         &mut self,
         name: &str,
@@ -140,7 +139,7 @@ impl Cursor {
         Ok(rows)
     }
 
-    /// MOVE, likewise; the number of rows that FETCH would give.
+    /// Executes MOVE within the statement timeout. Returns the number of rows that FETCH would have returned.
     pub(crate) async fn skip(
         &mut self,
         name: &str,
@@ -150,11 +149,11 @@ impl Cursor {
         self.run(name, direction, &mut None, timeout).await
     }
 
-    /// Rows and all that follow them, which are given as they come, however many there are.
+    /// Returns a stream of `rows` followed by all remaining rows, with no limit on their number.
     fn rest(&mut self, rows: Batch, timeout: Option<Duration>) -> Rows {
         let none = Rows::complete(Arc::clone(&self.columns), FETCHED, Batch::default());
         let source = std::mem::replace(&mut self.source, RowCursor::new(none));
-        // Where the cursor then stands is found out if it goes back.
+        // The true position is unknown. A later backward fetch determines it.
         (self.position, self.last) = (usize::MAX, Some(usize::MAX - 1));
         let mut rows = source.into_rest(rows);
         rows.resume(timeout);
@@ -178,7 +177,8 @@ impl Cursor {
         passed
     }
 
-    /// Goes where it is to go, takes the rows that FETCH gives, and says how many these are.
+    /// Moves the cursor and returns the number of rows that FETCH yields. Appends those rows to `rows` unless it is
+    /// `None`.
     async fn go(
         &mut self,
         direction: FetchDirection,
@@ -189,7 +189,7 @@ impl Cursor {
         match direction {
             Forward(0) | Backward(0) | Relative(0) => self.again(rows, timeout).await,
             Forward(count @ 1..) | Backward(count @ ..0) => self.forward(size(count), rows).await,
-            // Before the first row this is no way back.
+            // MOVE BACKWARD ALL before the first row does not move, so it needs no buffer.
             Backward(i64::MAX) if rows.is_none() && self.position == 0 => Ok(0),
             Forward(count) | Backward(count) => {
                 self.keep(timeout).await?;
@@ -250,7 +250,7 @@ impl Cursor {
         Ok(passed)
     }
 
-    /// Goes back over rows that are kept.
+    /// Moves backward over buffered rows.
     fn backward(&mut self, count: usize, rows: &mut Option<Batch>) -> usize {
         let first = self.position.saturating_sub(count);
         let passed = first.max(1)..self.position;
@@ -261,7 +261,7 @@ impl Cursor {
         passed.len()
     }
 
-    /// The row that it stands on.
+    /// Fetches the current row again.
     async fn again(
         &mut self,
         rows: &mut Option<Batch>,
@@ -278,7 +278,7 @@ impl Cursor {
         Ok(1)
     }
 
-    /// Gets ready to go back.
+    /// Ensures that rows are buffered for a backward fetch, rerunning the query if necessary.
     async fn keep(&mut self, timeout: Option<Duration>) -> Result<()> {
         let again = match &self.kind.backward {
             Backward::Kept => return Ok(()),
@@ -304,7 +304,7 @@ impl Cursor {
     }
 }
 
-/// A number of rows, whatever its sign.
+/// Returns the absolute value of a row count.
 fn size(count: i64) -> usize {
     usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX)
 }
@@ -317,7 +317,7 @@ fn copy(from: &Batch, rows: std::ops::Range<usize>, to: &mut Option<Batch>) {
 }
 
 impl RowCursor {
-    /// Passes over up to `count` rows, which are added to `rows`; how many there were.
+    /// Advances by up to `count` rows, appends them to `rows` if given, and returns their number.
     async fn pass(&mut self, count: usize, mut rows: Option<&mut Batch>) -> Result<usize> {
         let mut passed = 0;
         while passed < count {
@@ -346,7 +346,7 @@ impl RowCursor {
         Ok(passed)
     }
 
-    /// These rows, and then those that have not been given.
+    /// Returns a stream of `first` followed by the rows that have not been read yet.
     fn into_rest(mut self, mut first: Batch) -> Rows {
         let left = self.batch.values.drain(self.next * self.batch.width..);
         first.values.extend(left);

@@ -1,4 +1,4 @@
-//! SQL for whoever links the library: a text in, rows of text or values out, no socket between.
+//! Convenience methods for programs that embed the library: they run SQL text and collect its results in memory.
 
 use std::sync::Arc;
 
@@ -10,27 +10,27 @@ use rotabase_queries::types::{Datum, text};
 use super::api::{CopyStep, ExecuteOptions, Execution, RowsTag, SessionApi};
 use super::client::Session;
 
-/// What a statement gave.
+/// The collected result of one statement.
 #[derive(Clone, Debug)]
 pub struct Reply {
-    /// The columns of its rows; empty if it gives none.
+    /// The result columns. Empty if the statement returns no rows.
     pub columns: Arc<[OutputColumn]>,
-    /// Its rows.
+    /// The result rows.
     pub rows: Vec<Vec<Datum>>,
-    /// Whether there are more than were wanted.
+    /// Whether the result was truncated at the row limit.
     pub has_more: bool,
     /// Its command tag, such as `INSERT 0 1`.
     pub tag: String,
 }
 
 impl Session {
-    /// Runs the statements of a text, one after the other, and gathers what they give. A parameter is a value of
-    /// the type that its statement infers; with parameters the text has to be one statement.
+    /// Runs the statements in `sql` in order and collects their results. Each parameter must have the type that the
+    /// statement infers for it. With parameters, `sql` must be a single statement.
     pub async fn run_sql(&mut self, sql: &str, parameters: Vec<Datum>) -> Result<Vec<Reply>> {
         self.running_sql(sql, parameters).await
     }
 
-    /// In a box, since who awaits it would compile all of a session again.
+    /// Boxes the future, because the calling crate would otherwise compile the whole session again.
     #[inline(never)]
     fn running_sql<'s>(
         &'s mut self,
@@ -56,7 +56,7 @@ impl Session {
         Ok(replies)
     }
 
-    /// Runs one `COPY … FROM STDIN` with its input; the command tag.
+    /// Runs one `COPY … FROM STDIN` with `input` and returns the command tag.
     pub async fn copy_in(&mut self, sql: &str, input: &[u8]) -> Result<String> {
         self.copying_in(sql, input).await
     }
@@ -80,7 +80,7 @@ impl Session {
         self.copy_done(options).await
     }
 
-    /// What an execution gives, with `rows_max` rows at most.
+    /// Collects the result of an execution, up to `rows_max` rows.
     pub(crate) async fn reply(&mut self, execution: Execution, rows_max: usize) -> Result<Reply> {
         match execution {
             Execution::Empty => Ok(Reply::without_rows(String::new())),
@@ -124,7 +124,7 @@ impl Reply {
         Self { columns: Arc::from([]), rows: Vec::new(), has_more: false, tag }
     }
 
-    /// The rows as PostgreSQL's text, null as none, as the session's settings show them.
+    /// Returns the rows in PostgreSQL's text format, using the session's settings. NULL becomes `None`.
     pub fn text_rows(&self, session: &Session) -> Vec<Vec<Option<String>>> {
         let settings = SessionApi::settings(session);
         let shown = |(value, column): (&Datum, &OutputColumn)| {

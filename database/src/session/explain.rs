@@ -1,5 +1,5 @@
-//! `EXPLAIN`: of a query or a change, and of what was prepared. With `ANALYZE` the statement is carried out, changes
-//! included.
+//! `EXPLAIN` for queries, writes and prepared statements. With `ANALYZE` the statement is executed, including its
+//! writes.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use super::client::Session;
 use crate::read::{blocking, reading};
 
 impl Session {
-    /// Explains a statement, which was bound with its EXPLAIN.
+    /// Executes EXPLAIN. `bound` is the whole statement, including the EXPLAIN.
     pub(crate) async fn explain(
         &mut self,
         Explain { options, statement }: &Explain,
@@ -109,7 +109,7 @@ fn explain_options(asked: &sql::ExplainOptions) -> ExplainOptions {
     }
 }
 
-/// What a statement does with the rows of its plan, if it changes them, and the table.
+/// Returns the plan node name and the target table of an INSERT, UPDATE or DELETE.
 fn command(statement: &Bound) -> Option<(&'static str, Arc<RelationSchema>)> {
     let (command, table) = match statement {
         Bound::Insert(insert) => ("Insert", &insert.table),

@@ -1,6 +1,7 @@
-//! How sessions that there are follow the server: what it has new ones begin with counts for them, too, as far as nobody
-//! has said otherwise for them. Connections of pools live long, and an operator who wants to see slow statements wants to
-//! see theirs.
+//! Applies changes of the server's session defaults to sessions that are already open.
+//!
+//! A new default applies unless the client or its role overrides that setting. Pooled connections are long-lived, so a
+//! change such as enabling the slow statement log must reach them too.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,22 +10,22 @@ use super::client::Session;
 use crate::database::SessionDefaults;
 use crate::transaction::follow_defaults;
 
-/// What a session has followed so far.
+/// The server defaults that a session last adopted.
 #[derive(Debug)]
 pub(crate) struct Followed {
     revision: u64,
     defaults: Arc<SessionDefaults>,
-    /// The settings that the client or its role has a default of its own for.
+    /// The settings for which the client or its role overrides the default.
     own: BTreeSet<String>,
 }
 
 impl Followed {
-    /// A session begins with these defaults; `own` are the settings that others than the server have said.
+    /// Records the session's initial defaults. `own` names the settings that the client or its role overrides.
     pub(crate) fn new<'a>(
         (revision, defaults): (u64, Arc<SessionDefaults>),
         own: impl Iterator<Item = &'a String>,
     ) -> Self {
-        // Who somebody is does not change behind their back.
+        // A change of the server's defaults must never change a session's identity.
         let identity = ["role", "session_authorization"].map(str::to_owned);
         let own = own.map(|name| name.to_ascii_lowercase()).chain(identity).collect();
         Self { revision, defaults, own }
@@ -32,7 +33,7 @@ impl Followed {
 }
 
 impl Session {
-    /// Takes over what the server has changed, once no transaction is open.
+    /// Adopts changed server defaults, unless a transaction is open.
     #[inline]
     pub(crate) fn follow(&mut self) {
         let has_changed =

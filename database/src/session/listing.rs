@@ -1,6 +1,6 @@
-//! What a session has open, as `pg_prepared_statements` and `pg_cursors` show it to the session itself.
+//! Publishes a session's prepared statements and cursors for `pg_prepared_statements` and `pg_cursors`.
 //!
-//! It is listed when a query looks there, so that nobody else pays for it.
+//! The lists are refreshed only when a query reads one of these views, so other statements pay nothing for them.
 
 use rotabase_queries::catalog::{CursorRow, PreparedRow};
 use rotabase_queries::sql::DeclareCursor;
@@ -13,7 +13,7 @@ use super::redaction::without_password;
 const VIEWS: [u32; 2] = [12_095, 12_077];
 
 impl Session {
-    /// Lists what is open, if a query reads that.
+    /// Refreshes the lists if `bound` reads one of the two views.
     pub(crate) fn list_open(&self, bound: &BoundStatement) {
         let is_read = |rows: &super::bound::Planned| {
             rows.relations.iter().any(|relation| VIEWS.contains(&relation.oid))
@@ -33,7 +33,7 @@ impl Session {
         }));
     }
 
-    /// Notes how a cursor was declared.
+    /// Records a cursor's declaration for `pg_cursors`.
     pub(crate) fn note_cursor(&self, declare: &DeclareCursor) {
         let row = CursorRow {
             name: declare.name.clone(),

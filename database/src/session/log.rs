@@ -1,7 +1,6 @@
-//! What sessions write to the server's log: who has come and gone, what they run where that is asked for, and each change
-//! of a role or a grant.
+//! The server log entries of a session: connections, disconnections, logged statements and changes to roles and grants.
 //!
-//! The words are PostgreSQL's, so that tools which read its log find what they look for. A password never stands there.
+//! The messages use PostgreSQL's wording, so that its log analysers work. Passwords are always redacted.
 
 use std::borrow::Cow;
 
@@ -12,14 +11,15 @@ use super::bound::SessionStatement;
 use super::client::Session;
 use super::redaction::without_password;
 
-/// What the log calls these lines by. They are written whatever `log_level` is, since somebody has asked for them.
+/// The `tracing` target of session log entries. They are written regardless of `log_level`, because their own settings
+/// enable them.
 pub const LOG_TARGET: &str = "rotabase::log";
 
-/// The bytes of a statement, or of its parameters, that a line shows.
+/// The maximum number of bytes of a statement, or of its parameters, in one log entry.
 const LOGGED_BYTES_MAX: usize = 16 << 10;
 
 impl Session {
-    /// Writes a line about this session's client.
+    /// Writes a log entry tagged with the session's user, database, application and client address.
     pub(crate) fn write_log(&self, message: &str, detail: Option<&str>) {
         let SessionRow { pid, user, database, application_name, .. } = self.entry.row();
         let client = self.client_address();
@@ -40,13 +40,13 @@ impl Session {
         let SessionRow { pid, client_address, client_port, .. } = self.entry.row();
         match (client_address, client_port) {
             (Some(address), Some(port)) => format!("{address}:{port}"),
-            // A program that links the library has no connection.
+            // Embedded sessions have negative process ids and no connection.
             _ if pid < 0 => "[embedded]".to_owned(),
             _ => "[local]".to_owned(),
         }
     }
 
-    /// What a prepared statement does, and how the log shows it.
+    /// Returns a statement's effect and its redacted text. For EXECUTE, the effect is that of the prepared statement.
     pub(crate) fn logged(&self, prepared: &SessionStatement) -> (Effect, String) {
         let statement = &prepared.statement;
         let named = statement.executes().and_then(|name| self.statements.get(name).ok());
@@ -54,7 +54,7 @@ impl Session {
         (effect, without_password(statement.text()).into_owned())
     }
 
-    /// Notes that a role or a grant has changed, or will with the transaction.
+    /// Logs a change to a role or a grant, which may still be uncommitted.
     pub(crate) fn log_definition(&self, utility: &Utility) {
         if matches!(utility, Utility::DropView { .. }) {
             return;
@@ -65,7 +65,7 @@ impl Session {
         self.write_log(&format!("role \"{acting}\" changes roles{when}: {text}"), None);
     }
 
-    /// Notes that a client has got its session.
+    /// Logs the new session if `log_connections` is on.
     pub(crate) fn log_connection(&self) {
         if !self.access.settings.is_on("log_connections") {
             return;
@@ -82,7 +82,7 @@ impl Session {
         );
     }
 
-    /// Notes that a client has gone.
+    /// Logs the end of the session if `log_disconnections` is on.
     pub(crate) fn log_disconnection(&self) {
         if !self.access.settings.is_on("log_disconnections") {
             return;
@@ -101,7 +101,7 @@ impl Session {
     }
 }
 
-/// `hours:minutes:seconds.milliseconds`.
+/// Formats a duration as `hours:minutes:seconds.milliseconds`.
 fn session_time(microseconds: i64) -> String {
     let milliseconds = microseconds.max(0) / 1000;
     let (seconds, milliseconds) = (milliseconds / 1000, milliseconds % 1000);
@@ -109,7 +109,7 @@ fn session_time(microseconds: i64) -> String {
     format!("{hours}:{minutes:02}:{:02}.{milliseconds:03}", seconds % 60)
 }
 
-/// A text that nobody can take for several entries of the log, and that does not fill it.
+/// Truncates `text` and indents its continuation lines, so that it can neither flood the log nor forge an entry.
 fn in_one_entry(text: &str) -> Cow<'_, str> {
     let mut end = text.len().min(LOGGED_BYTES_MAX);
     while !text.is_char_boundary(end) {
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_one_entry() {
+    fn log_text_is_indented_and_truncated() {
         assert_eq!(in_one_entry("SELECT 1\r\nFROM x"), "SELECT 1\n\tFROM x");
         let long = "ü".repeat(LOGGED_BYTES_MAX);
         let shown = in_one_entry(&long);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_written_as_postgresql_does() {
+    fn session_time_uses_postgresql_format() {
         assert_eq!(session_time(3_723_004_999), "1:02:03.004");
     }
 }

@@ -1,9 +1,9 @@
-//! Sessions: what stands between the protocol and the database.
+//! Sessions: the per-connection state between the protocol layer and the database.
 //!
-//! [`api`] is the contract: everything that the protocol layer may ask of a session, and nothing of how
-//! messages look. [`client`] is the session of a [`crate::Database`], from where each kind of statement goes to the
-//! functions that carry it out: `read`, `write`, `copy`, `transaction`, `utility`. They are given the session's `access`
-//! to the schedule, in which each owner (settings, names, what has to be seen, the transaction) keeps its own state.
+//! [`api`] defines the interface that the protocol layer calls, independent of message formats. [`client`] implements
+//! it for a [`crate::Database`] and dispatches each statement to the crate's `read`, `write`, `copy`, `transaction`,
+//! `procedures` or `utility` module. Those modules receive the session's `Access`, which holds its settings, role,
+//! catalog, read consistency state and transaction. State that sessions share is in the crate's `node` module.
 
 pub(crate) mod access;
 pub mod api;

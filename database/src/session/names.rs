@@ -1,5 +1,6 @@
-//! Roles, grants, views and tables as one session sees them. What its transaction changes of them, it sees at once, and
-//! nobody else does before it commits.
+//! A session's role and its view of the catalog: roles, grants, views and tables.
+//!
+//! The session sees its transaction's changes to the catalog immediately. Other sessions see them after the commit.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,30 +14,31 @@ use super::settings::is_for_superusers;
 use crate::database::Database;
 use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Privilege, Role};
 
-/// The changes of roles and views that one transaction may make.
+/// The maximum number of changes to roles and views in one transaction.
 const CHANGES_MAX: usize = 1000;
 
-/// A change. What others have changed until the transaction commits stands, so it is made a second time then.
+/// A change to roles, grants or views. It is applied again at commit, so that concurrent changes by other sessions are
+/// preserved.
 type Change = Arc<dyn Fn(&mut Objects) -> Result<()> + Send + Sync>;
 
-/// The names that a session knows, and what its role may do with them.
+/// The catalog as a session sees it, and the privilege checks for its role.
 #[derive(Debug)]
 pub(crate) struct Names {
     database: Database,
-    /// The role whose privileges count; none before the first statement.
+    /// The current role, whose privileges are checked. Empty until [`Names::act_as`] is first called.
     user: String,
     session_user: String,
-    /// Who has logged in.
+    /// The role that logged in.
     authenticated: String,
-    /// Whether its connection may be that of a node that follows the logs.
+    /// Whether the connection may open the replication stream.
     may_follow: bool,
-    /// Whether the role may do everything, as of a revision of the catalog.
+    /// A catalog revision, and whether the current role is a superuser at that revision.
     superuser: Mutex<Option<(u64, bool)>>,
-    /// What the transaction has changed.
+    /// The transaction's uncommitted catalog changes.
     changed: Option<ChangedNames>,
 }
 
-/// What a transaction has changed of roles and views.
+/// A transaction's uncommitted changes to roles and views, and the private catalog that results from them.
 #[derive(Clone)]
 pub(crate) struct ChangedNames {
     changes: Vec<Change>,
@@ -46,7 +48,7 @@ pub(crate) struct ChangedNames {
 }
 
 impl ChangedNames {
-    /// Makes the same changes in what there is by now.
+    /// Replays the changes on `objects`, which other sessions may have modified in the meantime.
     pub(crate) fn apply(&self, objects: &mut Objects) -> Result<()> {
         self.changes.iter().try_for_each(|change| change(objects))
     }
@@ -59,7 +61,7 @@ impl fmt::Debug for ChangedNames {
 }
 
 impl Names {
-    /// The names that there are for all, as `user` may use them.
+    /// Creates a view of the committed catalog for the authenticated role `user`.
     pub(crate) fn new(database: Database, user: String, may_follow: bool) -> Self {
         Self {
             database,
@@ -72,17 +74,17 @@ impl Names {
         }
     }
 
-    /// The role whose privileges count.
+    /// Returns the current role, whose privileges are checked.
     pub(crate) fn user(&self) -> &str {
         &self.user
     }
 
-    /// The role that it returns to.
+    /// Returns the session user, which RESET ROLE restores.
     pub(crate) fn session_user(&self) -> &str {
         &self.session_user
     }
 
-    /// Changes both; whether they were others before.
+    /// Sets the current role and the session user. Returns whether either changed.
     pub(crate) fn act_as(&mut self, user: &str, session_user: &str) -> bool {
         if self.user == user && self.session_user == session_user {
             return false;
@@ -93,7 +95,7 @@ impl Names {
         true
     }
 
-    /// 42501 for a setting that only an administrator may change.
+    /// Fails with 42501 if `setting` requires a superuser and the current role is not one.
     pub(crate) fn check_may_set(&self, setting: &str) -> Result<()> {
         if is_for_superusers(setting) {
             self.require_superuser(&format!("set parameter \"{}\"", setting.to_ascii_lowercase()))?;
@@ -101,7 +103,7 @@ impl Names {
         Ok(())
     }
 
-    /// Refuses a value of `role` or `session_authorization` that this session must not set.
+    /// Rejects a value of `role` or `session_authorization` that this session may not set.
     pub(crate) fn check_identity(&self, setting: &str, value: &str) -> Result<()> {
         let objects = self.objects();
         let is_role = match setting {
@@ -129,38 +131,38 @@ impl Names {
         Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
     }
 
-    /// Whether its role may read the logs.
+    /// Returns whether the current role is a superuser or has the REPLICATION attribute.
     pub(crate) fn may_replicate(&self) -> bool {
         let objects = self.objects();
         let has = |role: &Role| role.has(Attribute::Replication);
         self.is_superuser() || objects.roles.get(&self.user).is_some_and(has)
     }
 
-    /// Whether its connection may be that of a node that follows the logs.
+    /// Returns whether the connection may open the replication stream.
     pub(crate) fn may_follow(&self) -> bool {
         self.may_follow
     }
 
-    /// Roles, grants and views.
+    /// Returns the roles, grants and views, including uncommitted changes.
     pub(crate) fn objects(&self) -> Arc<Objects> {
         let shared = || self.database.shared().objects.current();
         self.changed.as_ref().map_or_else(shared, |own| Arc::clone(&own.objects))
     }
 
-    /// Tables and views, and their generation.
+    /// Returns the catalog of tables and views, and its generation number.
     pub(crate) fn catalog(&self) -> (Arc<Catalog>, u64) {
         let shared = || self.database.shared().catalog();
         self.changed.as_ref().map_or_else(shared, |own| (Arc::clone(&own.catalog), own.generation))
     }
 
-    /// That generation.
+    /// Returns the catalog's generation number, which changes whenever the catalog does.
     pub(crate) fn generation(&self) -> u64 {
         let shared = || self.database.shared().generation();
         self.changed.as_ref().map_or_else(shared, |own| own.generation)
     }
 
-    /// Whether the session's role may do everything. Each statement asks, and the catalog is everybody's; so the answer is
-    /// remembered as long as that is the same.
+    /// Returns whether the current role is a superuser. Every statement checks this and the catalog is shared, so the
+    /// result is cached per catalog revision.
     pub(crate) fn is_superuser(&self) -> bool {
         let is_one = |objects: &Objects| objects.is_superuser(&self.user);
         if let Some(own) = &self.changed {
@@ -179,7 +181,7 @@ impl Names {
         }
     }
 
-    /// 42501 unless the session's role may do everything.
+    /// Fails with 42501 unless the current role is a superuser. `what` names the action in the error.
     pub(crate) fn require_superuser(&self, what: &str) -> Result<()> {
         if self.is_superuser() {
             return Ok(());
@@ -187,14 +189,14 @@ impl Names {
         Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to {what}")))
     }
 
-    /// 42501 unless the session's role may do this with the table.
+    /// Fails with 42501 unless the current role has `privilege` on the table.
     pub(crate) fn check_privilege(
         &self,
         privilege: Privilege,
         schema: &str,
         table: &str,
     ) -> Result<()> {
-        // What describes the database can be read by everybody.
+        // Every role may read the system catalogs.
         if schema != PUBLIC && privilege == Privilege::Select {
             return Ok(());
         }
@@ -213,17 +215,17 @@ impl Names {
         self.objects().check_statement(&self.user, required)
     }
 
-    /// Whether the transaction has changed some.
+    /// Returns whether the transaction has changed roles, grants or views.
     pub(crate) fn are_changed(&self) -> bool {
         self.changed.is_some()
     }
 
-    /// How often the transaction has changed some: a mark for [`Names::undo_since`].
+    /// Returns the number of catalog changes in the transaction, for use with [`Names::undo_since`].
     pub(crate) fn changes(&self) -> usize {
         self.changed.as_ref().map_or(0, |own| own.changes.len())
     }
 
-    /// Changes roles, grants or views with the transaction. Gives what its statements see from now on.
+    /// Applies a change to the transaction's private catalog. Returns the system catalog that its statements now see.
     pub(crate) fn change(
         &mut self,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
@@ -241,8 +243,8 @@ impl Names {
         Ok(self.see(changes, objects))
     }
 
-    /// Goes back to the first so many changes of the transaction. Gives what its statements see from now on, if that is
-    /// something else.
+    /// Rolls back to the transaction's first `count` catalog changes. Returns the system catalog that statements now
+    /// see, or `None` if nothing was undone.
     pub(crate) fn undo_since(&mut self, count: usize) -> Result<Option<Arc<System>>> {
         let Some(own) = self.changed.as_ref().filter(|own| own.changes.len() > count) else {
             return Ok(None);
@@ -256,12 +258,13 @@ impl Names {
         Ok(Some(self.see(changes, objects)))
     }
 
-    /// What the transaction has changed.
+    /// Returns the transaction's uncommitted catalog changes.
     pub(crate) fn changed(&self) -> Option<ChangedNames> {
         self.changed.clone()
     }
 
-    /// Forgets what the transaction has changed. Gives what statements see from now on, if that is something else.
+    /// Discards the transaction's catalog changes. Returns the shared system catalog, or `None` if there were no
+    /// changes.
     pub(crate) fn forget_changes(&mut self) -> Option<Arc<System>> {
         self.changed.take().map(|_| Arc::clone(&self.database.shared().system))
     }

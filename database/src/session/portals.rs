@@ -1,8 +1,8 @@
-//! The named portals of a session: SQL's DECLARE and the protocol's Bind make them under one set of names, as in
-//! PostgreSQL.
+//! The named portals of a session. As in PostgreSQL, SQL's DECLARE and the protocol's Bind share one namespace.
 //!
-//! What Bind has made, the protocol runs by itself, and gives the rows as fast as the client takes them. Once SQL fetches
-//! from it, it is a [`Cursor`] like those of DECLARE, from which the protocol has the session fetch.
+//! The protocol layer runs a portal created by Bind itself, and streams its rows as fast as the client reads them. Once
+//! SQL fetches from such a portal, it becomes a `Cursor` like a declared one, and the protocol layer fetches from it
+//! through the session.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,26 +16,26 @@ use rotabase_queries::types::Datum;
 use super::api::{Prepared, Rows, RowsTag};
 use super::cursor::Cursor;
 
-/// The named portals that one session may hold.
+/// The maximum number of named portals per session.
 pub const PORTALS_MAX: usize = 10_000;
 
-/// The cursors of SQL that it may have among them.
+/// The maximum number of SQL cursors among a session's portals.
 const CURSORS_MAX: usize = 100;
 
-/// Which values a client takes in their binary form; the others are text.
+/// The wire format, text or binary, of each value in a row.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Formats {
-    /// None.
+    /// All values are text.
     #[default]
     Text,
-    /// All.
+    /// All values are binary.
     Binary,
-    /// Each as it says.
+    /// One flag per value, `true` for binary.
     Mixed(Box<[bool]>),
 }
 
 impl Formats {
-    /// Whether the value at `index` is binary.
+    /// Returns whether the value at `index` is binary.
     pub fn is_binary(&self, index: usize) -> bool {
         match self {
             Self::Text => false,
@@ -44,54 +44,54 @@ impl Formats {
         }
     }
 
-    /// The code of the value at `index`.
+    /// Returns the protocol's format code for the value at `index`: 0 for text, 1 for binary.
     pub fn code(&self, index: usize) -> i16 {
         i16::from(self.is_binary(index))
     }
 }
 
-/// A statement that has been bound to values.
+/// A prepared statement with bound parameter values.
 #[derive(Debug)]
 pub struct Portal<S> {
-    /// The statement.
+    /// The prepared statement.
     pub prepared: Arc<Prepared<S>>,
-    /// Taken when it is executed.
+    /// The parameter values, which are moved out on execution.
     pub parameters: Vec<Datum>,
-    /// How its client takes the rows.
+    /// The result formats that the client requested.
     pub formats: Formats,
-    /// How far it has come.
+    /// The execution state.
     pub state: PortalState,
 }
 
-/// How far a portal has come.
+/// The execution state of a portal.
 #[derive(Debug)]
 pub enum PortalState {
     /// Not executed yet.
     Ready,
-    /// It gives rows, and has more or may have.
+    /// Suspended, and may have more rows.
     Rows(RowCursor),
-    /// All its rows have been given; executing it again gives none.
+    /// All rows have been returned. Executing it again returns none.
     Exhausted(RowsTag),
-    /// It has been executed and cannot be again.
+    /// Completed, and cannot be executed again.
     Spent,
 }
 
-/// Rows of a result, and how many of them have been given.
+/// A result together with the current read position in it.
 pub struct RowCursor {
-    /// The rows behind the batch.
+    /// The rows that follow the current batch.
     pub rows: Rows,
-    /// The batch being given, and the next row of it.
+    /// The current batch.
     pub batch: Batch,
-    /// Its place in the batch.
+    /// The index of the next row in `batch`.
     pub next: usize,
-    /// The result has no further batch.
+    /// Whether the result has no further batch.
     pub ended: bool,
-    /// How many rows were given before.
+    /// The number of rows returned so far.
     pub given: u64,
 }
 
 impl RowCursor {
-    /// Starts at the first row.
+    /// Creates a cursor at the first row.
     pub fn new(rows: Rows) -> Self {
         Self { rows, batch: Batch::default(), next: 0, ended: false, given: 0 }
     }
@@ -103,7 +103,7 @@ impl fmt::Debug for RowCursor {
     }
 }
 
-/// What a name stands for.
+/// The object stored under a portal name.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "portals are many, and cursors few")]
 enum Held<S> {
@@ -114,7 +114,7 @@ enum Held<S> {
 #[derive(Debug)]
 struct Named<S> {
     held: Held<S>,
-    /// How many were made before it.
+    /// The creation order: the number of portals that the session created earlier.
     number: u64,
 }
 
@@ -122,9 +122,9 @@ struct Named<S> {
 #[derive(Debug)]
 pub struct Portals<S> {
     by_name: BTreeMap<String, Named<S>>,
-    /// How many were ever made.
+    /// The number of portals ever created.
     opened: u64,
-    /// How many of them when the transaction began.
+    /// The value of `opened` when the transaction began.
     before_block: u64,
 }
 
@@ -134,13 +134,14 @@ impl<S> Default for Portals<S> {
     }
 }
 
-/// What Execute finds under a name.
+/// The object that an Execute message finds under a portal name.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
 pub enum Taken<S> {
-    /// A portal, which is [`PortalState::Spent`] until it is returned.
+    /// A portal. Its slot is [`PortalState::Spent`] until [`Portals::put_back`] returns it.
     Portal(Portal<S>),
-    /// A cursor, whose rows the session fetches: how the client takes them, and the command tag without their number.
+    /// A cursor, whose rows must be fetched through the session. Holds the result formats and the command tag without
+    /// the row count.
     Cursor(Formats, &'static str),
 }
 
@@ -163,14 +164,14 @@ impl<S> Portals<S> {
         self.opened += 1;
     }
 
-    /// Keeps what Bind has made, if its name is free.
+    /// Stores a portal created by Bind. Fails if the name is taken.
     pub fn bind(&mut self, name: &str, portal: Portal<S>) -> Result<()> {
         self.check_free(name)?;
         self.add(name, Held::Portal(portal));
         Ok(())
     }
 
-    /// The columns of a portal's rows, if it gives rows, and how its client takes them.
+    /// Returns a portal's result columns, if it returns rows, and its result formats.
     pub fn shape(&self, name: &str) -> Result<(Option<Arc<[OutputColumn]>>, &Formats)> {
         match &self.by_name.get(name).ok_or_else(|| no_portal(name))?.held {
             Held::Portal(portal) => Ok((portal.prepared.columns.clone(), &portal.formats)),
@@ -178,7 +179,7 @@ impl<S> Portals<S> {
         }
     }
 
-    /// Takes a portal to run it; [`Portals::put_back`] returns it.
+    /// Takes a portal out for execution. [`Portals::put_back`] returns it.
     pub fn take(&mut self, name: &str) -> Result<Taken<S>> {
         match &mut self.by_name.get_mut(name).ok_or_else(|| no_portal(name))?.held {
             Held::Portal(portal) => Ok(Taken::Portal(Portal {
@@ -191,24 +192,24 @@ impl<S> Portals<S> {
         }
     }
 
-    /// Returns a portal that was taken, unless it has ended by what it did.
+    /// Puts a taken portal back, unless its own execution closed it.
     pub fn put_back(&mut self, name: &str, portal: Portal<S>) {
         if let Some(Named { held, .. }) = self.by_name.get_mut(name) {
             *held = Held::Portal(portal);
         }
     }
 
-    /// Closes a portal; whether it was there.
+    /// Closes a portal and returns whether it existed.
     pub fn close(&mut self, name: &str) -> bool {
         self.by_name.remove(name).is_some()
     }
 
-    /// Closes all.
+    /// Closes all portals.
     pub fn clear(&mut self) {
         self.by_name.clear();
     }
 
-    /// Fails unless a cursor may be declared under a name.
+    /// Fails if the name is taken or the session has too many cursors.
     pub(crate) fn check_declared(&self, name: &str) -> Result<()> {
         self.check_free(name)?;
         let cursors = self.by_name.values().filter(|it| matches!(it.held, Held::Cursor(_)));
@@ -219,12 +220,12 @@ impl<S> Portals<S> {
         Ok(())
     }
 
-    /// Keeps a cursor under a name that is free.
+    /// Stores a cursor. The caller must have checked that the name is free.
     pub(crate) fn declare(&mut self, name: &str, cursor: Cursor) {
         self.add(name, Held::Cursor(Box::new(cursor)));
     }
 
-    /// Takes what Bind has made to make a cursor of it; none if it is one.
+    /// Takes a portal created by Bind in order to convert it into a cursor. Returns `None` if it is already a cursor.
     pub(crate) fn take_bound(&mut self, name: &str) -> Result<Option<Portal<S>>> {
         match self.by_name.get(name).map(|it| &it.held) {
             None => Err(no_cursor(name)),
@@ -236,14 +237,14 @@ impl<S> Portals<S> {
         }
     }
 
-    /// Has a name stand for a cursor that was made of its portal.
+    /// Replaces the portal `name` with the cursor that it was converted into.
     pub(crate) fn replace(&mut self, name: &str, cursor: Cursor) {
         if let Some(Named { held, .. }) = self.by_name.get_mut(name) {
             *held = Held::Cursor(Box::new(cursor));
         }
     }
 
-    /// A cursor.
+    /// Returns the cursor called `name`.
     pub(crate) fn cursor_mut(&mut self, name: &str) -> Result<&mut Cursor> {
         match self.by_name.get_mut(name).map(|it| &mut it.held) {
             Some(Held::Cursor(cursor)) => Ok(cursor),
@@ -251,28 +252,29 @@ impl<S> Portals<S> {
         }
     }
 
-    /// How many were ever made: a mark for [`Portals::close_since`].
+    /// Returns the number of portals ever created, for use with [`Portals::close_since`].
     pub(crate) fn opened(&self) -> u64 {
         self.opened
     }
 
-    /// Closes those that were made after a mark.
+    /// Closes the portals created since [`Portals::opened`] returned `opened`.
     pub(crate) fn close_since(&mut self, opened: u64) {
         self.by_name.retain(|_, it| it.number < opened);
     }
 
-    /// A block begins.
+    /// Records the start of an explicit transaction.
     pub(crate) fn begin_block(&mut self) {
         self.before_block = self.opened;
     }
 
-    /// At the end of a block: those that are not held go, and if it has not committed, all that it has made.
+    /// Closes all portals but held cursors at the end of a transaction. A rollback also closes the held cursors that
+    /// the transaction declared.
     pub(crate) fn end_block(&mut self, committed: bool) {
         let before_block = if committed { u64::MAX } else { self.before_block };
         self.by_name.retain(|_, it| it.is_held() && it.number < before_block);
     }
 
-    /// At the end of a transaction that had no block.
+    /// Closes all portals but held cursors at the end of an implicit transaction.
     pub(crate) fn end_statement(&mut self) {
         if !self.by_name.is_empty() {
             self.end_block(true);
@@ -281,23 +283,23 @@ impl<S> Portals<S> {
 }
 
 impl<S> Named<S> {
-    /// Whether it outlives its transaction.
+    /// Returns whether this is a cursor declared WITH HOLD.
     fn is_held(&self) -> bool {
         matches!(&self.held, Held::Cursor(cursor) if cursor.is_held())
     }
 }
 
-/// What the protocol is told of a portal that is not there.
+/// Returns the error for a protocol message that names an unknown portal.
 pub fn no_portal(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_CURSOR, format!("portal \"{name}\" does not exist"))
 }
 
-/// What SQL is told of it.
+/// Returns the error for a SQL statement that names an unknown cursor.
 pub(crate) fn no_cursor(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_CURSOR, format!("cursor \"{name}\" does not exist"))
 }
 
-/// 55000 for what has failed, or has been run and gives no rows.
+/// Returns error 55000 for a portal that has failed, or that has already run and returns no rows.
 pub fn cannot_run(name: &str) -> SqlError {
     let message = format!("portal \"{name}\" cannot be run");
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)

@@ -14,7 +14,7 @@ use super::access::Access;
 use super::running::{self, Running};
 use crate::read::blocking;
 
-/// Runs `work` on the current thread; none if it needs more than a few milliseconds.
+/// Runs `work` on the current thread. Returns `None` if it needs more than a few milliseconds.
 pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Option<Result<T>> {
     let budget = PlanningBudget::brief();
     let result = work(&budget);
@@ -44,7 +44,7 @@ pub(crate) async fn before_statement<T: Send + 'static>(
     Ok(value)
 }
 
-/// Parses a text into its statements.
+/// Parses a query string into statements.
 pub(crate) async fn parse(
     access: &Access,
     running: &Arc<Running>,

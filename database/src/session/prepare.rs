@@ -1,4 +1,4 @@
-//! Prepared statements: what the protocol's Parse and SQL's PREPARE make, and EXECUTE runs.
+//! Prepared statements, created by the protocol's Parse or SQL's PREPARE, and SQL's EXECUTE.
 
 use std::sync::{Arc, OnceLock};
 
@@ -18,7 +18,7 @@ use super::settings::SessionSettings;
 use crate::read::{blocking, exec_context};
 use crate::transaction::Status;
 
-/// A statement of a text of several, which is bound when it is its turn.
+/// Wraps a statement of a simple query, which is bound just before it runs.
 pub(crate) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
     Arc::new(Prepared {
         parameters: Vec::new(),
@@ -30,7 +30,7 @@ pub(crate) fn unbound(statement: Statement) -> Arc<Prepared<SessionStatement>> {
 }
 
 impl Session {
-    /// Parses and binds one statement, or finds what was prepared from the same text.
+    /// Parses and binds one statement, or reuses one that was prepared from the same text.
     pub(crate) async fn prepare_text(
         &mut self,
         text: &str,
@@ -57,7 +57,7 @@ impl Session {
         Ok(Arc::new(self.prepared(statement, declared, bound)))
     }
 
-    /// 25P02 for a statement that does not end a transaction which has failed.
+    /// Fails with 25P02 if the transaction has failed, unless the statement ends it.
     pub(crate) fn check_not_failed(&self, statement: &Statement) -> Result<()> {
         if self.access.transaction.status() != Status::Failed || statement.ends_failed_block() {
             return Ok(());
@@ -68,8 +68,9 @@ impl Session {
         ))
     }
 
-    /// A statement that was prepared from the same text under another name. Many who share a connection each prepare what
-    /// they need; so it is bound once, and runs of theirs may be under way together.
+    /// Finds a statement that this session prepared from the same text under another name. Clients that share a
+    /// connection each prepare their own statements. Reusing one binds it only once and lets their executions be
+    /// pipelined together.
     fn prepared_before(
         &self,
         text: &str,
@@ -107,7 +108,7 @@ impl Session {
         }
     }
 
-    /// The columns of a statement's rows; those of FETCH and EXECUTE only the session knows.
+    /// Returns a statement's result columns. Those of FETCH and EXECUTE depend on the session's state.
     fn columns(&self, bound: &Bound) -> Option<Arc<[OutputColumn]>> {
         match bound {
             Bound::Utility(Utility::Fetch(fetch)) => self.portals.shape(&fetch.cursor).ok()?.0,
@@ -120,7 +121,7 @@ impl Session {
         }
     }
 
-    /// PREPARE.
+    /// Executes PREPARE.
     pub(crate) async fn prepare_named(&mut self, prepare: &Prepare) -> Result<Execution> {
         self.statements.check_free(&prepare.name)?;
         let (statement, declared) = (Arc::clone(&prepare.statement), prepare.types.clone());
@@ -131,7 +132,7 @@ impl Session {
         Ok(Execution::Done("PREPARE".to_owned()))
     }
 
-    /// What EXECUTE runs, and the values of its arguments.
+    /// Resolves an EXECUTE to its bound statement and the values of its arguments.
     pub(crate) async fn named(
         &mut self,
         execute: &Execute,
@@ -167,7 +168,7 @@ impl Session {
     }
 }
 
-/// The type of a parameter as the client declares it; 0 leaves it to the statement.
+/// Converts a declared parameter OID to a type. OID 0 means that the type is inferred.
 fn declared_type(oid: u32) -> Result<PgType> {
     match oid {
         0 => Ok(PgType::Unknown),

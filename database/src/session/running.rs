@@ -1,8 +1,7 @@
-//! What stops a running statement: the client's cancel request and `statement_timeout`.
+//! Cancellation of running statements, by a cancel request or by `statement_timeout`.
 //!
-//! A cancel request counts from when the client has asked for something until it has its answer, whether or not a
-//! statement has begun by then. While the client works on the first rows of a result, nothing runs: no time passes for
-//! `statement_timeout`, and there is nothing to cancel.
+//! A cancel request applies from the client's request until its response, even if no statement has started yet. While a
+//! portal is suspended, its statement is not running: the timeout is stopped and a cancel request has no effect on it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -18,32 +17,32 @@ use tokio::time::Instant;
 
 use crate::database::COMMAND_DEADLINE;
 
-/// The client waits for an answer.
+/// Flag: the client is waiting for a response.
 const ASKED: u8 = 1;
 
-/// And has asked to stop whatever that is.
+/// Flag: the client has cancelled its current request.
 const CANCELLED: u8 = 2;
 
-/// How long a statement waits for the write path: with `statement_timeout` until it is taken up, and then until it is
-/// known how it ends.
+/// Returns the timeouts for a write: `statement_timeout` limits the wait until a leader accepts it, and a fixed
+/// deadline limits the wait for its outcome.
 pub(crate) fn patience(timeout: Option<Duration>) -> Patience {
     let taken_up = timeout.map_or(COMMAND_DEADLINE, |timeout| timeout.min(COMMAND_DEADLINE));
     Patience { taken_up, ended: COMMAND_DEADLINE }
 }
 
-/// The session's running statement, as whoever may cancel it sees it.
+/// A session's cancellation state, shared with its cancel handles.
 #[derive(Debug, Default)]
 pub(crate) struct Running {
     current: Mutex<Option<Arc<Stop>>>,
-    /// [`ASKED`] and [`CANCELLED`]; none of them for a session without a connection.
+    /// The flags [`ASKED`] and [`CANCELLED`]. A session without a connection sets neither.
     client: AtomicU8,
-    /// The flag of a statement that has ended without being stopped: the next one's.
+    /// The signal of a finished statement that was not cancelled, kept for reuse by the next one.
     spare: Mutex<Option<Arc<Stop>>>,
     /// The part of the next statement's timeout that parsing and planning it have used.
     time_used: Mutex<Duration>,
 }
 
-/// The flag of one statement.
+/// The cancellation signal of one statement.
 #[derive(Debug, Default)]
 pub(crate) struct Stop {
     cancel: Cancel,
@@ -52,13 +51,13 @@ pub(crate) struct Stop {
 }
 
 impl Running {
-    /// The client has asked for something, or has its answer. What was cancelled before is over.
+    /// Marks the start or the end of a client request. Either clears an earlier cancellation.
     pub(crate) fn client_waits(&self, waits: bool) {
         self.client.store(if waits { ASKED } else { 0 }, Ordering::SeqCst);
         *self.time_used.lock() = Duration::ZERO;
     }
 
-    /// Begins a statement; with a timeout, it is stopped when that has passed.
+    /// Starts a statement, which is cancelled after `timeout` if one is given.
     pub(crate) fn begin(self: &Arc<Self>, timeout: Option<Duration>) -> Statement {
         let stop = self.spare.lock().take().unwrap_or_default();
         let mut statement = Statement {
@@ -73,9 +72,10 @@ impl Running {
         statement
     }
 
-    /// Stops whatever runs, or begins before the client is answered.
+    /// Cancels the running statement, and any statement that starts before the client gets its response.
     pub(crate) fn cancel(&self) {
-        // In this order, and in the other one where a statement begins: so one of both sees the other.
+        // Set the flag first, then read `current`. A starting statement does the reverse, so at least one side sees the
+        // other's write.
         let _ = self.client.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |client| {
             (client & ASKED != 0).then_some(client | CANCELLED)
         });
@@ -92,21 +92,22 @@ impl Stop {
         self.notify.notify_one();
     }
 
-    /// Forgets that it was stopped.
+    /// Resets the signal for reuse.
     fn renew(&self) {
         self.cancel.renew();
         self.timed_out.store(false, Ordering::Relaxed);
-        // What is left of a notification that nobody has waited for.
+        // Consume a leftover permit from a notification that had no waiter.
         let _ = self.notify.notified().now_or_never();
     }
 }
 
-/// A statement that runs; dropping it ends it.
+/// A guard for a running statement, which carries its cancellation signal and timeout. Dropping it ends the statement.
 #[derive(Debug)]
 pub(crate) struct Statement {
     running: Arc<Running>,
     stop: Arc<Stop>,
-    /// What ran when it began, and may still give rows when it has ended.
+    /// The signal of the statement that was running when this one started. That statement may still be streaming rows,
+    /// so it becomes current again afterwards.
     before: Option<Arc<Stop>>,
     timer: Option<tokio::task::JoinHandle<()>>,
     timeout: Option<Duration>,
@@ -139,18 +140,19 @@ impl Statement {
         }
     }
 
-    /// Begins a part that gives rows of its own; until it ends, it is what is stopped.
+    /// Starts a sub-statement that produces its own rows. Cancel requests go to it until it ends.
     pub(crate) fn begin_part(&self) -> Self {
         self.running.begin(self.timeout)
     }
 
-    /// Begins a statement of the same session that runs what this one has run.
+    /// Returns a function that starts a new statement in the same session, for rerunning this statement's query.
     pub(crate) fn repeat(&self) -> impl Fn(Option<Duration>) -> Self + Send + Sync + use<> {
         let running = Arc::clone(&self.running);
         move |timeout| running.begin(timeout)
     }
 
-    /// The client has what it has asked for, and may ask for more: until then nothing can stop it.
+    /// Suspends the statement while the client consumes its rows. Neither the timeout nor a cancel request affects it
+    /// until it resumes.
     pub(crate) fn pause(&mut self) {
         if let Some(timer) = self.timer.take() {
             timer.abort();
@@ -161,7 +163,7 @@ impl Statement {
         }
     }
 
-    /// Goes on after a pause, with a timeout of its own.
+    /// Resumes a suspended statement with a new timeout.
     pub(crate) fn resume(&mut self, timeout: Option<Duration>) {
         self.pause();
         self.stop.renew();
@@ -169,17 +171,17 @@ impl Statement {
         self.run();
     }
 
-    /// The flag that the executor looks at.
+    /// Returns the cancellation flag that the executor polls.
     pub(crate) fn cancel(&self) -> Cancel {
         self.stop.cancel.clone()
     }
 
-    /// `statement_timeout`, if there is one.
+    /// Returns the statement's timeout, if it has one.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         self.timeout
     }
 
-    /// Waits for something that only reads; gives up when the statement is stopped.
+    /// Awaits `future`, or drops it and fails if the statement is cancelled. The future must have no side effects.
     pub(crate) async fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T> {
         tokio::select! {
             value = future => Ok(value),
@@ -187,12 +189,12 @@ impl Statement {
         }
     }
 
-    /// 57014 once the statement has been stopped.
+    /// Fails with 57014 if the statement has been cancelled or has timed out.
     pub(crate) fn check(&self) -> Result<()> {
         self.cancel().check().map_err(|_| self.stopped())
     }
 
-    /// Says what stopped the statement, where the executor only knows that it was stopped.
+    /// Replaces the executor's generic cancellation error with a timeout error if the statement timed out.
     pub(crate) fn explain(&self, error: SqlError) -> SqlError {
         if error.state == SqlState::QUERY_CANCELED && self.stop.timed_out.load(Ordering::Relaxed) {
             return self.stopped();
@@ -200,7 +202,7 @@ impl Statement {
         error
     }
 
-    /// 57014, for the reason it was stopped.
+    /// Returns error 57014 with the reason for the cancellation.
     pub(crate) fn stopped(&self) -> SqlError {
         let reason = if self.stop.timed_out.load(Ordering::Relaxed) {
             "statement timeout"
@@ -226,7 +228,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_timeout_says_that_it_was_one() {
+    async fn timeout_is_reported_as_statement_timeout() {
         let running = Arc::new(Running::default());
         let statement = running.begin(Some(Duration::from_millis(1)));
         let error = statement.wait(std::future::pending::<()>()).await.expect_err("stopped");
@@ -235,7 +237,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cancel_hits_what_still_gives_rows_when_what_came_after_has_ended() {
+    async fn cancel_reaches_streaming_statement_after_a_later_one_ends() {
         let running = Arc::new(Running::default());
         let rows = running.begin(None);
         drop(running.begin(None));
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cancel_hits_what_begins_before_the_client_is_answered() {
+    async fn cancel_applies_to_statements_started_before_the_response() {
         let running = Arc::new(Running::default());
         running.client_waits(true);
         running.cancel();
@@ -258,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nothing_stops_a_result_while_the_client_works_on_its_rows() {
+    async fn paused_statement_ignores_timeout_and_cancel() {
         let second = Some(Duration::from_secs(1));
         let running = Arc::new(Running::default());
         let mut rows = running.begin(second);
@@ -291,7 +293,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cancel_hits_what_runs_and_nothing_else() {
+    async fn cancel_affects_only_the_running_statement() {
         let running = Arc::new(Running::default());
         drop(running.begin(None));
         running.cancel();

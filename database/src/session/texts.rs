@@ -1,5 +1,7 @@
-//! SQL for a server that speaks another protocol than PostgreSQL's: parameters come as text, rows stop where there are
-//! too many, and COPY moves bytes in pieces. Each call is in a box, since who awaits it would compile a session again.
+//! Session methods for servers that use a protocol other than PostgreSQL's, such as HTTP.
+//!
+//! Parameters are passed as text, results are truncated at a row limit, and COPY data moves in chunks. Each future is
+//! boxed, because the calling crate would otherwise compile the whole session again.
 
 use futures::future::BoxFuture;
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -10,12 +12,12 @@ use super::api::{CopyOut, ExecuteOptions, Execution, SessionApi};
 use super::client::Session;
 use super::embedded::Reply;
 
-/// A statement that is the last one of its transaction, if that is not a block.
+/// The options for the last statement of an implicit transaction.
 const LAST: ExecuteOptions = ExecuteOptions { row_limit: 0, ends_transaction: true };
 
 impl Session {
-    /// Runs the statements of a text as one transaction, as a simple query does, and gathers what each gives, at most
-    /// `rows_max` rows. With parameters, null as none, the text has to be one statement.
+    /// Runs the statements in `sql` as one transaction, like a simple query, and collects up to `rows_max` rows of
+    /// each. With parameters, `sql` must be a single statement. A parameter of `None` is NULL.
     pub fn run_text<'s>(
         &'s mut self,
         sql: &'s str,
@@ -69,8 +71,8 @@ impl Session {
         types.iter().zip(parameters).map(value).collect()
     }
 
-    /// Begins a `COPY … FROM STDIN`, whose input follows with [`Session::copy_piece`] and ends with
-    /// [`Session::finish_copy`], or with an error.
+    /// Starts a `COPY … FROM STDIN`. Send its input with [`Session::copy_piece`], then call [`Session::finish_copy`].
+    /// An error also ends the COPY.
     pub fn begin_copy<'s>(&'s mut self, sql: &'s str) -> BoxFuture<'s, Result<()>> {
         Box::pin(async move {
             let statement = self.prepare(sql, &[]).await?;
@@ -81,14 +83,14 @@ impl Session {
         })
     }
 
-    /// Hands over a piece of its input, cut anywhere.
+    /// Sends a chunk of COPY input, which need not end at a row boundary.
     pub fn copy_piece<'s>(&'s mut self, piece: &'s [u8]) -> BoxFuture<'s, Result<()>> {
         Box::pin(
             async move { if self.copy_data(piece)? { self.copy_drain().await } else { Ok(()) } },
         )
     }
 
-    /// Carries the COPY out; the command tag.
+    /// Executes the COPY and returns the command tag.
     pub fn finish_copy(&mut self) -> BoxFuture<'_, Result<String>> {
         Box::pin(async move {
             let tag = self.copy_done(LAST).await?;
@@ -96,7 +98,7 @@ impl Session {
         })
     }
 
-    /// Begins a `COPY … TO STDOUT`, whose output is read from what this gives.
+    /// Starts a `COPY … TO STDOUT` and returns its output stream.
     pub fn copy_out<'s>(&'s mut self, sql: &'s str) -> BoxFuture<'s, Result<CopyOut>> {
         Box::pin(async move {
             let statement = self.prepare(sql, &[]).await?;

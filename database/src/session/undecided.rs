@@ -1,4 +1,4 @@
-//! Why commands were not decided, by the shards or within a transaction block, and what the client is told of it.
+//! The error of submitting commands, either to the shards or to an open transaction, and its conversion to a SQL error.
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{SqlError, SqlState};
@@ -8,12 +8,12 @@ use super::running;
 use crate::database::COMMAND_DEADLINE;
 use crate::sqlstate;
 
-/// Why commands were not decided.
+/// The reason why submitted commands were not accepted.
 #[derive(Debug)]
 pub(crate) enum Undecided {
-    /// The write path's answer.
+    /// The write path returned an error.
     Write(WriteError<Schedule>),
-    /// The block cannot take them.
+    /// The open transaction rejected the commands.
     Block(SqlError),
 }
 
@@ -30,7 +30,8 @@ impl From<SqlError> for Undecided {
 }
 
 impl Undecided {
-    /// What the client is told; a deadline that was `statement_timeout` is called by its name.
+    /// Converts to the error for the client. A deadline that came from `statement_timeout` is reported as a statement
+    /// timeout.
     pub(crate) fn into_sql_error(self, statement: &running::Statement) -> SqlError {
         let error = match self {
             Self::Write(error) => error,

@@ -1,4 +1,4 @@
-//! `rotabase.verdict`: what a change did to the schedule's validity, told with the statement that has stored it.
+//! Implements `rotabase.verdict`: after a write, a notice reports the violations that it added and resolved.
 
 use rotabase_engine::env::Timestamp;
 use rotabase_queries::catalog::PUBLIC;
@@ -12,12 +12,12 @@ use crate::database::Consistency;
 use crate::read::{blocking, permit};
 use crate::roles::Privilege;
 
-/// The violations that are named.
+/// The maximum number of violations listed in the notice.
 const NAMED_MAX: usize = 10;
 
 impl Session {
-    /// Tells what the last statement did that has stored something, if the session wants to know. The change stands
-    /// whatever comes of it.
+    /// Queues the verdict notice for the last stored change, if `rotabase.verdict` is on. The change is already
+    /// committed, so a failure here only raises a warning.
     pub(crate) async fn tell_verdict(&mut self) {
         let Some(change) = self.access.take_stored() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {

@@ -1,7 +1,8 @@
-//! What a session's statements have to see: what it has written, and what it or another one of its node was told.
+//! Read consistency: makes a statement wait until the projections include the session's own writes and the writes that
+//! its node has acknowledged.
 //!
-//! Who writes waits for no reader, so one who loads much would leave the readers ever farther behind; so every now and
-//! then a session waits until what it wrote a while ago can be read.
+//! This module also throttles bulk writers. Writes do not wait for the projections, so a bulk load could leave readers
+//! ever further behind. A session therefore periodically waits until its earlier writes are readable.
 
 use std::time::Duration;
 
@@ -14,34 +15,34 @@ use super::settings::SessionSettings;
 use crate::database::{Consistency, Database};
 use crate::sqlstate;
 
-/// After so many commands a session waits for what it had written before them, which has long been folded unless it
-/// writes fast.
+/// After every this many commands, a session waits until the writes before them have been applied. Only a fast writer
+/// actually has to wait.
 const COMMANDS_AHEAD_MAX: usize = 4096;
 
-/// How long it waits at most: whatever keeps the projections back for longer does not hold up those who write.
+/// The maximum throttling delay, so that stalled projections do not block writers.
 const AHEAD_PATIENCE: Duration = Duration::from_secs(2);
 
-/// How long a statement waits, on a node that is cut off from the others, for what has not come there yet.
+/// How long a statement waits for missing log entries while its node is partitioned from the cluster.
 const CUT_OFF_PATIENCE: Duration = Duration::from_secs(5);
 
-/// How often it is looked whether the node is cut off.
+/// The interval at which a waiting statement checks whether the node is partitioned.
 const CUT_OFF_LOOK: Duration = Duration::from_millis(250);
 
-/// What a session's statements have to see.
+/// The log positions that a session's statements must see.
 #[derive(Debug)]
 pub(crate) struct Visibility {
     database: Database,
-    /// What others had been told is stored when this session last asked: at its beginning, and at each of its
-    /// statements that look for rows to change.
+    /// The node's acknowledged positions, sampled at the start of the session and before each statement that selects
+    /// rows to change.
     seen: Positions,
-    /// Everything that this session has written.
+    /// The positions that cover all of this session's writes.
     written: Positions,
-    /// Whether it has changed time zones of airports that it was not told yet are stored.
+    /// Whether the write in flight changes airport time zones.
     changes_time_zones: bool,
     ahead: Ahead,
 }
 
-/// What a session has written since it last waited for the projections.
+/// The throttling state: the number of commands since the last wait, and the positions written at that time.
 #[derive(Debug, Default)]
 struct Ahead {
     commands: usize,
@@ -49,7 +50,7 @@ struct Ahead {
 }
 
 impl Ahead {
-    /// What has to be folded before more is written, if it is time to wait; `written` is all that was.
+    /// Returns the positions to wait for if a throttling wait is due. `written` covers all of the session's writes.
     fn due(&mut self, written: &Positions) -> Option<Positions> {
         if self.commands < COMMANDS_AHEAD_MAX {
             return None;
@@ -60,19 +61,19 @@ impl Ahead {
 }
 
 impl Visibility {
-    /// What a new session has to see: everything that was acknowledged here before.
+    /// Creates the state for a new session, which must see every write that the node has acknowledged.
     pub(crate) fn new(database: Database) -> Self {
         let seen = database.shared().acknowledged_positions();
         let (written, ahead) = (Positions::default(), Ahead::default());
         Self { database, seen, written, changes_time_zones: false, ahead }
     }
 
-    /// Everything that the session has written.
+    /// Returns the positions that cover all of the session's writes.
     pub(crate) fn written(&self) -> &Positions {
         &self.written
     }
 
-    /// Notes that the session has written up to `positions`, for itself and for all others of the node.
+    /// Records a write up to `positions`, which this session and all others on the node must then see.
     pub(crate) fn note_written(&mut self, positions: &Positions) {
         self.written.merge(positions);
         self.database.shared().acknowledged.note(positions);
@@ -81,27 +82,27 @@ impl Visibility {
         }
     }
 
-    /// Notes that what is written next changes time zones of airports.
+    /// Records that the next write changes airport time zones.
     pub(crate) fn note_time_zones(&mut self) {
         self.changes_time_zones = true;
     }
 
-    /// Notes how many commands that were.
+    /// Counts written commands for throttling.
     pub(crate) fn note_commands(&mut self, commands: usize) {
         self.ahead.commands = self.ahead.commands.saturating_add(commands);
     }
 
-    /// Notes that the session's next statements have to see up to `positions`.
+    /// Requires the session's later statements to see `positions`.
     pub(crate) fn note_seen(&mut self, positions: &Positions) {
         self.seen.merge(positions);
     }
 
-    /// Notes that the client is told of something that others have stored: it or another one may go and look.
+    /// Records that an error reveals another session's write, which later reads on this node must see.
     pub(crate) fn note_heard_of_others(&self) {
         self.database.shared().acknowledged.note_others();
     }
 
-    /// Whether the projections show all of it without a wait, as mostly.
+    /// Returns whether the projections already satisfy the session's consistency level, which is the common case.
     pub(crate) fn is_shown(&self, settings: &SessionSettings) -> bool {
         let (shared, projections) = (self.database.shared(), self.database.projections());
         match settings.consistency() {
@@ -115,7 +116,7 @@ impl Visibility {
         }
     }
 
-    /// Waits until the projections show what the session's consistency asks for.
+    /// Waits until the projections satisfy the session's consistency level.
     pub(crate) async fn wait_until_shown(
         &self,
         settings: &SessionSettings,
@@ -137,7 +138,7 @@ impl Visibility {
         self.wait_for(&needed, statement).await
     }
 
-    /// Waits for what anybody was told is there, before a statement that looks for rows to change.
+    /// Waits for all writes that the node has acknowledged, before a statement selects rows to change.
     pub(crate) async fn wait_until_current(
         &mut self,
         statement: &running::Statement,
@@ -147,7 +148,7 @@ impl Visibility {
         self.wait_for(&self.seen, statement).await
     }
 
-    /// Waits if the session is far ahead of the projections. An error means that the statement was stopped.
+    /// Throttles a session that is far ahead of the projections. Fails only if the statement is cancelled.
     pub(crate) async fn wait_if_ahead(&mut self, statement: &running::Statement) -> Result<()> {
         let Some(before) = self.ahead.due(&self.written) else { return Ok(()) };
         let waiting = Box::pin(self.wait_for(&before, statement));
@@ -157,8 +158,8 @@ impl Visibility {
         }
     }
 
-    /// Waits until the projections show the time zones of airports that sessions of this node were told are stored: mostly
-    /// nobody has changed any.
+    /// Waits until the projections include all airport time zone changes that this node has acknowledged. Usually none
+    /// is pending.
     pub(crate) async fn wait_for_time_zones(&self, statement: &running::Statement) -> Result<()> {
         let changed = &self.database.shared().time_zones;
         if self.database.projections().catch_up_with(changed) {
@@ -194,7 +195,7 @@ impl Visibility {
         }
     }
 
-    /// Returns when this node has been cut off for so long that nobody should wait for what it lacks.
+    /// Completes with an error once the node has been removed, or has been partitioned for [`CUT_OFF_PATIENCE`].
     async fn cut_off(&self) -> SqlError {
         let mut alone = Duration::ZERO;
         while alone < CUT_OFF_PATIENCE {
@@ -214,7 +215,7 @@ impl Visibility {
     }
 }
 
-/// Whether an error tells the client of something that others have stored.
+/// Returns whether an error reveals a write by another session.
 pub(crate) fn tells_of_others(error: &SqlError) -> bool {
     matches!(
         error.state,
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn who_writes_much_waits_for_what_it_wrote_before_that() {
+    fn bulk_writer_waits_for_its_previous_batch() {
         let mut ahead = Ahead { commands: COMMANDS_AHEAD_MAX - 1, ..Ahead::default() };
         assert_eq!(ahead.due(&at(1)), None);
         ahead.commands += 1;

@@ -1,4 +1,4 @@
-//! How one waiting task is told that there is something for it.
+//! A lightweight notification for a single waiting task.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,8 +6,10 @@ use std::task::{Context, Poll};
 
 use futures::task::AtomicWaker;
 
-/// What a connection's task waits for beside its socket. Only one task waits at a time: then waiting takes no lock and no
-/// place in a list, as it does with [`tokio::sync::Notify`], and a connection begins and ends to wait with each message.
+/// A signal that a connection's task awaits alongside its socket.
+///
+/// The task starts and stops waiting with every message. Because there is only one waiter, this type avoids the lock
+/// and the waiter list of [`tokio::sync::Notify`].
 #[derive(Debug, Default)]
 pub struct Wakeup {
     is_notified: AtomicBool,
@@ -15,13 +17,13 @@ pub struct Wakeup {
 }
 
 impl Wakeup {
-    /// Wakes the task that waits, or the next one that does.
+    /// Wakes the waiting task, or makes the next wait return immediately.
     pub fn notify_one(&self) {
         self.is_notified.store(true, Ordering::Release);
         self.waker.wake();
     }
 
-    /// Waits until it is notified. Several times before the wait are one.
+    /// Waits for a notification. Several notifications before the wait count as one.
     pub fn notified(&self) -> impl Future<Output = ()> {
         poll_fn(|context| self.poll(context))
     }
@@ -31,7 +33,7 @@ impl Wakeup {
             return Poll::Ready(());
         }
         self.waker.register(context.waker());
-        // Notified meanwhile?
+        // Check again, in case a notification arrived before the waker was registered.
         if self.take() { Poll::Ready(()) } else { Poll::Pending }
     }
 

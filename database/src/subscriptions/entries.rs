@@ -1,9 +1,10 @@
-//! `COPY (SUBSCRIBE TO rotabase.entries …) TO STDOUT`: the rows of the logs as they are stored, for a read replica.
+//! The replication stream: `COPY (SUBSCRIBE TO rotabase.entries …) TO STDOUT` sends log entries in their stored form.
 //!
-//! Who keeps them all has what this node has. Between them come messages, with shard -1: who is speaking, roles and
-//! views whenever they change, and heartbeats. A heartbeat says what the node that takes writes had at a moment; it is
-//! sent once all of that has been sent. A replica hands on the heartbeats that it has heard, so that those who follow
-//! it measure their lag from the same source.
+//! A receiver that stores every entry has a full replica of this node's logs. Control messages are interleaved with the
+//! entries and use shard -1: a greeting that identifies the sender, the roles and views whenever they change, and
+//! heartbeats. A heartbeat carries the log positions of the primary at a point in time, and is sent after all entries
+//! up to those positions. A read replica forwards the heartbeats that it receives, so cascading replicas measure their
+//! lag against the same primary.
 
 use std::sync::Arc;
 
@@ -28,10 +29,10 @@ use crate::session::access::Access;
 use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::session::running;
 
-/// The shard of what is no row.
+/// The shard number that marks a control message.
 const NO_SHARD: i32 = -1;
 
-/// COPY of the logs' rows.
+/// Starts a replication stream, after checking the session's privilege and certificate.
 pub(crate) fn copy_entries(
     access: &Access,
     copy: &CopyTo,
@@ -69,18 +70,18 @@ pub(crate) fn copy_entries(
     Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
 }
 
-/// The logs on their way to a replica.
+/// The state of one replication stream.
 struct Entries {
     subscription: RowSubscription,
     database: Database,
     encoder: Encoder,
-    /// What comes before the first row, until that is sent.
+    /// The COPY header, until it has been sent.
     begun: Option<CopyRows>,
-    /// The roles and views that were sent.
+    /// The roles and views that were last sent.
     catalog: Option<Arc<Objects>>,
-    /// What is to be told once everything it covers has been sent.
+    /// The time and positions of the pending heartbeat, which is sent once the stream has reached those positions.
     mark: Option<(i64, Positions)>,
-    /// When the next mark is taken.
+    /// When to sample the next heartbeat.
     mark_at: Instant,
     statement: running::Statement,
 }
@@ -121,7 +122,7 @@ impl Entries {
         }
     }
 
-    /// The first row.
+    /// Appends the greeting, which is the first row of the stream.
     fn greet(&mut self, out: CopyRows) -> Result<CopyRows> {
         let replica = self.database.replica();
         let hello = Hello {
@@ -134,7 +135,7 @@ impl Entries {
         self.message(Kind::Hello, &encoded(&hello)?, out)
     }
 
-    /// Roles and views, if they have changed since they were sent.
+    /// Returns a message with the roles and views if they have changed since they were last sent.
     fn changed_catalog(&mut self) -> Result<Option<CopyRows>> {
         let current = self.database.shared().objects.current();
         if self.catalog.as_ref().is_some_and(|sent| Arc::ptr_eq(sent, &current)) {
@@ -145,7 +146,7 @@ impl Entries {
         self.message(Kind::Catalog, &catalog, CopyRows::default()).map(Some)
     }
 
-    /// Takes the next mark if it is time; tells one that everything has been sent of.
+    /// Samples a heartbeat if one is due, and returns the pending heartbeat once the stream has reached its positions.
     fn heartbeat(&mut self) -> Result<Option<CopyRows>> {
         if self.mark.is_none() && Instant::now() >= self.mark_at {
             self.mark = self.database.heartbeat();
@@ -171,9 +172,9 @@ impl Entries {
     }
 }
 
-/// Appends a row of a log.
+/// Appends a log entry to `batch` as one row.
 fn append(shard: ShardId, row: &LogRow, batch: &mut Batch) {
-    // Terms and nodes have all their bits; SQL shows them with a sign.
+    // Terms and node ids use all 64 bits, so they are reinterpreted as signed `bigint` values.
     let signed = |number: u64| Datum::Int8(i64::from_be_bytes(number.to_be_bytes()));
     let values = [
         Datum::Int4(i32::from(shard.0)),

@@ -1,12 +1,13 @@
-//! `COPY (SUBSCRIBE TO events …) TO STDOUT`: stored events, then live ones, until the client has enough.
+//! The event stream: `COPY (SUBSCRIBE TO events …) TO STDOUT` sends stored events, then live ones, until the client
+//! stops it.
 //!
-//! Events are read from the feed as the client takes the rows. What a subscription holds is one read of the feed
-//! ([`FEED_READ_BYTES_MAX`](rotabase_engine::feed::FEED_READ_BYTES_MAX)) and the rows made of [`ROWS_AT_ONCE`] of its
-//! events, however slow the client is; nobody who writes waits for it.
+//! The feed is read only as fast as the client consumes rows. However slow the client is, a subscription buffers one
+//! read of the feed ([`FEED_READ_BYTES_MAX`](rotabase_engine::feed::FEED_READ_BYTES_MAX)) and the rows of
+//! [`ROWS_AT_ONCE`] events. Writers never wait for it.
 //!
-//! A heartbeat is a row that carries a position: everything up to it has been given, so a subscription that begins
-//! after it leaves no gap. One is sent once the subscription has caught up and no event has come for
-//! [`CAUGHT_UP_PAUSE`], and one each [`HEARTBEAT_INTERVAL`] without a row.
+//! A heartbeat is a row that carries a position. All events up to that position have been sent, so a subscription that
+//! resumes after it misses nothing. A heartbeat is sent when the subscription has caught up and no event has arrived
+//! for [`CAUGHT_UP_PAUSE`], and after every [`HEARTBEAT_INTERVAL`] without a row.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -36,16 +37,16 @@ use crate::session::access::Access;
 use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::session::running;
 
-/// The longest that a subscriber waits for a row.
+/// The maximum time that a subscriber waits for a row.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long no event has to come until the position is told that the last ones brought.
+/// The idle time after which a subscription that has caught up reports its new position.
 const CAUGHT_UP_PAUSE: Duration = Duration::from_millis(20);
 
-/// The events that are looked at and made rows in one go.
+/// The number of events that are filtered and encoded in one step.
 const ROWS_AT_ONCE: usize = 256;
 
-/// COPY of a subscription.
+/// Starts an event subscription, after checking the SELECT privilege on `events`.
 pub(crate) async fn copy_subscription(
     access: &mut Access,
     copy: &CopyTo,
@@ -57,7 +58,7 @@ pub(crate) async fn copy_subscription(
     access.names.check_privilege(Privilege::Select, schema.schema, schema.name)?;
     let after = subscribed_after(access, subscribe.after.as_deref())?;
     let context = exec_context(access, &statement, Vec::new())?;
-    // The rows of today would be held for as long as the subscription goes on.
+    // Use an empty snapshot, because a real one would stay pinned for the life of the subscription.
     let context = ExecContext { snapshot: Snapshot::empty(), ..context };
     let (condition, from) = (subscribe.predicate.clone(), after.clone());
     let rows = blocking(move || EventRows::new(condition.as_ref(), from, &context)).await?;
@@ -83,7 +84,7 @@ pub(crate) async fn copy_subscription(
     Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
 }
 
-/// The position that a subscription begins after.
+/// Parses the position token after which a subscription starts. Without a token, it starts at the beginning of the log.
 pub(crate) fn subscribed_after(access: &Access, text: Option<&str>) -> Result<Positions> {
     let Some(text) = text else { return Ok(Positions::default()) };
     let refused = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
@@ -100,22 +101,22 @@ pub(crate) fn subscribed_after(access: &Access, text: Option<&str>) -> Result<Po
     Ok(positions)
 }
 
-/// A subscription on its way to the client.
+/// The state of one event subscription.
 struct Subscribed {
     subscription: Subscription,
-    /// What the last read gave, as far as it is not rows yet.
+    /// Entries from the last read of the feed that have not been encoded yet.
     waiting: VecDeque<CommittedEntry>,
-    /// Where to go on in the first of them.
+    /// The index of the next event in the first entry of `waiting`.
     from: usize,
     rows: Arc<EventRows>,
-    /// None only while rows are being made.
+    /// `None` only while a worker thread is encoding rows.
     encoder: Option<Encoder>,
     entry: Arc<Entry>,
     count: u64,
     clock: Arc<dyn Clock>,
-    /// What the client is told of, all sessions of the node have to see.
+    /// Records the positions sent to the client, so that all sessions of the node see at least those events.
     database: Database,
-    /// Whether the heading has been given.
+    /// Whether the COPY header has been sent.
     begun: bool,
     /// When the next heartbeat is due.
     heartbeat_at: Instant,
@@ -126,7 +127,8 @@ struct Subscribed {
 
 impl Subscribed {
     async fn step(&mut self) -> Result<CopyStep> {
-        // Each step gives rows, and however long the client took for them was no time without a row.
+        // Every step returns rows. Restart the interval here, so that the time the client took to consume them does not
+        // count as idle time.
         self.heartbeat_at = Instant::now() + HEARTBEAT_INTERVAL;
         if !self.begun {
             self.begun = true;
@@ -161,7 +163,7 @@ impl Subscribed {
         }
     }
 
-    /// Waits until there is more, or a heartbeat is due.
+    /// Waits until the feed has new entries or a heartbeat is due.
     async fn wait(&mut self) -> Result<()> {
         let moved = self.told.as_ref() != Some(&self.subscription.positions());
         let due = if moved {
@@ -179,7 +181,7 @@ impl Subscribed {
         }
     }
 
-    /// Makes the next events rows.
+    /// Filters and encodes up to [`ROWS_AT_ONCE`] buffered events on a worker thread.
     async fn events(&mut self) -> Result<CopyRows> {
         let mut encoder = self.encoder.take().ok_or_else(lost)?;
         let mut waiting = std::mem::take(&mut self.waiting);
@@ -213,7 +215,7 @@ impl Subscribed {
         Ok(out)
     }
 
-    /// The row that tells how far the subscription is. To be made only while nothing is waiting to be given.
+    /// Encodes a heartbeat with the current position. Must be called only when no events are buffered.
     fn heartbeat(&mut self) -> Result<CopyRows> {
         let positions = self.subscription.positions();
         let mut batch = Batch::default();
@@ -229,7 +231,7 @@ impl Subscribed {
     }
 }
 
-/// The feed gives nothing more: it is damaged, or the node is closed.
+/// Converts a feed error, which means that the log is corrupt or the node has shut down.
 fn failed(error: StoreError) -> SqlError {
     match error {
         StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the feed has ended"),

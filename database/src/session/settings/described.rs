@@ -1,4 +1,4 @@
-//! Settings as the catalog describes them, and those that only the server knows.
+//! Setting values that the server supplies, and the rows of `SHOW ALL` and `pg_settings`.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::table::{Kind, SETTINGS, Setting, display_name, is_for_superusers};
 use super::{SessionSettings, find};
 
 impl SessionSettings {
-    /// Makes them those of a session on a server that says this of itself.
+    /// Adds the settings that describe the server, such as its port, as values and defaults.
     pub(crate) fn be_on_server(&mut self, settings: &[(&'static str, String)]) {
         if settings.is_empty() {
             return;
@@ -19,7 +19,7 @@ impl SessionSettings {
         self.defaults = Arc::clone(&self.shared.all);
     }
 
-    /// Makes them those of a session on a read replica, as clients look for it.
+    /// Sets the values by which clients recognise a read replica.
     pub(crate) fn be_on_replica(&mut self) {
         let all = Arc::make_mut(&mut Arc::make_mut(&mut self.shared).all);
         for name in ["in_hot_standby", "default_transaction_read_only", "transaction_read_only"] {
@@ -29,8 +29,8 @@ impl SessionSettings {
         self.defaults = Arc::clone(&self.shared.all);
     }
 
-    /// Has another default for a setting, which counts unless the session has set a value; none is the built-in one. A value
-    /// that it cannot have changes nothing.
+    /// Changes a setting's default; `None` selects the built-in one. The current value changes too, unless the session
+    /// has set it. An invalid default is ignored.
     pub(crate) fn follow_default(&mut self, name: &str, default: Option<&str>) {
         let Some(default) = default.or_else(|| find(name).ok().map(|setting| setting.default))
         else {
@@ -50,7 +50,7 @@ impl SessionSettings {
         }
     }
 
-    /// All settings with their values and descriptions, as `SHOW ALL` lists them.
+    /// Returns the name, value and description of every setting, for `SHOW ALL`.
     pub(crate) fn rows(&self) -> Vec<[String; 3]> {
         let row = |it: &Setting| {
             let value = self.shared.all.get(it.name).cloned().unwrap_or_default();
@@ -59,7 +59,7 @@ impl SessionSettings {
         SETTINGS.iter().map(row).collect()
     }
 
-    /// The name that a result column of `SHOW name` has.
+    /// Returns the name of the result column of `SHOW name`.
     pub(crate) fn column_name(name: &str) -> String {
         let name = name.to_ascii_lowercase();
         SETTINGS
@@ -69,7 +69,7 @@ impl SessionSettings {
     }
 }
 
-/// All settings, as `pg_settings` describes them.
+/// Returns the definition of every setting, for `pg_settings`.
 pub(crate) fn catalog_rows() -> Vec<SettingRow> {
     let row = |it: &Setting| {
         let (kind, words, range) = match it.kind {

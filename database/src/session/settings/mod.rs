@@ -1,8 +1,8 @@
-//! The session's settings: their names, defaults, checks and what `SHOW` says.
+//! Session settings: SET, RESET and SHOW, and their behaviour in transactions.
 //!
-//! Every setting is a row of one [`table`]. The values are checked by [`value`] and kept as text, as PostgreSQL shows
-//! them; the few that change what expressions give are kept parsed beside it, in [`Settings`], which running
-//! statements share.
+//! [`table`] defines every setting. [`value`] validates values, which are stored as text in the form that PostgreSQL
+//! shows. The few settings that affect expression evaluation are also stored in parsed form in [`Settings`], which
+//! running statements share.
 
 mod described;
 mod table;
@@ -36,9 +36,9 @@ use crate::session::api::{Logged, StatementLog};
 pub(crate) struct SessionSettings {
     shared: Arc<Settings>,
     defaults: Arc<BTreeMap<String, String>>,
-    /// What `SET LOCAL` and a block's `SET` have to give back when the block ends.
+    /// The settings at the start of the open transaction, which a rollback restores.
     saved: Option<Arc<Settings>>,
-    /// What `SET LOCAL` has replaced in this block.
+    /// The values that `SET LOCAL` has replaced in this transaction.
     replaced: BTreeMap<String, String>,
     statement_timeout: Option<Duration>,
     log: StatementLog,
@@ -50,12 +50,12 @@ pub(crate) struct SessionSettings {
     read_only: bool,
     serializable: bool,
     as_of: Option<Timestamp>,
-    /// What `now` means in a value.
+    /// The time that the value `now` resolves to.
     now: i64,
     reported: Vec<(String, String)>,
 }
 
-/// Settings as they were at some time of a transaction.
+/// A snapshot of the settings at a savepoint.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Saved {
     shared: Arc<Settings>,
@@ -63,8 +63,8 @@ pub(crate) struct Saved {
 }
 
 impl SessionSettings {
-    /// The settings at the start of a session. `options` are what the client's start-up message set; they
-    /// become the session's defaults, to which RESET returns.
+    /// Creates the settings of a new session. `options` come from the client's start-up message, and become the
+    /// defaults that RESET restores.
     pub(crate) fn new(
         objects: Arc<dyn ObjectNames>,
         user: &str,
@@ -104,7 +104,7 @@ impl SessionSettings {
             now,
             reported: Vec::new(),
         };
-        // An instant is read in the time zone, whichever comes first.
+        // Apply the time zone first, because timestamps in other options are parsed in it.
         let is_zone = |name: &str| name.eq_ignore_ascii_case("timezone");
         let (zones, others): (Vec<_>, Vec<_>) = options.iter().partition(|(name, _)| is_zone(name));
         for (name, value) in zones.into_iter().chain(others) {
@@ -115,17 +115,17 @@ impl SessionSettings {
         Ok(settings)
     }
 
-    /// The role whose privileges count, and the session user.
+    /// Returns the current role and the session user.
     pub(crate) fn identity(&self) -> (&str, &str) {
         (&self.shared.user, &self.shared.session_user)
     }
 
-    /// What running statements see.
+    /// Returns the settings that running statements share.
     pub(crate) fn shared(&self) -> Arc<Settings> {
         Arc::clone(&self.shared)
     }
 
-    /// Sets a setting to a value as the user wrote it.
+    /// Validates and sets a value supplied by the user, within the size limit for all settings.
     pub(crate) fn set(&mut self, name: &str, value: &str) -> Result<()> {
         let others = self.shared.all.iter().filter(|(other, _)| !other.eq_ignore_ascii_case(name));
         let bytes: usize = others.map(|(name, value)| name.len() + value.len()).sum();
@@ -135,12 +135,12 @@ impl SessionSettings {
         self.assign(name, value)
     }
 
-    /// The same for a value that there was before.
+    /// Sets a value without checking the size limit, which is needed to restore an earlier value.
     fn assign(&mut self, name: &str, value: &str) -> Result<()> {
         let name = name.to_ascii_lowercase();
         let setting = match find(&name) {
             Ok(setting) => setting,
-            // As in PostgreSQL, a name with a dot may be anything: an extension's placeholder.
+            // As in PostgreSQL, an unknown name with a dot is a custom setting that accepts any value.
             Err(_) if name.contains('.') && !name.starts_with("rotabase.") => {
                 self.store(&name, value.to_owned());
                 return Ok(());
@@ -156,7 +156,7 @@ impl SessionSettings {
         Ok(())
     }
 
-    /// The values of a `SET` as one; names in a list of names are quoted where they have to be.
+    /// Joins the values of a `SET` into one string. Identifiers in a list setting are quoted where necessary.
     pub(crate) fn joined(name: &str, values: &[String]) -> String {
         if find(name).is_ok_and(|setting| matches!(setting.kind, Kind::List)) {
             return values.iter().map(|value| quote(value)).collect::<Vec<_>>().join(", ");
@@ -164,14 +164,14 @@ impl SessionSettings {
         values.join(", ")
     }
 
-    /// `SET`: sets a setting beyond the end of a block, whatever `SET LOCAL` said before.
+    /// Executes `SET`. The value outlasts the transaction and overrides an earlier `SET LOCAL`.
     pub(crate) fn set_for_session(&mut self, name: &str, value: &str) -> Result<()> {
         self.set(name, value)?;
         self.replaced.remove(&name.to_ascii_lowercase());
         Ok(())
     }
 
-    /// `SET LOCAL`: sets a setting until the block ends.
+    /// Executes `SET LOCAL`. The value lasts until the transaction ends.
     pub(crate) fn set_local(&mut self, name: &str, value: &str) -> Result<()> {
         let before = self.get(name).map(str::to_owned).unwrap_or_default();
         self.set(name, value)?;
@@ -179,24 +179,24 @@ impl SessionSettings {
         Ok(())
     }
 
-    /// A statement begins at this time of the transaction.
+    /// Sets the transaction time that `now` resolves to in the next statement.
     pub(crate) fn begin(&mut self, now: i64) {
         self.now = now;
     }
 
-    /// `rotabase.as_of`: the last timestamp that is seen.
+    /// Returns the last event timestamp that is visible under `rotabase.as_of`, if that is set.
     pub(crate) fn as_of(&self) -> Option<Timestamp> {
         self.as_of
     }
 
-    /// The value of a setting.
+    /// Returns the value of a setting.
     pub(crate) fn get(&self, name: &str) -> Result<&str> {
         let value = self.shared.all.get(name);
         let value = value.or_else(|| self.shared.all.get(&name.to_ascii_lowercase()));
         value.map(String::as_str).ok_or_else(|| unknown(&name.to_ascii_lowercase()))
     }
 
-    /// Returns a setting to the session's default until the block ends.
+    /// Resets a setting to the session's default until the transaction ends.
     pub(crate) fn reset_local(&mut self, name: &str) -> Result<()> {
         let before = self.get(name)?.to_owned();
         let replaced = self.replaced.clone();
@@ -206,7 +206,7 @@ impl SessionSettings {
         Ok(())
     }
 
-    /// Returns a setting to the session's default.
+    /// Resets a setting to the session's default.
     pub(crate) fn reset(&mut self, name: &str) -> Result<()> {
         let name = name.to_ascii_lowercase();
         self.replaced.remove(&name);
@@ -221,30 +221,30 @@ impl SessionSettings {
         Ok(())
     }
 
-    /// Returns every setting to the session's default.
+    /// Executes `RESET ALL`.
     pub(crate) fn reset_all(&mut self) -> Result<()> {
-        // Who a session acts as is not among them.
+        // RESET ALL does not change the session's role or authorization.
         let is_other = |name: &&String| !matches!(name.as_str(), "role" | "session_authorization");
         let names: Vec<String> = self.shared.all.keys().filter(is_other).cloned().collect();
         names.iter().try_for_each(|name| self.reset(name))
     }
 
-    /// Remembers the settings, so that [`Self::leave_transaction`] can bring them back; nothing if that was done before.
+    /// Saves the settings for [`Self::leave_transaction`]. Does nothing if they are already saved.
     pub(crate) fn enter_transaction(&mut self) {
         self.saved.get_or_insert_with(|| Arc::clone(&self.shared));
     }
 
-    /// Whether what is set now is a part of a transaction that has not ended.
+    /// Returns whether changes to settings currently belong to an open transaction.
     pub(crate) fn in_transaction(&self) -> bool {
         self.saved.is_some()
     }
 
-    /// Makes these the names behind the `reg*` types, and what the catalog shows.
+    /// Sets the catalog that the `reg*` types and the system views use.
     pub(crate) fn show_objects(&mut self, objects: Arc<dyn ObjectNames>) {
         Arc::make_mut(&mut self.shared).objects = objects;
     }
 
-    /// At the end of a transaction: what it set stays if it committed, and goes if it did not.
+    /// Ends a transaction. Local settings are always reverted, and the others are reverted unless it committed.
     pub(crate) fn leave_transaction(&mut self, committed: bool) {
         let Some(saved) = self.saved.take() else { return };
         for (name, value) in std::mem::take(&mut self.replaced) {
@@ -260,26 +260,26 @@ impl SessionSettings {
         }
     }
 
-    /// What is set now, for [`Self::restore`].
+    /// Returns a snapshot for [`Self::restore`].
     pub(crate) fn save(&self) -> Saved {
         Saved { shared: Arc::clone(&self.shared), replaced: self.replaced.clone() }
     }
 
-    /// Brings back what was set at another time of the transaction.
+    /// Restores a snapshot taken earlier in the transaction.
     pub(crate) fn restore(&mut self, saved: &Saved) {
         self.assign_all(&saved.shared);
         self.replaced.clone_from(&saved.replaced);
     }
 
     fn assign_all(&mut self, saved: &Settings) {
-        // As in PostgreSQL, a name that there was not stays known, and says nothing.
+        // As in PostgreSQL, a custom setting created since then stays defined, with an empty value.
         let new = self.shared.all.keys().filter(|name| !saved.all.contains_key(*name));
         for name in new.cloned().collect::<Vec<_>>() {
             self.store(&name, String::new());
         }
         let mut values: Vec<(String, String)> =
             saved.all.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
-        // It takes the role back, which then is what it was.
+        // Restore `session_authorization` first, because setting it resets `role`.
         values.sort_by_key(|(name, _)| name != "session_authorization");
         for (name, value) in values {
             if self.shared.all.get(&name) != Some(&value) {
@@ -289,7 +289,7 @@ impl SessionSettings {
         }
     }
 
-    /// The settings that clients are told at the start.
+    /// Returns the settings that are reported to the client at start-up.
     pub(crate) fn reportable(&self) -> Vec<(String, String)> {
         SETTINGS
             .iter()
@@ -303,17 +303,17 @@ impl SessionSettings {
             .collect()
     }
 
-    /// The reported settings that have changed since the last call.
+    /// Takes the reported settings that have changed since the last call.
     pub(crate) fn take_changes(&mut self) -> Vec<(String, String)> {
         std::mem::take(&mut self.reported)
     }
 
-    /// `statement_timeout`, none for 0.
+    /// Returns `statement_timeout`, or `None` if it is 0.
     pub(crate) fn statement_timeout(&self) -> Option<Duration> {
         self.statement_timeout
     }
 
-    /// What the log says of statements.
+    /// Returns the settings for statement logging.
     pub(crate) fn statement_log(&self) -> StatementLog {
         self.log
     }
@@ -358,7 +358,7 @@ impl SessionSettings {
         self.consistency
     }
 
-    /// Sets a setting that users cannot set.
+    /// Sets a read-only setting on behalf of the server.
     pub(crate) fn set_fixed(&mut self, name: &str, value: String) {
         self.store(name, value);
     }
@@ -374,7 +374,7 @@ impl SessionSettings {
         Arc::make_mut(&mut shared.all).insert(name.to_owned(), value);
     }
 
-    /// Keeps the parsed form of what changes how statements run.
+    /// Updates the parsed form of a setting that affects execution.
     fn parse(&mut self, setting: &Setting, value: &str) -> Result<()> {
         match setting.name {
             "timezone" => {
@@ -448,7 +448,7 @@ impl SessionSettings {
         Ok(())
     }
 
-    /// The same for what the log says of statements.
+    /// Updates the parsed form of a statement logging setting.
     fn parse_log(&mut self, name: &str, value: &str) {
         match (name, value) {
             ("log_statement", "ddl") => self.log.statements = Logged::Definitions,
@@ -461,7 +461,7 @@ impl SessionSettings {
         }
     }
 
-    /// Reads an instant and keeps it; it does not change with the time zone from then on.
+    /// Parses and stores `rotabase.as_of`. Later changes of the time zone do not affect the stored time.
     fn instant(&mut self, value: &str) -> Result<String> {
         if value.is_empty() {
             self.as_of = None;
@@ -476,13 +476,13 @@ impl SessionSettings {
     }
 }
 
-/// A number of milliseconds; none below zero.
+/// Parses a duration whose default unit is milliseconds. Returns `None` if it is negative or invalid.
 fn duration(value: &str) -> Option<Duration> {
     let read = read_integer(value, Some(SettingUnit::Milliseconds)).ok()?;
     u64::try_from(read).ok().map(Duration::from_millis)
 }
 
-/// The form in which a value of a setting would be kept; a value of a name that is not known is kept as it is.
+/// Returns the canonical form of a setting's value. The value of an unknown setting is returned unchanged.
 pub(crate) fn normalised(name: &str, value: &str, settings: &Settings) -> Result<String> {
     match find(name) {
         Ok(setting) => normalise(setting, value, settings),
@@ -490,12 +490,12 @@ pub(crate) fn normalised(name: &str, value: &str, settings: &Settings) -> Result
     }
 }
 
-/// Refuses a name and a value of a setting that sessions cannot begin with.
+/// Checks that `name` and `value` are valid as a default for new sessions.
 pub fn check_session_default(name: &str, value: &str) -> Result<()> {
     check_default(name, value, &Settings::default())
 }
 
-/// Refuses what new sessions cannot begin with.
+/// Like [`check_session_default`], but interprets the value with the given `settings`.
 pub(crate) fn check_default(name: &str, value: &str, settings: &Settings) -> Result<()> {
     let setting = match find(name) {
         Ok(setting) => setting,
@@ -558,7 +558,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_told_of_what_they_follow() {
+    fn only_reported_settings_produce_changes() {
         let mut settings = session();
         settings.set("timezone", "Europe/Berlin").expect("a zone");
         settings.set("work_mem", "1024").expect("accepted");
@@ -568,7 +568,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_that_rolls_back_takes_its_settings_with_it() {
+    fn rollback_restores_settings() {
         let mut settings = session();
         settings.enter_transaction();
         settings.set("application_name", "planner").expect("text");
@@ -577,7 +577,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_local_ends_with_its_block() {
+    fn local_settings_end_with_the_transaction() {
         let mut settings = session();
         let name = |settings: &SessionSettings| {
             settings.get("application_name").expect("known").to_owned()
@@ -596,7 +596,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_do_not_grow_without_end() {
+    fn total_size_of_settings_is_limited() {
         let mut settings = session();
         let value = "v".repeat(SETTINGS_BYTES_MAX / 4);
         let full = (0..5).find_map(|number| settings.set(&format!("my.{number}"), &value).err());

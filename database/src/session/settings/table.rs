@@ -1,56 +1,56 @@
-//! The table of settings: every setting that a session knows, its default, how a value is checked, and what it is
-//! for. What a session does with them is [`super`]'s business.
+//! The definition of every session setting: its name, default, type and description. [`super`] holds a session's
+//! values.
 
-/// The version of PostgreSQL that clients can expect; they choose their catalog queries by it.
+/// The PostgreSQL version reported to clients, which use it to choose their catalog queries.
 pub const SERVER_VERSION: &str = "15.8";
 
-/// The same as a number.
+/// [`SERVER_VERSION`] in the numeric form of `server_version_num`.
 pub const SERVER_VERSION_NUM: &str = "150008";
 
-/// How a value is checked and normalised.
+/// The type of a setting, which determines how values are validated and normalised.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Kind {
     /// `on` or `off`.
     Bool,
-    /// A whole number in a range.
+    /// An integer between an inclusive minimum and maximum.
     Int(i64, i64),
-    /// Milliseconds from a least number on, with PostgreSQL's units.
+    /// A duration with this minimum in milliseconds. Accepts PostgreSQL's time units.
     Milliseconds(i64),
-    /// Kilobytes from a least number on, with PostgreSQL's units.
+    /// A size with this minimum in kilobytes. Accepts PostgreSQL's memory units.
     Kilobytes(i64),
-    /// A number that is not negative.
+    /// A non-negative real number.
     Real,
     /// One of these words.
     Word(&'static [&'static str]),
-    /// Anything.
+    /// Any string.
     Text,
-    /// Cannot be changed.
+    /// A read-only setting.
     Fixed,
-    /// The encoding of a client.
+    /// A client encoding.
     Encoding,
     /// A time zone.
     TimeZone,
-    /// `DateStyle`.
+    /// A `DateStyle` value.
     DateStyle,
-    /// `search_path`.
+    /// A list of identifiers, as in `search_path`.
     List,
     /// A position token.
     Position,
-    /// An instant, or nothing for now.
+    /// A timestamp, or the empty string for the present.
     Instant,
 }
 
-/// One setting.
+/// The definition of one setting.
 pub(super) struct Setting {
     pub(super) name: &'static str,
     pub(super) default: &'static str,
     pub(super) kind: Kind,
-    /// Whether clients are told when it changes (ParameterStatus).
+    /// Whether changes are reported to the client with a ParameterStatus message.
     pub(super) reported: bool,
     pub(super) description: &'static str,
 }
 
-/// The settings that only an administrator may change, as everybody else could hide behind them.
+/// The settings that only a superuser may change, because other roles could use them to evade logging.
 const FOR_SUPERUSERS: [&str; 5] = [
     "log_connections",
     "log_disconnections",
@@ -59,12 +59,12 @@ const FOR_SUPERUSERS: [&str; 5] = [
     "log_statement",
 ];
 
-/// Whether only an administrator may change a setting.
+/// Returns whether only a superuser may change the setting `name`.
 pub(crate) fn is_for_superusers(name: &str) -> bool {
     FOR_SUPERUSERS.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// The schema of what operators look at.
+/// The schema that contains the server's monitoring views.
 pub(super) const SERVER_SCHEMA: &str = "rotabase";
 
 const fn setting(
@@ -84,7 +84,7 @@ const LEVELS: &[&str] = &[
     "error",
 ];
 
-/// All settings, by name. The version numbers are PostgreSQL 15's, because clients choose by them.
+/// All settings. The version numbers are those of PostgreSQL 15, because clients select features by them.
 pub(super) const SETTINGS: &[Setting] = &[
     setting(
         "application_name",
@@ -537,7 +537,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     setting("xmloption", "content", Kind::Text, false, "Accepted for compatibility."),
 ];
 
-/// The spelling that `SHOW ALL` and ParameterStatus use where it is not the lower-case name.
+/// Returns the spelling that `SHOW ALL` and ParameterStatus use, which is in mixed case for a few settings.
 pub(super) fn display_name(name: &'static str) -> &'static str {
     match name {
         "datestyle" => "DateStyle",

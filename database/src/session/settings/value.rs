@@ -1,4 +1,4 @@
-//! How the values of settings are checked, and the form in which they are kept: the one that `SHOW` prints.
+//! Validates setting values and converts them to the canonical form that `SHOW` prints.
 
 use rotabase_engine::position::Positions;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, Unreadable, read_integer};
@@ -9,7 +9,7 @@ use rotabase_queries::types::{Datum, Encoding, PgType, text};
 
 use super::table::{Kind, SERVER_SCHEMA, Setting, display_name};
 
-/// The error of a value that a setting cannot have.
+/// Returns the error for an invalid value of `setting`.
 pub(super) fn bad_value(setting: &Setting, value: &str) -> SqlError {
     let message =
         format!("invalid value for parameter \"{}\": \"{value}\"", display_name(setting.name));
@@ -29,7 +29,8 @@ fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// Checks a value and gives it the form in which it is kept. An instant is the session's business.
+/// Validates a value and returns its canonical form. Timestamps pass through unchanged, because the session parses
+/// them.
 pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> Result<String> {
     let bad = || bad_value(setting, value);
     match setting.kind {
@@ -86,7 +87,7 @@ pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> 
     }
 }
 
-/// `on` or `off`, from any beginning of PostgreSQL's words that is of one only.
+/// Parses any unambiguous prefix of PostgreSQL's Boolean words as `on` or `off`.
 fn boolean(value: &str) -> Option<&'static str> {
     let value = value.to_ascii_lowercase();
     let begins = |word: &str, least: usize| value.len() >= least && word.starts_with(&value);
@@ -113,7 +114,7 @@ fn integer(
         }
     })?;
     if (least..=most).contains(&number) {
-        // What stands for none has no unit.
+        // The special values 0 and -1 are shown without a unit.
         let unit = unit.filter(|_| number > 0);
         return Ok(unit.map_or_else(|| number.to_string(), |unit| unit.show(number)));
     }
@@ -124,8 +125,8 @@ fn integer(
     )))
 }
 
-/// A time zone's name as it is kept: a number of hours east and an interval become POSIX names, other names are written
-/// as the database of time zones writes them.
+/// Returns the canonical name of a time zone. An offset in hours east of UTC or an interval becomes a POSIX name. Other
+/// names take the spelling of the IANA database.
 fn time_zone_name(value: &str) -> Option<String> {
     let trimmed = value.trim();
     let interval = trimmed.get(..8).filter(|it| it.eq_ignore_ascii_case("interval"));
@@ -143,7 +144,7 @@ fn time_zone_name(value: &str) -> Option<String> {
         }
     } else {
         let hours: Option<f64> = trimmed.parse().ok().filter(|it: &f64| it.abs() <= 25.0);
-        // A whole number of seconds is far within what an integer holds.
+        // At most 25 hours in seconds always fits in the integer.
         hours.and_then(|hours| format!("{:.0}", (hours * 3600.0).trunc()).parse().ok())
     };
     let Some(seconds) = seconds else {
@@ -160,8 +161,8 @@ fn time_zone_name(value: &str) -> Option<String> {
     Some(format!("<{shown}{magnitude}>{counted}{magnitude}"))
 }
 
-/// The schemas of a `search_path`, `"$user"` replaced. The user `rotabase` has no schema of its own: the schema of
-/// that name is the server's.
+/// Splits a `search_path` into schemas and expands `"$user"`. The user `rotabase` has no schema of its own, because the
+/// schema of that name belongs to the server.
 pub(super) fn search_path(value: &str, user: &str) -> Vec<String> {
     value
         .split(',')
