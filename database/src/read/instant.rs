@@ -1,8 +1,9 @@
-//! The one state that all statements of a REPEATABLE READ or SERIALIZABLE block see.
+//! Chooses the snapshot that all statements of a REPEATABLE READ or SERIALIZABLE transaction see.
 //!
-//! Each shard is folded at its own pace, so the newest state may have a change of one shard, and lack an earlier one of
-//! another. Such a block reads as of an instant instead: the time of the newest change that is shown when it begins, once
-//! every shard has said that nothing of before it is to come. With one shard any state is such an instant.
+//! Shards are applied independently, so the latest snapshot can contain a change from one shard and lack an earlier
+//! change from another. Such a transaction therefore reads as of a point in time: the timestamp of the latest applied
+//! change at its start, once every shard has confirmed that no earlier change is still to come. With a single shard,
+//! every snapshot is already consistent.
 
 use std::sync::Arc;
 
@@ -16,10 +17,10 @@ use crate::database::Consistency;
 use crate::session::access::Access;
 use crate::session::running;
 
-/// How many instants are tried: much may come in while all shards are asked about one.
+/// The maximum number of timestamps to try. An attempt fails if too many writes arrive while the shards confirm it.
 const TRIES: usize = 8;
 
-/// Has a block that is to see one state only, and has seen none, begin with an instant.
+/// Fixes the snapshot of a REPEATABLE READ or SERIALIZABLE transaction that does not have one yet.
 pub(super) async fn begin_at_an_instant(
     access: &mut Access,
     statement: &running::Statement,
@@ -32,14 +33,16 @@ pub(super) async fn begin_at_an_instant(
     Box::pin(look_at_an_instant(access, statement)).await
 }
 
-/// A state, if it had all that was decided in any shard when it was taken: what a clock that was wrong has left in the log
-/// belongs to no instant that shards could be asked for.
+/// Returns `newest` if it already contains everything that the shards have decided. Otherwise waits for those entries
+/// and returns `None`.
+///
+/// This handles a log with future timestamps from a wrong clock, which the shards cannot confirm.
 async fn settled(
     access: &mut Access,
     newest: &Snapshot,
     statement: &running::Statement,
 ) -> Result<Option<Snapshot>> {
-    // An instant to come is now.
+    // The barrier treats a future timestamp as the present.
     let decided = statement.wait(access.database.instant_barrier(Timestamp(u64::MAX))).await??;
     if newest.positions().covers(&decided) {
         return Ok(Some(newest.clone()));
@@ -50,7 +53,7 @@ async fn settled(
 
 async fn look_at_an_instant(access: &mut Access, statement: &running::Statement) -> Result<()> {
     if access.settings.consistency() == Consistency::Eventual {
-        // It takes what this node has, and asks nobody.
+        // Eventual consistency reads this node's state without contacting the leaders.
         return Ok(());
     }
     for _ in 0..TRIES {
@@ -67,7 +70,7 @@ async fn look_at_an_instant(access: &mut Access, statement: &running::Statement)
         }
         match statement.wait(access.database.instant_barrier(at)).await? {
             Ok(positions) => access.visibility.wait_for(&positions, statement).await?,
-            // A replica goes on serving when no node answers.
+            // A read replica keeps serving reads when its source is unreachable.
             Err(_) if access.database.replica().is_some() => return Ok(()),
             Err(error) => return Err(error),
         }

@@ -1,7 +1,7 @@
-//! Reading the past: `FOR SYSTEM_TIME AS OF`, and `rotabase.as_of` for a whole session.
+//! Time travel: `FOR SYSTEM_TIME AS OF`, and `rotabase.as_of` for a whole session.
 //!
-//! Before a statement runs, a snapshot is found for each instant that it names. One that has to be replayed from
-//! the log is, on a thread for that, before the statement sees its first row; a cancel request ends it.
+//! Before a statement reads its first row, it gets a snapshot for each point in time that it names. A snapshot that
+//! requires a log replay is built on a blocking thread, and a cancel request stops the replay.
 
 use std::sync::Arc;
 
@@ -16,11 +16,11 @@ use crate::database::Consistency;
 use crate::session::access::Access;
 use crate::session::running;
 
-/// The age up to which an instant may have more to it than is folded: a decision of before it that its leader has not
-/// committed yet. What takes longer than its client waits is mostly lost with the leader.
+/// How long a leader may take to commit a decision. A point in time more recent than this may have changes that are not
+/// applied yet. A decision that outlasts its client's timeout is usually lost with its leader.
 const UNDER_WAY_MICROSECONDS: i64 = 60_000_000;
 
-/// Finds the snapshots for the instants that a plan names.
+/// Adds a snapshot to `context` for each AS OF clause of a plan.
 pub(crate) async fn look_back(
     access: &Access,
     instants: &[Arc<Instant>],
@@ -61,14 +61,14 @@ async fn snapshots_at(
     Ok(PastSnapshots::new(snapshots))
 }
 
-/// The schedule as it was at an instant.
+/// Returns the snapshot of the schedule at the timestamp `at`.
 pub(super) async fn snapshot_as_of(
     access: &Access,
     at: Timestamp,
     statement: &running::Statement,
 ) -> Result<Snapshot> {
     if is_near(access, at) && access.settings.consistency() != Consistency::Eventual {
-        // Of what was decided before the instant, some may not be acknowledged yet.
+        // Some changes decided before `at` may not be committed yet.
         let positions = statement.wait(access.database.instant_barrier(at)).await??;
         access.visibility.wait_for(&positions, statement).await?;
     }
@@ -83,15 +83,15 @@ pub(super) async fn snapshot_as_of(
     found.await.map_err(|error| statement.explain(error))
 }
 
-/// Whether what was decided before the instant may still be under way.
+/// Returns whether changes decided before `at` may still be in flight.
 fn is_near(access: &Access, at: Timestamp) -> bool {
-    // By so much a leader's clock may be behind.
+    // Allow for the maximum clock skew of a leader.
     let offset = access.database.shared().config.clock_offset_max.as_micros();
     let age = UNDER_WAY_MICROSECONDS.saturating_add(i64::try_from(offset).unwrap_or(i64::MAX));
     at >= Timestamp::from_microseconds(access.now().saturating_sub(age))
 }
 
-/// 25006 while the session looks at the past.
+/// Fails with 25006 if `rotabase.as_of` is set.
 pub(crate) fn check_present(access: &Access, command: &str) -> Result<()> {
     if access.settings.as_of().is_none() {
         return Ok(());

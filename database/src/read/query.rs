@@ -1,7 +1,7 @@
-//! Reading: SELECT, and the rows that commands work on.
+//! Executes plans, both for SELECT and for the input rows of writes.
 //!
-//! A key look-up, a short index range or a maintained count is answered at once, on the connection's own task.
-//! Everything else runs on threads of its own, a batch at a time, and only while the client takes the rows.
+//! A key lookup, a short index range or a maintained count runs directly on the connection's task. Other plans run on
+//! blocking threads, one batch at a time, and only as fast as the client consumes the rows.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,10 +26,10 @@ use crate::session::bound::{BoundStatement, Planned};
 use crate::session::running;
 use crate::sqlstate;
 
-/// The rows that a command may work on at once; they may take no more memory than what it writes.
+/// The maximum number of input rows of one write. Their size is also limited, by [`STATEMENT_BYTES_MAX`].
 const COMMAND_ROWS_MAX: usize = 2_000_000;
 
-/// Carries out a query.
+/// Executes a query.
 pub(crate) async fn query(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
@@ -54,7 +54,7 @@ pub(crate) async fn query(
     Ok(Execution::Rows(stream.into_rows(columns, tag)))
 }
 
-/// Runs a plan to its end, gathers its rows, and gives the context back.
+/// Runs a plan to completion and returns its rows together with the context.
 pub(crate) async fn collect(
     access: &Access,
     planned: &Planned,
@@ -88,7 +88,7 @@ pub(crate) async fn collect(
     Ok((rows, context))
 }
 
-/// The same for `EXPLAIN ANALYZE`, which wants to know what the run was like.
+/// Like [`collect`], but also records execution statistics for `EXPLAIN ANALYZE`.
 async fn collect_measured(
     access: &Access,
     planned: &Planned,
@@ -138,11 +138,11 @@ fn gather(mut cursor: Cursor) -> Result<Vec<Vec<Datum>>> {
     Ok(rows)
 }
 
-/// The rows of a running query.
+/// The row stream of a running query.
 pub(crate) struct Stream {
-    /// None once it has ended.
+    /// `None` after the last batch.
     cursor: Option<Cursor>,
-    /// The rows read ahead.
+    /// The batches that were read ahead.
     first: VecDeque<Batch>,
     statement: running::Statement,
     permits: Arc<Semaphore>,
@@ -156,14 +156,15 @@ impl Stream {
         statement: running::Statement,
         permits: Arc<Semaphore>,
     ) -> Result<Self> {
-        // What reads nothing waits for nobody's reading: it may be what others wait for, such as an advisory lock.
+        // A plan that reads no relation takes no permit. The queries that hold the permits may be waiting for it, for
+        // example to release an advisory lock.
         let permit = if planned.literal { None } else { Some(permit(&permits, &statement).await?) };
         let plan = Arc::clone(&planned.plan);
         let opened = blocking(move || {
             let _permit = permit;
             let mut cursor = Cursor::open(plan, context)?;
             let mut first = VecDeque::new();
-            // A short result is read to its end here, which saves the way back to this thread.
+            // Read a short result to its end here, which saves another switch to a blocking thread.
             while first.len() < 2 {
                 match cursor.next()? {
                     Some(batch) if batch.rows >= BATCH_ROWS => {
@@ -183,7 +184,7 @@ impl Stream {
         }
     }
 
-    /// The rows as the protocol takes them.
+    /// Converts the stream into a result for the protocol layer.
     pub(crate) fn into_rows(
         mut self,
         columns: Arc<[rotabase_queries::plan::OutputColumn]>,

@@ -1,8 +1,8 @@
-//! Row locks: `SELECT … FOR UPDATE` and its kin.
+//! Row locks: `SELECT … FOR UPDATE`, `FOR SHARE` and the locks of pipelined writes.
 //!
-//! A session that finds a row locked waits, as in PostgreSQL, and then reads the row again. The leaders of the rows' shards
-//! keep the locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT
-//! also checks that no other transaction has changed a locked row.
+//! As in PostgreSQL, a session that finds a row locked waits and then reads the row again. The shard leaders keep the
+//! locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT also
+//! checks that no other transaction has changed a locked row.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,14 +34,14 @@ use crate::transaction::check_writable;
 /// The rows that a statement has locked.
 pub(crate) type Locked = BTreeSet<Row<Schedule>>;
 
-/// A row that a query is to lock: which table of it, and its key.
+/// A lock that a query needs, with the index of the row's table in the locking clause and the row's key.
 struct Wanted {
     lock: RowLock<Schedule>,
     table: usize,
     key: Datum,
 }
 
-/// Carries out a query that locks rows.
+/// Executes a query with a locking clause.
 pub(crate) async fn query_locking(
     access: &mut Access,
     locking: &RowLocking,
@@ -51,7 +51,7 @@ pub(crate) async fn query_locking(
 ) -> Result<Execution> {
     let rows = lock_and_read(access, locking, bound, statement, parameters).await;
     if access.transaction.block().is_none() {
-        // Nothing follows that could rest on them.
+        // Outside a transaction, the locks end with the statement.
         access.transaction.unlock_rows();
     }
     let mut batch = Batch { width: locking.visible, rows: 0, values: Vec::new() };
@@ -89,7 +89,7 @@ pub(crate) async fn run_locking_queries(
     plan_part(bound, statement, resolved).await
 }
 
-/// Reads rows and locks them, until all that was read is locked and has not changed since.
+/// Reads rows and locks them, and repeats until every row read is locked and unchanged.
 async fn lock_and_read(
     access: &mut Access,
     locking: &RowLocking,
@@ -195,7 +195,8 @@ fn note_locked(
     Ok(())
 }
 
-/// Locks rows for the transaction. Gives the numbers of those that others have locked, if it does not wait for them.
+/// Locks rows for the transaction. If `waits` is false, returns the indexes of the rows that other transactions have
+/// locked.
 pub(crate) async fn lock_rows(
     access: &mut Access,
     rows: Vec<RowLock<Schedule>>,
@@ -221,16 +222,17 @@ pub(crate) async fn lock_rows(
     Err(error)
 }
 
-/// Whether the running statement locks the rows that it changes: it was sent together with others, which nobody can
-/// repeat when it turns out at their end that others were faster. Among several nodes each lock would be a round.
+/// Returns whether the running statement locks the rows that it changes. This applies in an implicit transaction, which
+/// cannot be recomputed if its commit finds a conflict. It is limited to single nodes, because each lock would cost a
+/// round trip in a cluster.
 pub(crate) fn locks_written(access: &Access) -> bool {
     access.transaction.block().is_some_and(|block| block.implicit)
         && access.parts.snapshot().is_none()
         && access.database.shared().is_alone()
 }
 
-/// Locks the rows that a statement changes. Whether it has to be computed again, since they have changed after it had
-/// read `before`.
+/// Locks the rows that a statement changes. Returns `true` if they have changed since the snapshot `before`, in which
+/// case the statement must be recomputed.
 pub(crate) async fn lock_written(
     access: &mut Access,
     written: Vec<RowLock<Schedule>>,
@@ -252,14 +254,14 @@ pub(crate) async fn lock_written(
     have_changed(access, locked, before)
 }
 
-/// `lock_timeout`, none for 0.
+/// Returns `lock_timeout`, or `None` if it is 0.
 fn lock_timeout(access: &Access) -> Option<Duration> {
     let text = access.settings.get("lock_timeout").ok()?;
     let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
     u64::try_from(read).ok().filter(|it| *it > 0).map(Duration::from_millis)
 }
 
-/// Has the next statement see everything that was decided before now, on whichever node.
+/// Waits until the session sees everything that any node has decided so far.
 pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
     let newest = access.database.settled_barrier();
     let newest = statement.wait(newest).await??;
@@ -267,7 +269,7 @@ pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statem
     access.visibility.wait_for(&newest, statement).await
 }
 
-/// Whether rows are others now than in a state that was read.
+/// Returns whether the aggregate of any of `rows` has changed since the snapshot `before`.
 fn have_changed(access: &mut Access, rows: &Locked, before: &Snapshot) -> Result<bool> {
     let now = read_snapshot(access)?;
     for (aggregate, _) in rows {
@@ -278,7 +280,7 @@ fn have_changed(access: &mut Access, rows: &Locked, before: &Snapshot) -> Result
     Ok(false)
 }
 
-/// The rows that are to be locked and are not yet.
+/// Returns the locks that `rows` need and that are not in `locked` yet.
 fn rows_to_lock(
     tables: &[LockedTable],
     rows: &[Vec<Datum>],
@@ -297,12 +299,12 @@ fn rows_to_lock(
     Ok(wanted)
 }
 
-/// 55P03: others did not let a row go in time.
+/// Returns error 55P03 for an expired `lock_timeout`.
 fn lock_timed_out() -> SqlError {
     SqlError::new(SqlState("55P03"), "canceling statement due to lock timeout")
 }
 
-/// What the client is told of rows that cannot be locked.
+/// Converts a lock error into the error for the client.
 fn refused(error: LockError<Schedule>) -> SqlError {
     match error {
         LockError::Deadlock => SqlError::new(SqlState("40P01"), "deadlock detected")

@@ -1,5 +1,5 @@
-//! Which state of the schedule a statement sees: the newest that its session's consistency asks for, what its block sees,
-//! or the past.
+//! Chooses the snapshot that a statement reads: the latest one that satisfies the session's consistency level, the open
+//! transaction's view, or a past one.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::session::access::Access;
 use crate::session::running;
 use crate::transaction::block::Block;
 
-/// Waits until a query can be read as the session wants it, and makes what it has around it: the newest
-/// snapshot, or that of `rotabase.as_of`, and one for each of the instants that its plan names.
+/// Waits until the session's consistency level is satisfied and returns the execution context for a query. The context
+/// has the latest snapshot, or that of `rotabase.as_of`, and one snapshot for each AS OF clause.
 pub(crate) async fn reading(
     access: &mut Access,
     instants: &[Arc<Instant>],
@@ -31,7 +31,7 @@ pub(crate) async fn reading(
         return exec_context(access, statement, parameters);
     }
     Box::pin(async move {
-        // What anybody was told is stored had happened, whenever it is folded.
+        // A past snapshot must include every acknowledged write before its timestamp, even one that is not applied yet.
         wait_until_current(access, statement).await?;
         let mut context = exec_context(access, statement, parameters)?;
         if let Some(as_of) = as_of {
@@ -44,7 +44,7 @@ pub(crate) async fn reading(
     .await
 }
 
-/// What a statement has around it.
+/// Builds a statement's execution context without waiting.
 pub(crate) fn exec_context(
     access: &mut Access,
     statement: &running::Statement,
@@ -69,8 +69,8 @@ pub(crate) fn exec_context(
     })
 }
 
-/// What a statement reads: what the block sees or the newest state, unless it is a part of one that has begun to
-/// read.
+/// Returns the snapshot that a statement reads. The parts of a data-modifying `WITH` share one; other statements get
+/// [`newest_snapshot`].
 pub(crate) fn read_snapshot(access: &mut Access) -> Result<Snapshot> {
     match access.parts.snapshot() {
         Some(snapshot) => Ok(snapshot.clone()),
@@ -78,7 +78,7 @@ pub(crate) fn read_snapshot(access: &mut Access) -> Result<Snapshot> {
     }
 }
 
-/// The newest state or, in a block, what the block sees.
+/// Returns the latest snapshot, or the transaction's view if a transaction is open.
 pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {
     let newest = access.database.shared().projections.snapshot();
     if access.transaction.block().is_none() {
@@ -86,27 +86,27 @@ pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {
     }
     let now = access.now();
     let Some(block) = access.transaction.block_mut() else { return Ok(newest) };
-    // All parts of a statement are decided on one state.
+    // Do not advance between the parts of a statement, which are all decided on one snapshot.
     if access.parts.snapshot().is_none() {
         block.advance(&newest)?;
     }
     block.snapshot(now)
 }
 
-/// Whether [`wait_until_readable`] has nothing to do, as mostly.
+/// Returns whether [`wait_until_readable`] can be skipped, which is the common case.
 fn is_readable(access: &Access) -> bool {
     access.database.projections().note_reader();
     access.transaction.block().is_none() && access.visibility.is_shown(&access.settings)
 }
 
-/// Waits until the projections show what the session's consistency asks for.
+/// Waits until the projections satisfy the session's consistency level.
 pub(crate) async fn wait_until_readable(
     access: &mut Access,
     statement: &running::Statement,
 ) -> Result<()> {
     access.database.projections().note_reader();
     if access.transaction.block().is_some_and(|block| block.is_fixed() && block.has_view()) {
-        // It sees what it has seen.
+        // The transaction's snapshot is already fixed.
         return prepare_view(access).await;
     }
     access.visibility.wait_until_shown(&access.settings, statement).await?;
@@ -114,7 +114,8 @@ pub(crate) async fn wait_until_readable(
     prepare_view(access).await
 }
 
-/// The same before a statement that looks for rows to change: it has to find what anybody was told is there.
+/// Like [`wait_until_readable`], for a statement that selects rows to change. It also waits for every write that the
+/// node has acknowledged.
 pub(crate) async fn wait_until_current(
     access: &mut Access,
     statement: &running::Statement,
@@ -123,7 +124,7 @@ pub(crate) async fn wait_until_current(
     wait_until_readable(access, statement).await
 }
 
-/// Has a block that has written much since it last looked make its view on a thread for that.
+/// Updates the transaction's view on a blocking thread if many of its events are not applied to the view yet.
 async fn prepare_view(access: &mut Access) -> Result<()> {
     let is_far_behind = access.transaction.block().is_some_and(Block::is_far_behind);
     if access.parts.snapshot().is_some() || !is_far_behind {

@@ -1,21 +1,20 @@
-//! COMMIT of a block: its events become commands, all of which are decided before anything is stored.
+//! COMMIT: converts a transaction's events back into commands, and decides all of them before storing any.
 //!
 //! ```text
-//! nothing has changed    commands at the versions that the block knew, and a check of each that it has read
-//! something has          hold the aggregates ──▶ look at what is there now ──▶ check ──▶ commands at these versions
+//! fast path      commands at the versions that were read, and a version check of each aggregate that was only read
+//! checked path   reserve the aggregates ──▶ read the latest state ──▶ check ──▶ commands at the latest versions
 //! ```
 //!
-//! A block is put as the first line says, which takes no more than its commands. If an aggregate has another version,
-//! or if it has read what no version stands for (conditions, a leg that was looked for and not there), it is put as the
-//! second says: while its aggregates are held, the projections are brought to where nothing that was decided before is
-//! missing, and [`Conflict`] is what the block cannot be put behind.
+//! The fast path costs no more than the commands themselves. The checked path runs if an aggregate's version has
+//! changed, or if the transaction has reads that no version covers, such as predicates or the absence of a leg. It
+//! reserves the aggregates, waits until the projections contain every earlier decision, and looks for a [`Conflict`].
 //!
-//! A commit that meets a row lock queues for its rows like `SELECT … FOR UPDATE`, before it holds any aggregate. Deadlock
-//! detection and `lock_timeout` only see waits in that queue.
+//! A commit that meets a row lock queues for its rows like `SELECT … FOR UPDATE`, before it reserves any aggregate.
+//! Deadlock detection and `lock_timeout` only see waits in that queue.
 //!
-//! Aggregates are held shard after shard, so that of two blocks that want the same one waits and none has to give up.
-//! What no version stands for is held by one aggregate of each shard that never has events: a block that is
-//! checked for such reads holds those of all shards, any other SERIALIZABLE block asks for one.
+//! Aggregates are reserved in shard order, so two commits that need the same ones wait instead of deadlocking. Reads
+//! that no version covers are protected by one sentinel aggregate per shard, which never has events. A commit that
+//! checks such reads reserves the sentinels of all shards. Any other SERIALIZABLE commit requests one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,34 +38,35 @@ use crate::session::running;
 use crate::session::undecided::Undecided;
 use crate::sqlstate;
 
-/// The requests up to which a block of one shard is put to it in one step.
+/// The maximum number of requests that a single-shard transaction submits in one step.
 const STEP_REQUESTS_MAX: usize = 1024;
 
-/// The requests of a block that are decided at once. A longer block is checked before it is decided, so that nothing is
+/// The number of requests decided at a time. A longer transaction takes the checked path directly, so that nothing is
 /// decided twice.
 const CHUNK_REQUESTS: usize = 4096;
 
-/// How often a block is checked: leaderships may move, and rows turn out to be locked, while it is.
+/// The maximum number of attempts on the checked path. An attempt can fail because of a leader change or a row lock.
 const CHECKS_MAX: usize = 4;
 
-/// The longest that deciding one chunk may wait for other statements.
+/// The maximum time that deciding one chunk may wait for other statements.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
 
-/// The longest that storing a block may take once all is decided.
+/// The maximum time for storing a fully decided transaction.
 const STORE_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// What a SERIALIZABLE block holds of a shard is the first rotation from here on that the shard has.
+/// The start of the search for sentinel ids. A shard's sentinel is the first rotation id from here on that hashes to
+/// the shard.
 const SERIAL_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b57_0000_0000_0000;
 
-/// Why a block was not stored.
+/// The reason why a commit attempt failed.
 enum Unstored {
-    /// A leadership has moved: nothing was stored, and whoever leads next may do it.
+    /// A leader changed. Nothing was stored, so the attempt can be retried with the new leader.
     Moved(SqlError),
-    /// An aggregate has not the version that was expected.
+    /// An aggregate does not have the expected version.
     Changed(SqlError),
-    /// Others hold an aggregate, or have locked a row.
+    /// Another transaction has reserved an aggregate or locked a row.
     Busy(SqlError),
-    /// A rule of an aggregate is against it, as it is now.
+    /// An aggregate refused a command in its current state.
     Refused(SqlError),
     Failed(SqlError),
 }
@@ -89,7 +89,7 @@ impl Unstored {
     }
 }
 
-/// Stores what a block has written, if that can be put behind everything that others have stored.
+/// Stores a transaction's writes, unless they conflict with concurrent transactions.
 pub(crate) async fn commit_block(
     access: &mut Access,
     block: Block,
@@ -113,8 +113,7 @@ pub(crate) async fn commit_block(
     }
 }
 
-/// Has the statements that follow see what the block conflicts with, though another session wrote it: retried on
-/// the state that it was refused for, the block would only be refused again.
+/// Makes the session's later statements see the conflicting write. A retry on the old snapshot would only fail again.
 async fn see_what_was_faster(access: &mut Access, statement: &running::Statement) {
     if let Ok(Ok(newest)) = statement.wait(access.database.read_barrier()).await {
         access.visibility.note_seen(&newest);
@@ -151,8 +150,8 @@ async fn store_finished(
     }
 }
 
-/// Stores a block if everything that it has read and written has the version that it knew. It waits in a shard's queue only
-/// if it `has_locked` its rows, so that it never waits there for a row lock.
+/// The fast path: stores a transaction if every aggregate that it read or wrote still has the expected version. It
+/// waits in a shard's queue only if it `has_locked` its rows, so that it never waits there for a row lock.
 async fn store_as_known(
     access: &Access,
     finished: &Arc<Finished>,
@@ -167,7 +166,7 @@ async fn store_as_known(
         && same_shard(&requests, &shard_of)
         && !finished.leg_ids.needs_check();
     if alone {
-        // One entry of one log: the shard decides and stores it in one step.
+        // The transaction fits in one log entry of one shard, which decides and stores it in one step.
         let patience = running::patience(statement.timeout());
         let metadata = finished.metadata(access);
         let stored = if has_locked {
@@ -182,7 +181,7 @@ async fn store_as_known(
     store(access, finished, write, moves, statement).await
 }
 
-/// Stores a transaction unless it conflicts with the current state, even if versions differ.
+/// The checked path: stores a transaction unless it conflicts with the current state, even if versions differ.
 async fn store_checked(
     access: &Access,
     finished: &Arc<Finished>,
@@ -201,7 +200,7 @@ async fn store_checked(
     if let Some(found) = found.map_err(|error| statement.explain(error))? {
         return Err(Unstored::Failed(describe(found, &newest)));
     }
-    // Shards in which nothing happens take part as well: what they hold stands until the block is stored.
+    // Shards without writes also take part, so that their reservations last until the transaction is stored.
     let looked_at: BTreeSet<AggregateId> = held.into_iter().map(|(id, _)| id).collect();
     let looked_at: Vec<_> = looked_at.into_iter().filter(|it| !finished.writes(it)).collect();
     for ids in looked_at.chunks(CHUNK_REQUESTS) {
@@ -240,7 +239,7 @@ async fn store(
         checked.map_err(|error| unstored(error, moves, statement))?;
     }
     statement.check()?;
-    // From here on it cannot be stopped: the client is told how it ended.
+    // The commit can no longer be cancelled, so that the client learns its outcome.
     let stored = write.commit(STORE_DEADLINE).await;
     stored.map_err(|error| unstored(error, moves, statement))
 }
@@ -262,27 +261,27 @@ fn unstored(
 }
 
 impl Finished {
-    /// Who stores it, and what it takes back.
+    /// Returns the metadata for the transaction's events, including the changes that it undoes.
     fn metadata(&self, access: &Access) -> Metadata {
         Metadata { undoes: self.undone.clone().into(), ..access.metadata() }
     }
 
-    /// How many requests it is, checks of what it has read included.
+    /// Returns the number of requests, including the version checks of its reads.
     fn length(&self) -> usize {
         self.events.len() + self.required.len() + self.reads.aggregates().count()
     }
 
-    /// Where its commands stand: behind those of its events come the rotations that have to exist.
+    /// Returns the indexes of all commands: one per event, followed by one per rotation that must exist.
     fn indexes(&self) -> std::ops::Range<usize> {
         0..self.events.len() + self.required.len()
     }
 
-    /// Whether it has a command for an aggregate.
+    /// Returns whether the transaction writes to the aggregate `id`.
     fn writes(&self, id: &AggregateId) -> bool {
         self.bases.contains_key(id)
     }
 
-    /// The commands and checks, shard after shard, for aggregates that have the versions that the block knew.
+    /// Returns the commands and version checks for the fast path, in shard order.
     fn as_known(
         &self,
         shard_of: &impl Fn(&AggregateId) -> ShardId,
@@ -295,12 +294,12 @@ impl Finished {
             let id = serial_aggregate(shard_of(id), shard_of);
             requests.push(Request { id, expected_version: None, command: None });
         }
-        // Stable: the commands to one aggregate stay in their order.
+        // The sort is stable, so the commands for one aggregate keep their order.
         requests.sort_by_cached_key(|request| shard_of(&request.id));
         Ok(requests)
     }
 
-    /// The aggregate of a command.
+    /// Returns the aggregate of the command at `index`.
     fn id_at(&self, index: usize) -> AggregateId {
         match self.events.get(index) {
             Some((id, ..)) => *id,
@@ -308,7 +307,7 @@ impl Finished {
         }
     }
 
-    /// The commands at some places. The first one to each aggregate says which version that has.
+    /// Returns the commands at `indexes`. The first command for each aggregate expects the version from `version_of`.
     fn commands(
         &self,
         indexes: &[usize],
@@ -322,7 +321,7 @@ impl Finished {
             let is_first = *version == self.bases[&id].next();
             let expected = is_first.then(|| version_of(&id)).transpose()?;
             let command = match command_of(event.clone()) {
-                // Others may have given the airplane one, too.
+                // A concurrent transaction may have assigned another rotation to the airplane.
                 Command::AssignRotation(rotation) if self.adds_rotations => {
                     Command::AddRotation(rotation)
                 }
@@ -333,7 +332,7 @@ impl Finished {
         indexes.iter().map(request).collect()
     }
 
-    /// The existing rows that it changes.
+    /// Returns an exclusive lock for each existing row that the transaction changes.
     fn changed_rows(&self) -> Vec<RowLock<Schedule>> {
         let row = |(id, _, event): &Pending| {
             Some((*id, Schedule::changed_part(&command_of(event.clone()))?))
@@ -342,7 +341,7 @@ impl Finished {
         rows.into_iter().map(|row| RowLock { row, shared: false }).collect()
     }
 
-    /// The aggregates that are held while it is checked.
+    /// Returns the aggregates to reserve on the checked path.
     fn held(
         &self,
         shards: u16,
@@ -361,7 +360,7 @@ impl Finished {
     }
 }
 
-/// The aggregate of a shard that stands for what no version does.
+/// Returns the sentinel aggregate of a shard, which protects reads that no version covers.
 fn serial_aggregate(shard: ShardId, shard_of: &impl Fn(&AggregateId) -> ShardId) -> AggregateId {
     let mut ids = (SERIAL_ROTATIONS..)
         .map(|number| AggregateId::Rotation(RotationId(Uuid::from_u128(number))));
@@ -375,21 +374,21 @@ fn same_shard(requests: &[Request<Schedule>], shard_of: &impl Fn(&AggregateId) -
     }
 }
 
-/// 40001: another session was faster.
+/// Returns a serialization failure (40001) with a hint to retry.
 fn conflict() -> SqlError {
     let mut error = sqlstate::conflict();
     error.hint = Some("The transaction might succeed if retried.".to_owned());
     error
 }
 
-/// The same, because what the block does cannot be done any more.
+/// Returns a serialization failure for a command that was valid in the transaction but is refused now.
 fn refused(refusal: &Refusal) -> SqlError {
     let refused = sqlstate::refused(refusal);
     let detail = refused.detail.unwrap_or(refused.message);
     conflict().with_detail(detail)
 }
 
-/// The same, with what has changed in the planners' words.
+/// Returns a serialization failure that names the conflicting leg or aggregate.
 fn describe(found: Conflict, newest: &Snapshot) -> SqlError {
     let what = match found {
         Conflict::Anything => {

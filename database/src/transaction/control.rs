@@ -1,6 +1,7 @@
 //! BEGIN, COMMIT, ROLLBACK and savepoints, and the implicit transaction of statements that are sent together.
 //!
-//! What takes part in a transaction is told of its begin and its end here: settings, cursors, channels, names and locks.
+//! This module also commits or rolls back the session's other transactional state: settings, cursors, notifications,
+//! catalog changes and locks.
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Bound, TransactionModes, Utility};
@@ -14,7 +15,7 @@ use crate::session::client::Session;
 use crate::session::running;
 
 impl Session {
-    /// BEGIN, START TRANSACTION.
+    /// Executes BEGIN or START TRANSACTION.
     pub(crate) fn begin(&mut self, modes: TransactionModes) -> Result<()> {
         if !self.access.transaction.is_idle() {
             let message = "there is already a transaction in progress";
@@ -33,9 +34,11 @@ impl Session {
         self.access.transaction.begin(block);
     }
 
-    /// Begins an implicit transaction with a statement that others follow in the same text or pipeline, or that is to be
-    /// SERIALIZABLE by itself. It has a block once the schedule is concerned: what only sets something does not keep a
-    /// single command from being put at once.
+    /// Starts an implicit transaction if the statement needs one, for example because more statements follow in the
+    /// same query string or pipeline, or because it is SERIALIZABLE.
+    ///
+    /// A [`Block`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
+    /// single write from being submitted directly.
     pub(crate) fn begin_implicit(&mut self, bound: &Bound, in_sequence: bool) {
         if self.access.transaction.block().is_some() {
             return;
@@ -60,7 +63,7 @@ impl Session {
         Box::pin(self.end_block(&statement)).await
     }
 
-    /// Drops the implicit transaction, if there is one.
+    /// Rolls back the implicit transaction, if there is one.
     pub(crate) fn drop_implicit(&mut self) {
         if self.access.transaction.is_idle() && self.access.in_transaction() {
             self.access.transaction.end();
@@ -68,7 +71,7 @@ impl Session {
         }
     }
 
-    /// COMMIT, END.
+    /// Executes COMMIT or END.
     pub(crate) async fn commit(
         &mut self,
         chain: bool,
@@ -96,10 +99,10 @@ impl Session {
         Ok(Execution::Done("COMMIT".to_owned()))
     }
 
-    /// Ends the block by storing what it has written. Whatever comes of it, it has ended.
+    /// Commits the open transaction. The transaction ends even if the commit fails.
     async fn end_block(&mut self, statement: &running::Statement) -> Result<()> {
         let block = self.access.transaction.end();
-        // What the last statement of the block has notified belongs to it.
+        // Include the notifications of the transaction's last statement.
         let result = match self.listening.take_requested() {
             Ok(()) => store_transaction(&mut self.access, block, statement).await,
             Err(error) => Err(error),
@@ -108,7 +111,7 @@ impl Session {
         result
     }
 
-    /// Tells all that took part in a transaction how it has ended.
+    /// Commits or rolls back the session's transactional state and releases its locks.
     fn transaction_ended(&mut self, committed: bool) {
         self.access.forget_definitions();
         self.access.settings.leave_transaction(committed);
@@ -123,7 +126,7 @@ impl Session {
         }
     }
 
-    /// ROLLBACK, ABORT.
+    /// Executes ROLLBACK or ABORT.
     pub(crate) fn roll_back(&mut self, chain: bool) -> Result<()> {
         if self.access.transaction.is_idle() {
             if chain {
@@ -140,7 +143,7 @@ impl Session {
         Ok(())
     }
 
-    /// Begins the next block, of the modes of the one before.
+    /// Implements AND CHAIN: starts a new transaction with the given modes, if any.
     fn chain(&mut self, modes: Option<Modes>) {
         if let Some(modes) = modes {
             self.start_block(modes, false);
@@ -153,7 +156,7 @@ impl Session {
         block.ok_or_else(|| only_in_blocks(command))
     }
 
-    /// SAVEPOINT.
+    /// Executes SAVEPOINT.
     pub(crate) fn savepoint(&mut self, name: &str) -> Result<()> {
         let before = Before {
             settings: self.access.settings.save(),
@@ -165,7 +168,7 @@ impl Session {
         Ok(())
     }
 
-    /// RELEASE.
+    /// Executes RELEASE SAVEPOINT.
     pub(crate) fn release(&mut self, name: &str) -> Result<()> {
         if self.in_block("RELEASE SAVEPOINT")?.release(name) {
             return Ok(());
@@ -173,7 +176,7 @@ impl Session {
         Err(no_savepoint(name))
     }
 
-    /// ROLLBACK TO.
+    /// Executes ROLLBACK TO SAVEPOINT.
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Result<()> {
         let block = self.in_block("ROLLBACK TO SAVEPOINT")?;
         let before = block.roll_back_to(name).ok_or_else(|| no_savepoint(name))?;
@@ -188,7 +191,7 @@ impl Session {
     }
 }
 
-/// Whether a statement needs a block where others follow it.
+/// Returns whether a statement needs a [`Block`] when it runs in an implicit transaction.
 fn belongs_to_block(bound: &Bound) -> bool {
     matches!(
         bound,
@@ -211,7 +214,7 @@ fn belongs_to_block(bound: &Bound) -> bool {
     )
 }
 
-/// Whether a statement changes what is set or defined, so that it is undone with what follows it.
+/// Returns whether a statement changes settings or definitions, which must be rolled back if a later statement fails.
 fn sets_something(bound: &Bound) -> bool {
     use Utility::{Reset, ResetAll, Set, SetSessionCharacteristics};
     match bound {

@@ -1,4 +1,4 @@
-//! The transaction that a session is in: its status, its block, and what it holds of others.
+//! A session's current transaction: its status, its uncommitted state and its locks.
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::exec::AggregateKind;
@@ -8,67 +8,65 @@ use uuid::Uuid;
 use super::block::Block;
 use crate::node::advisory_locks::SessionLocks;
 
-/// Where a session stands.
+/// The transaction status of a session, as reported to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Status {
-    /// Outside a block: each statement commits by itself, or several with the implicit block that they are sent in.
+    /// No explicit transaction. Each statement commits by itself or as part of an implicit transaction.
     Idle,
-    /// In a block.
+    /// In an explicit transaction.
     Open,
-    /// In a block that has failed: only its end is accepted.
+    /// In a failed explicit transaction, which rejects statements until it is rolled back.
     Failed,
 }
 
-/// A session's transaction, if it is in one.
+/// The transaction state of a session, which exists even while no transaction is open.
 #[derive(Debug)]
 pub(crate) struct Transaction {
     status: Status,
-    /// What it has read and written; an implicit one has a block as well, while the status is [`Status::Idle`].
+    /// The uncommitted reads and writes. An implicit transaction has them too, while the status is [`Status::Idle`].
     block: Option<Block>,
-    /// The rows that it has locked.
+    /// The row locks that the transaction holds.
     row_locks: Option<HeldRows<Schedule>>,
     advisory_locks: SessionLocks,
-    /// Its name while it is being stored, if it has to be found by that.
+    /// The transaction id during a commit whose outcome may have to be looked up in the log.
     stored_as: Option<Uuid>,
 }
 
 impl Transaction {
-    /// No transaction.
+    /// Creates the state of a session without an open transaction.
     pub(crate) fn new(advisory_locks: SessionLocks) -> Self {
         Self { status: Status::Idle, block: None, row_locks: None, advisory_locks, stored_as: None }
     }
 
-    /// Where the session stands.
     pub(crate) fn status(&self) -> Status {
         self.status
     }
 
-    /// Whether no BEGIN has begun it.
+    /// Returns whether no explicit transaction is open.
     pub(crate) fn is_idle(&self) -> bool {
         self.status == Status::Idle
     }
 
-    /// What it has read and written.
+    /// Returns the uncommitted state of the open transaction, whether explicit or implicit.
     pub(crate) fn block(&self) -> Option<&Block> {
         self.block.as_ref()
     }
 
-    /// The same, to be changed.
     pub(crate) fn block_mut(&mut self) -> Option<&mut Block> {
         self.block.as_mut()
     }
 
-    /// Lends the block to a thread, or for a decision; [`Transaction::put_back`] returns it.
+    /// Moves the uncommitted state out, for example to a blocking thread. [`Transaction::put_back`] returns it.
     pub(crate) fn lend_block(&mut self) -> Option<Block> {
         self.block.take()
     }
 
-    /// Returns a block that was lent.
+    /// Restores the state taken by [`Transaction::lend_block`].
     pub(crate) fn put_back(&mut self, block: Block) {
         self.block = Some(block);
     }
 
-    /// Begins with a block: for a BEGIN, or for statements that were sent together.
+    /// Opens an explicit or implicit transaction.
     pub(crate) fn begin(&mut self, block: Block) {
         if !block.implicit {
             self.status = Status::Open;
@@ -76,8 +74,8 @@ impl Transaction {
         self.block = Some(block);
     }
 
-    /// BEGIN among statements that were sent together: what came before it in the same text belongs to it. Whether there
-    /// was something.
+    /// Converts an implicit transaction into an explicit one, so that BEGIN includes the statements before it in the
+    /// same query string. Returns whether there was one.
     pub(crate) fn make_explicit(&mut self) -> bool {
         let Some(block) = &mut self.block else { return false };
         block.implicit = false;
@@ -85,7 +83,7 @@ impl Transaction {
         true
     }
 
-    /// A statement has failed, and with it the block that a BEGIN has begun.
+    /// Marks an explicit transaction as failed.
     pub(crate) fn fail(&mut self) {
         if self.status == Status::Open {
             self.status = Status::Failed;
@@ -96,12 +94,12 @@ impl Transaction {
         }
     }
 
-    /// ROLLBACK TO has undone what has failed.
+    /// Clears the failed status after ROLLBACK TO.
     pub(crate) fn recover(&mut self) {
         self.status = Status::Open;
     }
 
-    /// Ends it; what it has read and written is to be stored or dropped.
+    /// Ends the transaction and returns its uncommitted state, for the caller to store or drop.
     pub(crate) fn end(&mut self) -> Option<Block> {
         self.status = Status::Idle;
         self.block.take()
@@ -116,33 +114,34 @@ impl Transaction {
         }
     }
 
-    /// The rows that it locks.
+    /// Returns the transaction's set of row locks, which is created on first use.
     pub(crate) fn row_locks(&mut self, node: &Node<Schedule>) -> &mut HeldRows<Schedule> {
         let name = || self.stored_as.unwrap_or_else(|| node.new_transaction());
         self.row_locks.get_or_insert_with(|| node.lock_rows_for(name()))
     }
 
-    /// Lets go the rows that it has locked.
+    /// Releases the transaction's row locks.
     pub(crate) fn unlock_rows(&mut self) {
         self.row_locks = None;
     }
 
-    /// Lets go the advisory locks that were taken for a transaction.
+    /// Releases the transaction-level advisory locks.
     pub(crate) fn unlock_advisory(&self) {
         self.advisory_locks.end_transaction();
     }
 
-    /// Lets go all advisory locks of the session.
+    /// Releases the session-level advisory locks.
     pub(crate) fn unlock_all_advisory(&self) {
         self.advisory_locks.unlock_all();
     }
 
-    /// Its name, if others know it by one: what it has locked does not keep itself out.
+    /// Returns the transaction's id if it already has one. Its writes must carry this id, so that its own row locks do
+    /// not block them.
     pub(crate) fn name(&self) -> Option<Uuid> {
         self.stored_as.or_else(|| self.row_locks.as_ref().map(HeldRows::transaction))
     }
 
-    /// Names it while it is being stored; none once it is.
+    /// Sets the id under which the transaction is stored, or clears it after the commit.
     pub(crate) fn store_as(&mut self, name: Option<Uuid>) {
         self.stored_as = name;
     }
@@ -169,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_begin_takes_over_what_was_sent_before_it() {
+    fn begin_converts_an_implicit_transaction() {
         let mut transaction = transaction();
         assert!(!transaction.make_explicit(), "nothing was sent before");
         transaction.begin(block(true));
@@ -180,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_a_begin_has_begun_stays_failed() {
+    fn only_an_explicit_transaction_stays_failed() {
         let mut transaction = transaction();
         transaction.fail();
         assert_eq!(transaction.status(), Status::Idle);

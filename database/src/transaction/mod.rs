@@ -1,4 +1,5 @@
-//! Transactions: how they begin and end, what a block holds until it commits, and how that is stored.
+//! Transactions: BEGIN, COMMIT and savepoints ([`control`]), the uncommitted reads and writes of an open transaction
+//! ([`block`]), and their validation and storage ([`commit`]).
 
 pub(crate) mod block;
 mod commit;

@@ -1,4 +1,4 @@
-//! The modes of transactions: isolation, whether they may write, and how SET and SHOW say so.
+//! Transaction modes (isolation level, read-only and deferrable) and the settings that mirror them.
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Isolation, TransactionModes};
@@ -7,7 +7,7 @@ use super::block::Modes;
 use crate::read::check_present;
 use crate::session::access::Access;
 
-/// The modes of a transaction that nothing else is said of.
+/// Returns the session's default modes for a new transaction.
 pub(super) fn default_modes(access: &Access) -> Modes {
     let isolation = match access.settings.get("default_transaction_isolation") {
         Ok("serializable") => Isolation::Serializable,
@@ -24,7 +24,7 @@ pub(super) fn default_modes(access: &Access) -> Modes {
     }
 }
 
-/// SET TRANSACTION.
+/// Executes SET TRANSACTION.
 pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> Result<()> {
     if access.transaction.block().is_none() {
         access.notices.warn(
@@ -36,7 +36,7 @@ pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> R
     set_modes(access, modes)
 }
 
-/// Changes the modes of the transaction, if there is one with a block.
+/// Changes the modes of the open transaction, if there is one.
 pub(super) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
     check_modes(access, modes)?;
     let Some(block) = access.transaction.block_mut() else { return Ok(()) };
@@ -66,7 +66,7 @@ pub(super) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<
     Ok(())
 }
 
-/// Refuses what no transaction on a read replica can be, as a PostgreSQL standby does.
+/// Rejects read-write and SERIALIZABLE modes on a read replica, as a PostgreSQL standby does.
 fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
     if access.database.replica().is_none() {
         return Ok(());
@@ -84,7 +84,7 @@ fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
     Ok(())
 }
 
-/// Has `SHOW` tell the block's modes.
+/// Copies the open transaction's modes into the `transaction_*` settings.
 pub(super) fn show_modes(access: &mut Access) {
     let Some(modes) = access.transaction.block().map(|block| block.modes) else { return };
     let on = |is_on| if is_on { "on" } else { "off" };
@@ -97,7 +97,7 @@ pub(super) fn show_modes(access: &mut Access) {
     }
 }
 
-/// SET SESSION CHARACTERISTICS.
+/// Executes SET SESSION CHARACTERISTICS.
 pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) -> Result<()> {
     let on = |is_on| if is_on { "on" } else { "off" };
     let values = [
@@ -114,7 +114,7 @@ pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) 
     Ok(())
 }
 
-/// Outside a block the transaction's modes are those of the next one.
+/// Applies the current role and, outside a transaction, resets the `transaction_*` settings to the session's defaults.
 pub(crate) fn follow_defaults(access: &mut Access) {
     access.follow_role();
     if access.transaction.block().is_some() {
@@ -128,7 +128,8 @@ pub(crate) fn follow_defaults(access: &mut Access) {
     }
 }
 
-/// `SET transaction_isolation = …` and the like, which are SET TRANSACTION by another name.
+/// Treats `SET transaction_isolation` and `SET transaction_read_only` as SET TRANSACTION. Returns `None` for other
+/// settings and for unknown values.
 pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<Result<()>> {
     let mut modes = TransactionModes::default();
     match (name, value.to_ascii_lowercase().as_str()) {
@@ -151,12 +152,12 @@ pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<R
     if let Err(error) = check_modes(access, modes) {
         return Some(Err(error));
     }
-    // Outside a block it is over as soon as it is set.
+    // Outside a transaction, the mode would end with this statement.
     let has_block = access.transaction.block().is_some();
     Some(if has_block { set_modes(access, modes) } else { Ok(()) })
 }
 
-/// 25006 in a transaction that may not write.
+/// Fails with 25006 in a read-only transaction, on a read replica, or while `rotabase.as_of` is set.
 pub(crate) fn check_writable(access: &Access, command: &str) -> Result<()> {
     check_present(access, command)?;
     if let Some(replica) = access.database.replica() {

@@ -1,4 +1,4 @@
-//! The end of a transaction: what it has written is stored together with what it has changed of roles and views.
+//! Commits a transaction's events atomically with its changes to roles, grants and views.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::session::names::ChangedNames;
 use crate::session::running;
 use crate::sqlstate;
 
-/// The pause before a change is put again that another node's was faster than.
+/// The delay before retrying a catalog change that lost a race with another node.
 const RETRY: Duration = Duration::from_millis(20);
 
-/// Stores what a transaction has written and what it has changed of roles and views, all of it or nothing.
+/// Stores a transaction's events and its catalog changes, either both or neither.
 pub(super) async fn store_transaction(
     access: &mut Access,
     block: Option<Block>,
@@ -63,7 +63,7 @@ async fn store_both(
     let stored = commit_block(access, block, statement).await;
     access.transaction.store_as(None);
     match &stored {
-        // Whoever finds it later looks into the log.
+        // The outcome is unknown. A background task resolves the prepared catalog change from the log.
         Err(error) if error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {
             settle_later(&database);
         }
@@ -73,7 +73,7 @@ async fn store_both(
     stored
 }
 
-/// Has happen what was written down of a transaction, or forgets it.
+/// Commits the prepared catalog change of a transaction if `is_stored`, and aborts it otherwise.
 async fn conclude(database: &Database, pending: &Pending, is_stored: bool) -> Result<()> {
     let until = Instant::now() + LEADER_PATIENCE;
     loop {

@@ -13,9 +13,10 @@ use crate::session::undecided::Undecided;
 use crate::sqlstate;
 use crate::transaction::block::References;
 
-/// The commands that a fully decided write still needs, so that no airplane refers to a rotation that it removes.
+/// Returns the commands that a fully decided write still needs, so that no airplane refers to a rotation that it
+/// removes.
 ///
-/// The write holds those rotations, so no assignment can be added after this function has read them.
+/// The write has reserved those rotations, so no assignment can be added after this function has read them.
 pub(crate) async fn missing_cascade(
     access: &mut Access,
     references: &References,

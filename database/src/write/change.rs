@@ -1,4 +1,4 @@
-//! UPDATE and DELETE: rows that are found become commands to their aggregates, which say what was read.
+//! UPDATE and DELETE: turns the selected rows into commands, each of which carries the state that it was computed from.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 
-/// A statement that changes rows which are there.
+/// An UPDATE or a DELETE.
 #[derive(Clone, Copy)]
 enum Change<'a> {
     Update(&'a Update),
@@ -70,7 +70,7 @@ impl Change<'_> {
         }
     }
 
-    /// The commands of a row of the statement's plan.
+    /// Builds the commands for one row of the statement's plan.
     fn row(
         &self,
         target: Target,
@@ -102,7 +102,7 @@ impl Change<'_> {
     }
 }
 
-/// Carries out an UPDATE or a DELETE.
+/// Executes an UPDATE or a DELETE.
 pub(crate) async fn update_or_delete(
     access: &mut Access,
     bound: &BoundStatement,
@@ -143,7 +143,7 @@ pub(crate) async fn update_or_delete(
     changes.into_execution(target, work.tag(), &decided, work.returning(), &context)
 }
 
-/// Says how many legs have no rotation any more because theirs was deleted.
+/// Raises a notice with the number of legs that became open because their rotation was deleted.
 fn tell_open_legs(access: &mut Access, changes: &Changes) {
     let commands = changes.rows.iter().flat_map(|row| &row.change.requests);
     let opened = commands.filter(|it| matches!(it.command, Command::ScheduleOpenLeg(_))).count();
@@ -155,7 +155,8 @@ fn tell_open_legs(access: &mut Access, changes: &Changes) {
     access.notices.tell(&[SqlError::new(SqlState("00000"), message)]);
 }
 
-/// What the rows of the statement's plan become, and whether some were read too early to say.
+/// Builds the commands for the rows of the statement's plan. Also returns whether the statement requires a newer
+/// version of some row than the snapshot has, in which case it must be recomputed.
 fn changed_rows(
     access: &mut Access,
     work: Change<'_>,
@@ -182,7 +183,8 @@ fn changed_rows(
     Ok((changes, is_behind))
 }
 
-/// The version that a row's aggregate has to have when it decides, if any; none of both if the row is not wanted.
+/// Returns the version that a row's command expects of its aggregate: `Some(None)` for any version, or `None` if the
+/// row fails the statement's version condition.
 #[expect(clippy::option_option, reason = "a row may be wanted at any version")]
 fn expected_version(
     access: &Access,
@@ -190,20 +192,21 @@ fn expected_version(
     wanted: Wanted,
     read: Version,
 ) -> Option<Option<Version>> {
-    // A block is checked when it commits, and nobody else changes what is held.
+    // A transaction is validated at commit, and reserved aggregates cannot change. In both cases the version read
+    // counts as the latest.
     let is_newest = access.transaction.block().is_some() || access.parts.hold();
     match wanted {
         Wanted::Never => None,
         Wanted::Version(version) if version < read || (version > read && is_newest) => None,
         Wanted::Version(version) => Some(Some(version)),
         Wanted::Any if access.transaction.block().is_some() => Some(None),
-        // The command says which leg was read; other legs of its aggregate may change.
+        // The command carries the leg as it was read, so other legs of the aggregate may change freely.
         Wanted::Any if target == Target::Legs => Some(None),
         Wanted::Any => Some(Some(read)),
     }
 }
 
-/// What a rotation holds that its removal has to release.
+/// Returns the legs and airplanes that must be detached when a rotation is deleted. Both are empty for other tables.
 fn held_by(
     target: Target,
     row: &[Datum],

@@ -1,4 +1,4 @@
-//! INSERT INTO `airplane_rotations`: rotations are found by their names, and what is there already is no new row.
+//! INSERT INTO `airplane_rotations`: resolves rotation names to ids and detects assignments that already exist.
 
 use std::collections::BTreeSet;
 
@@ -17,11 +17,11 @@ use crate::session::access::Access;
 use crate::sqlstate;
 use crate::transaction::block::Block;
 
-/// What an airplane with several rotations is called where a cluster is not ready for it.
+/// The feature name in the error that a cluster returns until all of its nodes support the feature.
 pub(crate) const SEVERAL: &str = "an airplane with several rotations";
 
-/// The commands that give airplanes their rotations. Where a row is there already, it is left out or, unless the statement
-/// `skips` it, refused.
+/// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
+/// an error otherwise.
 pub(super) fn flown_changes(
     access: &mut Access,
     rows: Vec<Vec<Option<Datum>>>,
@@ -64,7 +64,8 @@ pub(super) fn flown_changes(
     Ok(changes)
 }
 
-/// Has the commands rest on what was read: of two sessions that give an airplane the same rotation, one has a new row.
+/// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
+/// succeeds.
 fn guard(access: &Access, snapshot: &Snapshot, changes: &mut Changes) -> Result<()> {
     let is_alone = access.transaction.block().is_none();
     changes.computed = is_alone;
@@ -77,7 +78,7 @@ fn guard(access: &Access, snapshot: &Snapshot, changes: &mut Changes) -> Result<
         if access.all_know_planning() {
             continue;
         }
-        // A node of the version before takes a first rotation, by the command that it knows.
+        // Nodes of the previous release accept only an airplane's first rotation, and only as `AssignRotation`.
         let has_others = !snapshot.rotations_of_airplane(registration)?.is_empty();
         if has_others || !given.insert(registration) {
             access.require_planning(SEVERAL)?;
@@ -89,7 +90,7 @@ fn guard(access: &Access, snapshot: &Snapshot, changes: &mut Changes) -> Result<
     Ok(())
 }
 
-/// Finds the rotation that a row gives by its name.
+/// Resolves the rotation name in `row` to an id, or checks that it matches the given id.
 fn name_rotation(row: &mut [Option<Datum>], snapshot: &Snapshot) -> Result<()> {
     let Some(Datum::Text(name)) = &row[ROTATION] else { return Ok(()) };
     let missing = |columns: &str, values: &str| {
@@ -120,7 +121,8 @@ fn name_rotation(row: &mut [Option<Datum>], snapshot: &Snapshot) -> Result<()> {
     Ok(())
 }
 
-/// A row of `airplanes` as a statement leaves it: a rotation that the airplane flies anyway is not another one.
+/// Reverts the `rotation_id` of an updated `airplanes` row if the airplane is already assigned that rotation, so that
+/// the update changes no assignment.
 pub(crate) fn keep_flown(old: &[Datum], new: &mut [Datum], snapshot: &Snapshot) -> Result<()> {
     let rotation_id = Target::Airplanes.columns().iter().position(|it| *it == "rotation_id");
     let Some(at) = rotation_id else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! INSERT: rows that stand in the statement, or that a query gives, become commands to their aggregates.
+//! INSERT: turns the rows of a VALUES list or a query into commands, and implements ON CONFLICT.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ use crate::session::undecided::Undecided;
 use crate::sqlstate;
 use crate::transaction::block::Block;
 
-/// Carries out an INSERT.
+/// Executes an INSERT.
 pub(crate) async fn insert(
     access: &mut Access,
     insert: &Insert,
@@ -42,8 +42,7 @@ pub(crate) async fn insert(
 ) -> Result<Execution> {
     let target = target_of(access, &insert.table, Privilege::Insert)?;
     let planned = bound.rows()?;
-    // Rows that stand in the statement, or are computed, need no look at what is there: nothing has to be waited
-    // for.
+    // An INSERT that reads no existing data does not have to wait for the projections.
     let looks = !planned.relations.is_empty()
         || insert.on_conflict.is_some()
         || names_legs(target, insert)
@@ -80,7 +79,7 @@ pub(crate) async fn insert(
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }
 
-/// The commands of rows whose keys may be there already.
+/// Builds the commands for new rows, and handles keys that are already known to exist.
 fn new_rows(
     access: &mut Access,
     target: Target,
@@ -101,7 +100,7 @@ fn new_rows(
     Ok(changes)
 }
 
-/// INSERT … ON CONFLICT DO UPDATE: rows that are there are updated, the others inserted.
+/// Executes INSERT … ON CONFLICT DO UPDATE, which updates existing rows and inserts the others.
 async fn upsert(
     access: &mut Access,
     target: Target,
@@ -137,7 +136,7 @@ async fn upsert(
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
 }
 
-/// What the rows of an INSERT become, where those that are there are updated.
+/// Builds the commands of an upsert: an update for each existing row and an insert for each other row.
 fn upserted_rows(
     access: &mut Access,
     target: Target,
@@ -182,7 +181,7 @@ fn upserted_rows(
             new[*column] = evaluate(value, &both, context)?;
         }
         follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
-        // A leg says itself what it was; the version is that of all legs beside it.
+        // A leg's command carries the leg as it was read. The aggregate's version would also cover its other legs.
         let is_versioned = access.transaction.block().is_none() && target != Target::Legs;
         let version = read_version(target, &old, &context.snapshot)?;
         let version = is_versioned.then_some(version);
@@ -195,7 +194,8 @@ fn upserted_rows(
     Ok(changes)
 }
 
-/// The commands of rows that are to be inserted, and whether somebody will look at these rows.
+/// Builds the commands that insert `rows`. `is_looked_at` specifies whether the caller needs the resulting rows, for
+/// example for RETURNING.
 pub(super) fn insert_changes(
     access: &Access,
     target: Target,
@@ -240,8 +240,8 @@ fn drop_known_ids(access: &mut Access, changes: &mut Changes, skips: bool) -> Re
     Ok(())
 }
 
-/// Leaves out rows whose key is there already. They would be refused, and a refusal ends the write that holds what other
-/// parts of the statement are about.
+/// Omits rows whose key already exists. Their refusal would abort the open write, which holds the reservations of the
+/// statement's other parts.
 fn drop_known_keys(
     access: &Access,
     target: Target,
@@ -261,7 +261,8 @@ fn drop_known_keys(
     Ok(())
 }
 
-/// Sends the rows of an INSERT; with ON CONFLICT DO NOTHING those whose key is there are left out.
+/// Submits the commands of an INSERT. With `skips` (ON CONFLICT DO NOTHING), drops each row whose key exists and
+/// retries.
 pub(super) async fn submit_inserts(
     access: &mut Access,
     target: Target,
@@ -292,7 +293,7 @@ pub(super) async fn submit_inserts(
     }
 }
 
-/// Whether the client says which ids the legs have: no aggregate can see whether one is taken.
+/// Returns whether the statement supplies leg ids, whose uniqueness no single aggregate can check.
 fn names_legs(target: Target, insert: &Insert) -> bool {
     target == Target::Legs && insert.columns.contains(&legs::ID)
 }

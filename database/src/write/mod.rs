@@ -1,9 +1,9 @@
-//! Writing: INSERT, UPDATE and DELETE as commands to aggregates.
+//! The write side of a session: turns INSERT, UPDATE, DELETE and TRUNCATE into commands for aggregates.
 //!
-//! The rows that a statement works on come from its plan, like a query's; each becomes commands
-//! ([`rotabase_queries::tables::command`]); all commands are decided before any is stored. What was read may have
-//! changed by the time the aggregate decides. Then the aggregate says so, and the statement is computed again
-//! ([`recompute`]): an UPDATE never overwrites what it has not seen.
+//! A statement's plan produces its input rows, and each row becomes commands ([`rotabase_queries::tables::command`]).
+//! All commands are decided before any event is stored. If a row has changed since it was read, its aggregate rejects
+//! the command and the statement is recomputed ([`recompute`]). An UPDATE therefore never overwrites a change that it
+//! has not seen.
 
 mod cascade;
 mod change;

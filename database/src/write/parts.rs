@@ -1,5 +1,5 @@
-//! What the parts of one statement that changes data have in common while it runs: what they read, the write that they
-//! are decided into, and what the statement was too late for.
+//! State shared by the parts of a running write statement: their snapshot, their open write, and any pending
+//! recomputation.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,69 +14,71 @@ use rustc_hash::FxHashMap;
 
 use crate::leg_ids::LegIdSource;
 
-/// The parts of the running statement; one that is not divided is a part by itself.
+/// The shared state of the running statement's parts. Each data-modifying `WITH` query is a part; a simple statement
+/// has one.
 #[derive(Debug, Default)]
 pub(crate) struct StatementParts {
-    /// The write that they are decided into, if it is committed with the last of them.
+    /// The write that collects the parts' commands, if it is committed only after the last part.
     write: Option<OpenWrite>,
-    /// What all of them read, if there are several.
+    /// The snapshot that all parts read, if there are several.
     snapshot: Option<Snapshot>,
-    /// The rows that these have changed: table and key.
+    /// The table and key of each row that a part has changed.
     changed: BTreeSet<(&'static str, String)>,
     late: Option<Late>,
 }
 
-/// What a statement was too late for, so that it has to be computed again.
+/// A request to recompute a statement that lost a race with a concurrent write.
 #[derive(Debug)]
 pub(crate) struct Late {
-    /// What it was about.
+    /// The aggregates and rows that the statement changes.
     pub(crate) subjects: Vec<Subject<Schedule>>,
-    /// Its parameters.
+    /// The statement's parameter values.
     pub(crate) parameters: Arc<[Datum]>,
 }
 
-/// A write that the parts of a statement are decided into.
+/// An uncommitted write that collects the commands of a statement's parts.
 #[derive(Debug)]
 pub(crate) struct OpenWrite {
     pub(super) write: Write<Schedule>,
-    /// What it has decided.
+    /// The commands decided so far.
     pub(super) decided: Vec<Request<Schedule>>,
     /// Where the ids of the legs that it inserts come from.
     pub(super) leg_ids: LegIdSource,
-    /// Whether what it is about is held, and was read since.
+    /// Whether the statement's aggregates were reserved before it read them.
     holds: bool,
 }
 
 impl OpenWrite {
-    /// A write that holds nothing yet.
+    /// Wraps a write that has no reservations yet.
     pub(super) fn new(write: Write<Schedule>) -> Self {
         Self { holds: false, ..Self::holding(write.nowait(true)) }
     }
 
-    /// A write that holds what the statement is about; what it reads from now on is the newest.
+    /// Wraps a write that has reserved the statement's aggregates, so that later reads of them are current.
     pub(super) fn holding(write: Write<Schedule>) -> Self {
         Self { write, decided: Vec::new(), leg_ids: LegIdSource::Generated, holds: true }
     }
 }
 
 impl StatementParts {
-    /// What all parts read; none where each reads for itself.
+    /// Returns the snapshot shared by all parts, or `None` if the statement has only one part.
     pub(crate) fn snapshot(&self) -> Option<&Snapshot> {
         self.snapshot.as_ref()
     }
 
-    /// Has all parts from now on read one state.
+    /// Starts a multi-part statement whose parts all read `snapshot`.
     pub(super) fn begin(&mut self, snapshot: Snapshot) {
         self.snapshot = Some(snapshot);
     }
 
-    /// The last part has ended.
+    /// Ends a multi-part statement.
     pub(super) fn end(&mut self) {
         self.snapshot = None;
         self.changed.clear();
     }
 
-    /// Whether an earlier part of the same statement has changed a row: then this one does not, as in PostgreSQL.
+    /// Records a changed row and returns whether an earlier part has already changed it. As in PostgreSQL, the later
+    /// part then skips the row.
     pub(super) fn is_changed_already(
         &mut self,
         row: impl FnOnce() -> (&'static str, String),
@@ -84,22 +86,22 @@ impl StatementParts {
         self.snapshot.is_some() && !self.changed.insert(row())
     }
 
-    /// Has the parts decided into a write.
+    /// Directs the commands of all parts into `write`.
     pub(super) fn open(&mut self, write: OpenWrite) {
         self.write = Some(write);
     }
 
-    /// Takes that write out.
+    /// Removes and returns the open write.
     pub(super) fn close(&mut self) -> Option<OpenWrite> {
         self.write.take()
     }
 
-    /// Whether the parts are decided into one write.
+    /// Returns whether there is an open write.
     pub(crate) fn are_open(&self) -> bool {
         self.write.is_some()
     }
 
-    /// Whether nobody else changes what the statement is about, so that it has read the newest.
+    /// Returns whether the statement's aggregates are reserved, so that its reads of them are current.
     pub(super) fn hold(&self) -> bool {
         self.write.as_ref().is_some_and(|open| open.holds)
     }
@@ -122,20 +124,20 @@ impl StatementParts {
         decided.filter_map(presence).collect()
     }
 
-    /// Notes that the statement has to be computed again.
+    /// Records that the statement must be recomputed.
     pub(super) fn note_late(&mut self, late: Late) {
         self.late = Some(late);
     }
 
-    /// What the statement was too late for, if it was.
+    /// Takes the pending request for recomputation, if there is one.
     pub(crate) fn take_late(&mut self) -> Option<Late> {
         self.late.take()
     }
 
-    /// Decides commands on top of what the open write has decided.
+    /// Decides commands on top of those already in the open write.
     ///
-    /// A refusal ends a write, but an INSERT may go on without the rows that are there already: then all that was decided
-    /// before is decided again in a new one.
+    /// A refusal aborts a write, but ON CONFLICT DO NOTHING must continue after a duplicate key. In that case the
+    /// earlier commands are decided again in a new write.
     pub(super) async fn decide(
         &mut self,
         requests: Vec<Request<Schedule>>,
@@ -155,7 +157,7 @@ impl StatementParts {
             })
         ) {
             let (decided, leg_ids) = (std::mem::take(&mut open.decided), open.leg_ids);
-            // What the ended write has held is let go in a moment.
+            // Dropping the aborted write releases its reservations shortly afterwards.
             drop(open);
             let mut write = node.begin(metadata);
             if !decided.is_empty() {

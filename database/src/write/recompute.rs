@@ -1,8 +1,8 @@
-//! Statements that were too late: others have changed what they were computed from, or are about to. They are computed
-//! again, while they hold what they change ([`rotabase_raft::Node::store_computed`]).
+//! Recomputes a statement whose input rows a concurrent write has changed or reserved. The retry reserves its
+//! aggregates before it reads them ([`rotabase_raft::Node::store_computed`]).
 //!
-//! So does a statement whose rows must be known before it is stored ([`super::with`]): it is decided into a
-//! write that is open until then.
+//! This module also runs statements whose result rows must be computed before they commit ([`super::with`]). Their
+//! commands are decided into a write that stays open until then.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ use crate::transaction::block::References;
 
 type Ended = std::result::Result<Execution, Unstored<Schedule, SqlError>>;
 
-/// Carries out one statement that changes data, and commits it once it has given its rows.
+/// Executes a write statement in an open write, and commits it after all result rows are computed.
 pub(crate) async fn in_one_write(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
@@ -53,7 +53,7 @@ pub(crate) async fn in_one_write(
     }
 }
 
-/// Computes a statement again if it was too late; `written` is what it gave otherwise.
+/// Recomputes a statement if it lost a race with a concurrent write. Otherwise returns its result `written`.
 pub(crate) async fn recompute_if_late(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
@@ -64,7 +64,7 @@ pub(crate) async fn recompute_if_late(
     Box::pin(recompute(access, bound, statement, subjects, &parameters)).await
 }
 
-/// Computes a statement again that has lost these aggregates to others, until it is stored.
+/// Recomputes a statement, with the contended aggregates in `late` reserved, until it is stored.
 async fn recompute(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
@@ -72,14 +72,14 @@ async fn recompute(
     late: Vec<Subject<Schedule>>,
     parameters: &[Datum],
 ) -> Result<Execution> {
-    // Its client may be told that no row is as it was looked for.
+    // The result may reveal the concurrent write, for example by reporting that no row matched.
     access.visibility.note_heard_of_others();
     let node = access.database.node().clone();
     let mut recomputed = Recomputed { access, bound, statement, parameters };
     node.store_computed(&mut recomputed, late).await
 }
 
-/// Decides a statement into the open write, and commits that.
+/// Decides all parts of a statement into the open write and commits it.
 async fn decide_parts(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
@@ -130,7 +130,8 @@ async fn check_leg_ids(
     })
 }
 
-/// Takes the rotations that a statement deletes from the airplanes that its snapshot did not show with them.
+/// Decides the commands that unassign the deleted rotations from airplanes whose assignments the statement's snapshot
+/// did not contain.
 async fn decide_cascade(
     access: &mut Access,
     open: &mut OpenWrite,
@@ -152,16 +153,16 @@ async fn decide_cascade(
     }
 }
 
-/// Why a statement was not stored, from what its client would be told.
+/// Classifies a SQL error as a leader change, which can be retried, or as a final failure.
 fn unstored(error: SqlError) -> Unstored<Schedule, SqlError> {
-    // Nothing was stored because nobody leads.
+    // There was no leader, so nothing was stored.
     if error.state == SqlState::CANNOT_CONNECT_NOW {
         return Unstored::Moved(error);
     }
     Unstored::Failed(error)
 }
 
-/// A session's statement that is computed again.
+/// Adapts a statement to the write path's recomputation loop.
 struct Recomputed<'s> {
     access: &'s mut Access,
     bound: &'s Arc<BoundStatement>,

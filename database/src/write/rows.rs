@@ -1,4 +1,4 @@
-//! The rows of a statement that writes, as commands, and what their refusals mean for them.
+//! The commands of a write statement, grouped by row, and helpers shared by INSERT, UPDATE and DELETE.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,19 +24,19 @@ use crate::session::api::{Execution, Rows, RowsTag};
 use crate::session::undecided::Undecided;
 use crate::transaction::block::Block;
 
-/// The commands of a statement, row by row.
+/// The commands of a statement, grouped by row.
 #[derive(Debug)]
 pub(super) struct Changes {
     pub(super) rows: Vec<ChangedRow>,
-    /// Whether they rest on rows that were read.
+    /// Whether the commands were computed from rows that were read, and can therefore be stale.
     pub(super) computed: bool,
-    /// Where the ids of the legs that they insert come from.
+    /// Where the ids of the inserted legs come from.
     pub(super) leg_ids: LegIdSource,
-    /// The order of their commands, where it is another one than that of the rows.
+    /// The order of the commands, if it differs from the order of the rows.
     order: Option<Vec<Place>>,
 }
 
-/// A row that a statement changes, with what `RETURNING` may look at beside it.
+/// A changed row, with the columns of joined tables that `RETURNING` may refer to.
 #[derive(Debug)]
 pub(super) struct ChangedRow {
     pub(super) change: RowChange,
@@ -44,25 +44,26 @@ pub(super) struct ChangedRow {
 }
 
 impl Changes {
-    /// Those of these rows.
+    /// Wraps `rows`, with their commands in row order.
     pub(super) fn of(rows: Vec<ChangedRow>, computed: bool) -> Self {
         Self { rows, computed, leg_ids: LegIdSource::Generated, order: None }
     }
 
-    /// Puts the commands in an order in which legs can take each other's places: overlaps count at the statement's end.
+    /// Reorders the commands so that legs can swap time slots. Only overlaps that remain at the end of the statement
+    /// are refused.
     pub(super) fn arrange(&mut self) {
         let mut requests: Vec<_> =
             self.rows.iter_mut().map(|row| &mut row.change.requests).collect();
         self.order = arrange(&mut requests);
         if self.order.is_some() {
-            // A leg that was taken out has one command more; the last one says where it is.
+            // A leg that is temporarily removed has an extra command. Its last command determines its version.
             for row in &mut self.rows {
                 row.change.versioned_by = row.change.requests.len().saturating_sub(1);
             }
         }
     }
 
-    /// All commands in order.
+    /// Returns all commands in execution order.
     pub(super) fn requests(&self) -> Vec<Request<Schedule>> {
         if let Some(order) = &self.order {
             let at = |(row, at): &Place| request(&self.rows[*row].change.requests[*at]);
@@ -74,7 +75,7 @@ impl Changes {
         all
     }
 
-    /// For each row the place among all commands of the one that gives it its version.
+    /// Returns, for each row, the index in [`Self::requests`] of the command that determines the row's version.
     fn versioned_by(&self) -> Vec<usize> {
         let mut first = 0;
         let in_rows = self.rows.iter().map(|ChangedRow { change, .. }| {
@@ -91,7 +92,7 @@ impl Changes {
         places
     }
 
-    /// What the statement gives: the command tag, and the rows of RETURNING.
+    /// Builds the statement's result: the command tag and the RETURNING rows.
     pub(super) fn into_execution(
         self,
         target: Target,
@@ -124,7 +125,7 @@ impl Changes {
         )))
     }
 
-    /// The row that a command belongs to.
+    /// Returns the index of the row that the command at index `request` belongs to.
     pub(super) fn row_of(&self, request: usize) -> usize {
         if let Some(order) = &self.order {
             return order.get(request).map_or(0, |(row, _)| *row);
@@ -139,20 +140,20 @@ impl Changes {
         self.rows.len().saturating_sub(1)
     }
 
-    /// What they are about.
+    /// Returns the aggregate, and the row within it, that each command changes.
     pub(super) fn subjects(&self) -> Vec<Subject<Schedule>> {
         let commands = self.rows.iter().flat_map(|row| &row.change.requests);
         commands.map(|it| (it.id, Schedule::changed_part(&it.command))).collect()
     }
 
-    /// The rows that they change.
+    /// Returns an exclusive lock for each row that the commands change.
     pub(super) fn locks(&self) -> Vec<RowLock<Schedule>> {
         let lock =
             |(id, part): Subject<Schedule>| Some(RowLock { row: (id, part?), shared: false });
         self.subjects().into_iter().filter_map(lock).collect()
     }
 
-    /// Whether they were not decided only because others were faster, or are about to be.
+    /// Returns whether `error` was caused only by a concurrent write, so that recomputing the statement can succeed.
     pub(super) fn are_late(&self, error: &Undecided) -> bool {
         match error {
             Undecided::Write(WriteError::Conflict) => true,
@@ -164,8 +165,8 @@ impl Changes {
         }
     }
 
-    /// Whether a refusal only says that what was read has changed meanwhile: then the row is read again, and if
-    /// it is gone, it is no row of the statement.
+    /// Returns whether a refusal only means that the row has changed since it was read. The statement then rereads the
+    /// row, and skips it if it is gone.
     fn is_stale(&self, request: usize, refusal: &Refusal) -> bool {
         match refusal {
             Refusal::LegMissing(_)
@@ -173,7 +174,7 @@ impl Changes {
             | Refusal::RotationHasLegs(_)
             | Refusal::AlreadyExists(_)
             | Refusal::LegExists(_) => true,
-            // The row's own aggregate is gone, not one that the row refers to.
+            // The read is stale only if the row's own aggregate is missing, not one that the row refers to.
             Refusal::Missing(id) => {
                 let row = self.row_of(request);
                 self.rows
@@ -186,21 +187,21 @@ impl Changes {
     }
 }
 
-/// A command as the write path takes it.
+/// Converts a command into a request for the write path.
 fn request(request: &CommandRequest) -> Request<Schedule> {
     Request::new(request.id, request.command.clone()).expecting(request.expected_version)
 }
 
-/// The version that a statement's WHERE asks for.
+/// The version that a statement's WHERE clause requires.
 #[derive(Clone, Copy)]
 pub(super) enum Wanted {
     Any,
     Version(Version),
-    /// A version that no aggregate has.
+    /// A value that no version can equal, such as NULL or a negative number.
     Never,
 }
 
-/// Evaluates it.
+/// Evaluates the version condition of a WHERE clause.
 pub(super) fn wanted_version(expression: Option<&Expr>, context: &ExecContext) -> Result<Wanted> {
     let Some(expression) = expression else { return Ok(Wanted::Any) };
     let value = match evaluate(expression, &[], context)? {
@@ -214,7 +215,8 @@ pub(super) fn wanted_version(expression: Option<&Expr>, context: &ExecContext) -
         .map_or(Wanted::Never, |it| Wanted::Version(Version(it))))
 }
 
-/// The version at which a row was read: its own column or, where it has none, that of its airplane.
+/// Returns the version at which a row was read: its version column or, in a table without one, the version of its
+/// airplane.
 pub(super) fn read_version(target: Target, row: &[Datum], snapshot: &Snapshot) -> Result<Version> {
     match (target.version_column().and_then(|column| row.get(column)), row.first()) {
         (Some(Datum::Int8(version)), _) => Ok(Version(u64::try_from(*version).unwrap_or_default())),
@@ -226,7 +228,7 @@ pub(super) fn read_version(target: Target, row: &[Datum], snapshot: &Snapshot) -
     }
 }
 
-/// What tells a row of a table from others.
+/// Returns the table name and the primary key of a row.
 pub(super) fn row_key(target: Target, row: &[Datum]) -> (&'static str, String) {
     let key = row[..target.key_columns()].iter().map(|key| match key {
         Datum::Uuid(id) => id.to_string(),
@@ -236,14 +238,13 @@ pub(super) fn row_key(target: Target, row: &[Datum]) -> (&'static str, String) {
     (target.table(), key.collect::<Vec<_>>().join(" "))
 }
 
-/// Whether the UTC offsets of an INSERT's rows may follow from time zones.
+/// Returns whether an INSERT may have to derive UTC offsets from airport time zones.
 pub(super) fn needs_time_zones(target: Target, insert: &Insert) -> bool {
     leaves_out_offsets(target, &insert.columns)
         || (target == Target::Legs && !insert.defaulted.is_empty())
 }
 
-/// The rows of an INSERT, each with the values that the statement gives it, and the UTC offsets that follow from time
-/// zones.
+/// Builds the table rows of an INSERT from its values, and derives missing UTC offsets from airport time zones.
 pub(super) fn insert_rows(
     target: Target,
     insert: &Insert,
@@ -266,7 +267,7 @@ pub(super) fn insert_rows(
     Ok(rows)
 }
 
-/// A row of values in the order of the statement's columns, spread over the table's.
+/// Maps values from the statement's column order to the table's. Omitted columns are `None`.
 fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<Vec<Option<Datum>>> {
     let mut row = vec![None; target.columns().len()];
     for (column, value) in columns.iter().zip(values) {
@@ -286,7 +287,7 @@ fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<V
     Ok(row)
 }
 
-/// 21000: a statement cannot change a row twice.
+/// Fails with 21000 if two rows of an upsert have the same key.
 pub(super) fn refuse_repeated_keys(target: Target, rows: &[Vec<Option<Datum>>]) -> Result<()> {
     let mut keys = BTreeSet::new();
     for row in rows {
@@ -302,7 +303,7 @@ pub(super) fn refuse_repeated_keys(target: Target, rows: &[Vec<Option<Datum>>]) 
     Ok(())
 }
 
-/// What the client is told of a row that an INSERT would change after it was changed.
+/// Returns error 21000 for an upsert that would change a row twice.
 pub(super) fn changed_twice(target: Target) -> SqlError {
     let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
     SqlError::new(SqlState::CARDINALITY_VIOLATION, message).with_hint(format!(
@@ -311,7 +312,7 @@ pub(super) fn changed_twice(target: Target) -> SqlError {
     ))
 }
 
-/// A row of a table by its key.
+/// Looks a row up by its primary key.
 pub(super) fn find_row(
     access: &Access,
     target: Target,

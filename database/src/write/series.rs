@@ -1,8 +1,8 @@
-//! INSERTs that a client has sent without waiting for their answers, each a transaction of its own: those that are for
-//! one aggregate each are under way together ([`rotabase_raft`]'s series).
+//! Pipelined INSERTs: executions that a client sends without waiting for responses, each in its own transaction. Those
+//! that write to a single aggregate are in flight together ([`rotabase_raft::Node::execute_series`]).
 //!
-//! Only where nothing that one of them does can change what the others are: rows that stand in the statement, whose
-//! values call nothing that is volatile.
+//! This applies only if no execution can affect the rows of another: the rows must come from a VALUES list without
+//! volatile functions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::undecided::Undecided;
 
-/// Whether runs of a statement that each are a transaction may be under way together. The session has no transaction.
+/// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.
 pub(crate) fn takes_series(access: &Access, bound: &BoundStatement) -> bool {
     let Bound::Insert(insert) = &bound.bound else { return false };
     let Ok(planned) = bound.rows() else { return false };
@@ -37,12 +37,12 @@ pub(crate) fn takes_series(access: &Access, bound: &BoundStatement) -> bool {
         && insert.on_conflict.is_none()
         && insert.returning.is_none()
         && !insert.columns.contains(&legs::ID);
-    // Whatever is wrong is said where statements are carried out one by one.
+    // On an error, fall back to sequential execution, which reports it.
     plain && target_of(access, &insert.table, Privilege::Insert).is_ok()
 }
 
-/// Inserts the first few of `runs`, as long as each is for one aggregate; at least one. `begin` is told of each run at its
-/// time.
+/// Removes and executes parameter sets from the front of `runs` for as long as each writes to a single aggregate, and
+/// always at least one. Calls `begin` with the start time of each.
 pub(crate) async fn insert_series(
     access: &mut Access,
     bound: &BoundStatement,
@@ -68,7 +68,7 @@ pub(crate) async fn insert_series(
         let changes = match changes {
             Ok(changes) => changes,
             Err(error) if series.is_empty() => return first_failed(runs, error),
-            // It fails again once those before it have ended.
+            // This execution stays queued, and fails again after the earlier ones have completed.
             Err(_) => break,
         };
         if only_aggregate(&changes).is_none() {
@@ -101,7 +101,7 @@ pub(crate) async fn insert_series(
     results
 }
 
-/// Waits for the little that such an INSERT has to see.
+/// Applies write throttling, and waits for time zone changes if the INSERT depends on them.
 async fn wait_to_insert(
     access: &mut Access,
     target: Target,
@@ -115,7 +115,7 @@ async fn wait_to_insert(
     Ok(())
 }
 
-/// The commands of one run.
+/// Builds the commands of one execution.
 async fn changes_of_run(
     access: &mut Access,
     insert: &Insert,
@@ -130,7 +130,7 @@ async fn changes_of_run(
     insert_changes(access, target, &rows, false)
 }
 
-/// Carries out a run that is not for one aggregate.
+/// Executes one parameter set that does not write to exactly one aggregate, without pipelining.
 async fn insert_alone(
     access: &mut Access,
     target: Target,
@@ -147,7 +147,7 @@ fn first_failed(runs: &mut VecDeque<Vec<Datum>>, error: SqlError) -> Vec<Result<
     vec![Err(error)]
 }
 
-/// The aggregate that all commands are for, if it is one.
+/// Returns the aggregate that all commands address, if there is exactly one.
 fn only_aggregate(changes: &Changes) -> Option<AggregateId> {
     let mut requests = changes.rows.iter().flat_map(|row| &row.change.requests);
     let first = requests.next()?.id;

@@ -1,4 +1,4 @@
-//! Commands on their way to the shards: decided and stored at once, or kept until their transaction commits.
+//! Submits commands: to the shards for immediate storage, to the statement's open write, or to the open transaction.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +20,11 @@ use crate::session::undecided::Undecided;
 use crate::sqlstate;
 use crate::transaction::block::Block;
 
-/// The commands of a block's statement that are decided on the connection's own task.
+/// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
+/// use a blocking thread.
 const DECIDED_HERE_MAX: usize = 64;
 
-/// Sends the rows of a statement.
+/// Submits the commands of a statement and converts a failure into a SQL error.
 pub(super) async fn submit(
     access: &mut Access,
     target: Target,
@@ -37,8 +38,8 @@ pub(super) async fn submit(
     }
 }
 
-/// What the client is told of rows that were not written. If that is because others were faster, it is noted: then the
-/// statement is computed again.
+/// Converts a failed submission into a SQL error. If a concurrent write caused it, also marks the statement for
+/// recomputation.
 pub(super) fn not_written(
     access: &mut Access,
     error: Undecided,
@@ -53,7 +54,7 @@ pub(super) fn not_written(
     row_error(error, target, statement)
 }
 
-/// Notes that a statement has to be computed again; what the client would be told otherwise.
+/// Marks the statement for recomputation, and returns the serialization failure to report if it is not recomputed.
 pub(super) fn too_late(
     access: &mut Access,
     changes: &Changes,
@@ -64,7 +65,7 @@ pub(super) fn too_late(
     sqlstate::conflict()
 }
 
-/// Sends the commands of a statement's rows, and leaves it to the caller what becomes of those that were refused.
+/// Like [`submit`], but returns the raw error so that the caller can handle refusals.
 pub(super) async fn submit_undecided(
     access: &mut Access,
     changes: &Changes,
@@ -77,8 +78,8 @@ pub(super) async fn submit_undecided(
     send(access, requests, statement.timeout(), changes.computed, changes.leg_ids).await
 }
 
-/// Decides and stores commands, or keeps them for the block's end. `computed` says that they rest on rows that were
-/// read.
+/// Decides commands, and either stores their events or adds them to the open write or transaction. `computed` specifies
+/// that the commands depend on rows that were read.
 pub(crate) async fn send(
     access: &mut Access,
     requests: Vec<Request<Schedule>>,
@@ -125,7 +126,7 @@ pub(crate) async fn send(
     decided
 }
 
-/// Has a block look at the schedule that has not done so yet.
+/// Gives the transaction its first snapshot if it has none.
 fn look_at_schedule(access: &Access, block: &mut Block) -> Result<(), Undecided> {
     if !block.has_view() {
         block.advance(&access.database.shared().projections.snapshot())?;
@@ -133,7 +134,7 @@ fn look_at_schedule(access: &Access, block: &mut Block) -> Result<(), Undecided>
     Ok(())
 }
 
-/// What the client is told when rows of a table were refused.
+/// Converts a failed submission into a SQL error that names the target table.
 pub(super) fn row_error(
     error: Undecided,
     target: Target,
@@ -147,7 +148,7 @@ pub(super) fn row_error(
     }
 }
 
-/// Tells of minimum ground times that are likely to be misreadings.
+/// Warns about minimum ground times that were probably given in the wrong unit.
 pub(super) fn warn_of_ground_times(access: &mut Access, target: Target, changes: &Changes) {
     if matches!(target, Target::Airports | Target::Airplanes) {
         let requests = changes.rows.iter().flat_map(|row| &row.change.requests);

@@ -1,4 +1,4 @@
-//! The table that a statement changes.
+//! Resolves the target table of a write.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use rotabase_queries::tables::command::Target;
 use crate::roles::Privilege;
 use crate::session::access::Access;
 
-/// The table that a statement changes; 42501 unless the session's role may.
+/// Returns the target table of a write. Fails with 42501 if the current role lacks `privilege` on it.
 pub(super) fn target_of(
     access: &Access,
     table: &Arc<dyn Relation>,

@@ -1,5 +1,5 @@
-//! TRUNCATE: the rows of one table after the other are deleted. What several tables lose, they lose together: the session
-//! has begun a transaction for them.
+//! TRUNCATE, which runs as one DELETE per table. With several tables, the session has opened a transaction to make it
+//! atomic.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 
-/// Carries out a TRUNCATE.
+/// Executes a TRUNCATE.
 pub(crate) async fn truncate(
     access: &mut Access,
     truncate: &Truncate,

@@ -1,8 +1,8 @@
-//! Statements of several writing parts: a `WITH` that changes data, and what comes behind it.
+//! Statements with a data-modifying `WITH`, which consist of several parts.
 //!
-//! The parts are decided one after the other into one write that is open until the last has given its rows; only then
-//! is it committed, so that an error in any part leaves no trace. All parts read what was there before any of them; what
-//! a part returns is handed to the later ones as rows. A single statement whose `RETURNING` may fail goes the same way.
+//! The parts are decided in order into one open write. It commits only after the last part has produced its rows, so an
+//! error in any part stores nothing. All parts read the snapshot from before the statement, and the RETURNING rows of a
+//! part are passed to later parts. A simple statement whose `RETURNING` can fail takes the same path.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::transaction::block::Block;
 
-/// A common table expression whose rows are known.
+/// The number of a common table expression that has already run, and a plan that returns its rows.
 type Known = (usize, Arc<Plan>);
 
 /// Whether a statement outside a transaction has work left between deciding its commands and committing them.
@@ -36,7 +36,7 @@ pub(crate) fn needs_open_write(bound: &Bound) -> bool {
     }
 }
 
-/// Whether the rows that a statement returns are computed, so that they may fail after it has been decided.
+/// Returns whether RETURNING evaluates expressions, which can fail after the commands have been decided.
 fn returns_computed(bound: &Bound) -> bool {
     let plain = |expr: &Expr| matches!(expr, Expr::Column(..) | Expr::Literal(..));
     returning(bound).is_some_and(|returning| !returning.expressions.iter().all(plain))
@@ -51,7 +51,7 @@ fn returning(bound: &Bound) -> Option<&Returning> {
     }
 }
 
-/// Carries out a statement that changes data, in one part or several.
+/// Executes all parts of a write statement.
 pub(crate) async fn run_all_parts(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
@@ -90,7 +90,7 @@ async fn run_parts(
     let body = plan_part(bound, statement, with_known_rows(&with.body, &known)).await?;
     let execution = run_part(access, &body, parameters.to_vec(), statement).await?;
     let Execution::Rows(mut rows) = execution else { return Ok(execution) };
-    // Nothing is committed before the last row is there.
+    // Collect all rows first, because any of them can fail and nothing may be committed before that.
     let mut all = rotabase_queries::exec::Batch {
         width: rows.columns.len(),
         ..rotabase_queries::exec::Batch::default()
@@ -122,7 +122,7 @@ async fn run_part(
     }
 }
 
-/// A part of a statement, with the rows of the parts before it in sight.
+/// Returns a copy of `part` that can refer to the rows returned by earlier parts.
 fn with_known_rows(part: &Bound, known: &[Known]) -> Bound {
     let mut part = part.clone();
     if let Some(source) = source_mut(&mut part)
@@ -158,7 +158,7 @@ fn returning_mut(bound: &mut Bound) -> Option<&mut Returning> {
     }
 }
 
-/// A plan of rows that are there already.
+/// Collects `rows` into a VALUES plan.
 async fn rows_of(mut rows: Rows, columns: &Arc<[OutputColumn]>) -> Result<Plan> {
     let mut values = Vec::new();
     while let Some(batch) = rows.next_batch().await? {

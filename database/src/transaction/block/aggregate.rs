@@ -1,4 +1,5 @@
-//! Aggregates as the projections show them: what a block's commands are decided on before it commits.
+//! Rebuilds aggregate state from the projections, so that a transaction can decide commands without contacting the
+//! shards.
 
 use std::collections::BTreeSet;
 
@@ -10,20 +11,20 @@ use rotabase_engine::schedule::{
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::{Since, Snapshot, part_of};
 
-/// An aggregate as a block sees it, its own events included.
+/// An aggregate's state within a transaction, including the transaction's own events.
 ///
-/// Each command to a flight is about one open leg, and no other leg matters to it; so of a flight only those legs
-/// are here that were asked for.
+/// Each command for a flight concerns one open leg and is independent of the others. A flight's legs are therefore
+/// loaded on demand.
 #[derive(Debug)]
 pub(super) struct Held {
     pub(super) state: AggregateState,
     pub(super) version: Version,
-    /// The legs of a flight that have been looked up, whether there or not.
+    /// The legs of a flight that have been looked up, whether or not they exist.
     looked_up: BTreeSet<LegId>,
 }
 
 impl Held {
-    /// An aggregate without any event of the block.
+    /// Loads an aggregate from `base`, without the transaction's events.
     pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
         let mut state = Schedule::initial(id);
         match id {
@@ -61,7 +62,7 @@ impl Held {
         Ok(Self { state, version: base.version(id)?, looked_up: BTreeSet::new() })
     }
 
-    /// Makes a leg of a flight known, if the flight has it.
+    /// Loads an open leg into a flight's state, if the flight has that leg.
     pub(super) fn look_up(&mut self, id: &AggregateId, leg: LegId, base: &Snapshot) -> Result<()> {
         if !matches!(id, AggregateId::Flight(_)) || !self.looked_up.insert(leg) {
             return Ok(());
@@ -74,7 +75,7 @@ impl Held {
         Ok(())
     }
 
-    /// Roughly the bytes that it takes.
+    /// Returns the approximate memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
         const LOOKED_UP_BYTES: usize = 24;
         size_of::<Self>()
@@ -99,7 +100,7 @@ fn load_rotation(id: RotationId, base: &Snapshot, state: &mut AggregateState) ->
     Ok(())
 }
 
-/// The open leg that a command is about.
+/// Returns the open leg that a command concerns, if any.
 pub(super) fn leg_of_command(command: &Command) -> Option<LegId> {
     match command {
         Command::ScheduleOpenLeg(leg) | Command::RescheduleOpenLeg { leg, .. } => Some(leg.id),
@@ -108,7 +109,7 @@ pub(super) fn leg_of_command(command: &Command) -> Option<LegId> {
     }
 }
 
-/// Whether others have changed a row since its aggregate had a version that one of these events changes as well.
+/// Returns whether another transaction has changed, after `version`, a row that one of `events` also changes.
 pub(super) fn is_overtaken<'e>(
     mut events: impl Iterator<Item = &'e Event>,
     since: &Since,
@@ -120,7 +121,7 @@ pub(super) fn is_overtaken<'e>(
     })
 }
 
-/// The command that has the aggregate, as it was, do what an event says.
+/// Returns the command that produces `event` from the state in which the event was decided.
 pub(crate) fn command_of(event: Event) -> Command {
     match event {
         Event::AirportRegistered { minimum_ground_time } => {
@@ -142,7 +143,7 @@ pub(crate) fn command_of(event: Event) -> Command {
         Event::Revised { revision } => Command::Revise(revision),
         Event::AirplaneRemoved => Command::RemoveAirplane,
         Event::RotationAssigned { rotation, beside: true } => Command::AddRotation(rotation),
-        // The only one is given in a way that all versions know.
+        // Assign an airplane's only rotation with the command that all releases support.
         Event::RotationAssigned { rotation, beside: false } => Command::AssignRotation(rotation),
         Event::RotationUnassigned { rotation } => Command::UnassignRotation(Some(rotation)),
         Event::RotationCreated { name } => Command::CreateRotation(name),

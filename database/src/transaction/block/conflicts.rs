@@ -1,4 +1,4 @@
-//! Whether what others have changed since a block looked matters to it.
+//! Conflict detection at COMMIT: compares concurrent changes with a transaction's reads and writes.
 
 use std::collections::BTreeMap;
 
@@ -12,19 +12,19 @@ use super::Finished;
 use super::aggregate::is_overtaken;
 use super::references::references_of;
 
-/// What a block conflicts with.
+/// The object on which a transaction conflicts with a concurrent one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Conflict {
-    /// An aggregate, or what it lacked.
+    /// An aggregate that was changed, created or removed.
     Aggregate(AggregateId),
-    /// A leg that it has, or had.
+    /// A leg that was changed, inserted or deleted.
     Leg(LegId),
-    /// More has changed than can be told apart.
+    /// There are too many concurrent changes to examine individually.
     Anything,
 }
 
 impl Finished {
-    /// Whether the versions of aggregates do not say whether it may be stored.
+    /// Returns whether version checks alone cannot validate the transaction.
     pub(crate) fn needs_check(&self) -> bool {
         let overtaken = |(id, base): (&AggregateId, &Version)| {
             self.reads.of(id).is_some_and(|read| read.version < *base)
@@ -37,7 +37,7 @@ impl Finished {
         self.events.iter().any(|(_, _, event)| matches!(event, Event::RotationRemoved))
     }
 
-    /// What it conflicts with in a state that has everything that was decided before it, if there is anything.
+    /// Returns the first conflict, if any. `newest` must contain every decision that precedes this commit.
     pub(crate) fn conflict(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
         if let Some(conflict) = self.overtaken(newest)? {
             return Ok(Some(conflict));
@@ -63,7 +63,7 @@ impl Finished {
         self.changed_kind(newest, cancel)
     }
 
-    /// A row that it has written and others, too.
+    /// Finds a write-write conflict: a row that both this transaction and a concurrent one have changed.
     fn overtaken(&self, newest: &Snapshot) -> Result<Option<Conflict>> {
         let mut changed: BTreeMap<&AggregateId, Vec<&Event>> = BTreeMap::new();
         for (id, base) in &self.bases {
@@ -98,7 +98,7 @@ impl Finished {
         Ok(None)
     }
 
-    /// What others have changed of what it has read of an aggregate.
+    /// Finds a concurrent change to the parts of an aggregate that the transaction has read.
     fn changed(
         &self,
         id: &AggregateId,
@@ -136,7 +136,7 @@ impl Finished {
         }))
     }
 
-    /// What others have changed of a kind of aggregates that counts as read as a whole.
+    /// Finds a concurrent change to a kind of aggregate that the transaction is treated as having read in full.
     fn changed_kind(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
         let is_read = |id: &AggregateId| self.reads.reads_whole(AggregateKind::of(id));
         let kinds = [
@@ -154,7 +154,7 @@ impl Finished {
         Ok(changes.aggregates.into_iter().find(is_read).map(Conflict::Aggregate))
     }
 
-    /// What others have changed of what its conditions ask for.
+    /// Finds a concurrent change that matches a predicate of a SERIALIZABLE transaction.
     fn touched(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
         let Some(changes) = newest.changes_after(&self.first, cancel)? else {
             return Ok(Some(Conflict::Anything));

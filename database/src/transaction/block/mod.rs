@@ -1,4 +1,4 @@
-//! A transaction block: what it has written and read, until it commits.
+//! The uncommitted writes and recorded reads of an open transaction.
 //!
 //! ```text
 //! statement ──commands──▶ draft: decided on base + own events ──events──┐
@@ -6,14 +6,14 @@
 //!     └──────── rows ◀─────────── view: base + own events ◀───── own events ──COMMIT──▶ commands, checks
 //! ```
 //!
-//! A statement's commands are decided at once, so that its errors appear with it, on the projections with the
-//! block's own events on top ([`draft`]); its queries see the same ([`view`]). Nothing leaves the block before
-//! COMMIT: an idle block holds nothing that another session could wait for. At COMMIT ([`super::commit`]) the events
-//! are decided again as commands, each aggregate at the version that the block knew, together with a check of every
-//! aggregate that it read. If another session was faster, it is looked whether that matters ([`conflicts`]): if it does, the
-//! block fails with 40001.
+//! The *base* is the snapshot of the projections that the transaction reads. Each statement's commands are decided
+//! immediately against the base plus the transaction's own events ([`draft`]), so the statement itself reports any
+//! refusal. Queries see the same state ([`view`]). No event reaches a shard before COMMIT, so an idle transaction
+//! blocks other sessions only through its row locks and advisory locks.
 //!
-//! It must never know how rows become commands, or how a commit is carried out.
+//! At COMMIT ([`super::commit`]) the events are decided again as commands, at the versions that the transaction knew,
+//! with a version check of every aggregate that it read. If a version has changed, [`conflicts`] determines whether the
+//! transaction must fail with 40001.
 
 mod aggregate;
 mod conflicts;
@@ -47,39 +47,38 @@ use crate::leg_ids::LegIdSource;
 use crate::session::settings::Saved;
 use crate::session::undecided::Undecided;
 
-/// The savepoints that a block may have set.
+/// The maximum number of savepoints in a transaction.
 pub(crate) const SAVEPOINTS_MAX: usize = 10_000;
 
-/// The events that may have to be folded for a statement on the connection's own task.
+/// The maximum number of events that are applied to the view on the connection's task. More are applied on a blocking
+/// thread.
 const EVENTS_FOLDED_HERE: usize = 64;
 
-/// How a block was begun, or set since.
+/// The modes of a transaction, from BEGIN or SET TRANSACTION.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Modes {
-    /// Its isolation.
     pub(crate) isolation: Isolation,
-    /// Whether it may not write.
     pub(crate) read_only: bool,
-    /// Accepted, and of no effect: no block ever waits for others.
+    /// Accepted for compatibility, and has no effect.
     pub(crate) deferrable: bool,
 }
 
-/// A transaction block that has not ended.
+/// The uncommitted state of an open transaction.
 #[derive(Debug)]
 pub(crate) struct Block {
-    /// How it was begun.
     pub(crate) modes: Modes,
-    /// The time that `now()` gives in it.
+    /// The start time, which `now()` returns.
     pub(crate) started: i64,
-    /// Whether no BEGIN began it: statements that were sent together.
+    /// Whether this is the implicit transaction of statements sent together, as opposed to one started by BEGIN.
     pub(crate) implicit: bool,
-    /// Whether a statement has looked at or written data: its modes are fixed from then on.
+    /// Whether a statement has read or written data, after which the modes are fixed.
     pub(crate) queried: bool,
     /// Where the ids of the legs that it inserts come from.
     leg_ids: LegIdSource,
     draft: Draft,
     view: View,
-    /// What it has read; its isolation says how that is kept, and may be set until then.
+    /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
+    /// change until then.
     reads: OnceLock<Arc<Reads>>,
     savepoints: Vec<Savepoint>,
     charge: Charge,
@@ -88,52 +87,52 @@ pub(crate) struct Block {
 #[derive(Debug)]
 struct Savepoint {
     name: String,
-    /// How many events there were.
+    /// The number of events when the savepoint was set.
     events: usize,
     before: Before,
 }
 
-/// What a session brings back when it goes back to a savepoint.
+/// The session state that ROLLBACK TO restores.
 #[derive(Clone, Debug)]
 pub(crate) struct Before {
-    /// Its settings.
     pub(crate) settings: Saved,
-    /// How many cursors it had ever opened.
+    /// The number of portals that the session had ever created.
     pub(crate) cursors: u64,
-    /// How often the transaction had changed roles and views.
+    /// The number of catalog changes in the transaction.
     pub(crate) definitions: usize,
 }
 
-/// What is to be stored when a block commits, and what it rests on.
+/// A transaction that is ready to commit: its events and the reads that they depend on.
 #[derive(Debug)]
 pub(crate) struct Finished {
-    /// Its events in order.
+    /// The events in order.
     pub(crate) events: Vec<Pending>,
-    /// The versions of their aggregates without the block.
+    /// The version of each written aggregate before the transaction's events.
     pub(crate) bases: BTreeMap<AggregateId, Version>,
-    /// Rotations that have to exist and that it has not written to.
+    /// Rotations that must exist but that the transaction has not written to.
     pub(crate) required: Vec<RotationId>,
-    /// Aggregates that have to have the version that it knew.
+    /// Aggregates whose version must not have changed, because a statement required that version.
     pub(crate) pinned: BTreeSet<AggregateId>,
-    /// Changes that it takes back.
+    /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
-    /// What it has read.
+    /// The recorded reads.
     pub(crate) reads: ReadSet,
-    /// Where the first state stood that it has read.
+    /// The log positions of the transaction's first snapshot.
     pub(crate) first: Positions,
-    /// The last state that it has seen.
+    /// The transaction's latest snapshot, without its own events.
     pub(crate) base: Snapshot,
     /// Where the ids of the legs that it inserts come from.
     pub(crate) leg_ids: LegIdSource,
     /// Whether it is SERIALIZABLE.
     pub(crate) serializable: bool,
-    /// Whether rotations that it gives to airplanes may come beside those that others have given them meanwhile. Only where
-    /// it is known what it has read: who has read an airplane without a rotation wants it to have that one.
+    /// Whether the transaction's rotation assignments may be added to concurrent assignments for the same airplane.
+    /// This requires recorded reads: a transaction that saw an airplane without a rotation expects its own to be the
+    /// only one.
     pub(crate) adds_rotations: bool,
 }
 
 impl Block {
-    /// A block that has just begun.
+    /// Creates an empty transaction.
     pub(crate) fn new(started: i64, modes: Modes, implicit: bool, memory: BlockMemory) -> Self {
         Self {
             modes,
@@ -149,8 +148,9 @@ impl Block {
         }
     }
 
-    /// Where its statements note what they read; none where that is of no consequence: in a block that cannot
-    /// write, and among statements that were sent before any of them was answered, unless they are SERIALIZABLE.
+    /// Returns the set in which statements record their reads. Returns `None` if reads are not validated: in a
+    /// read-only transaction, and in an implicit one below SERIALIZABLE, whose statements were sent before the client
+    /// saw any result.
     pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
         let cannot_write = self.modes.read_only && !self.has_written();
         if cannot_write || (self.implicit && !self.is_serializable()) {
@@ -159,19 +159,20 @@ impl Block {
         Some(Arc::clone(self.checked_reads()))
     }
 
-    /// The reads that COMMIT checks. Locked rows belong here in every kind of transaction, because a lock can be lost.
+    /// Returns the reads that COMMIT checks. Locked rows belong here in every kind of transaction, because a lock can
+    /// be lost.
     pub(crate) fn checked_reads(&self) -> &Arc<Reads> {
         let serializable = self.is_serializable();
         let reads = || if serializable { Reads::of_conditions() } else { Reads::default() };
         self.reads.get_or_init(|| Arc::new(reads()))
     }
 
-    /// The reads of a SERIALIZABLE transaction; none at other levels.
+    /// Returns the reads of a SERIALIZABLE transaction, or `None` at other levels.
     pub(crate) fn serializable_reads(&self) -> Option<Arc<Reads>> {
         self.reads().filter(|_| self.is_serializable())
     }
 
-    /// The references that its events from the `first` one on add and remove.
+    /// Returns the rotation references that the events from index `first` onward add and remove.
     pub(crate) fn references_since(&self, first: usize) -> References {
         references::references_of(self.draft.events().get(first..).unwrap_or_default())
     }
@@ -185,17 +186,17 @@ impl Block {
         self.modes.isolation == Isolation::Serializable
     }
 
-    /// Whether it has something to store.
+    /// Returns whether the transaction has any events to store.
     pub(crate) fn has_written(&self) -> bool {
         !self.draft.events().is_empty()
     }
 
-    /// How many events it wants to have stored.
+    /// Returns the number of uncommitted events.
     pub(crate) fn events(&self) -> usize {
         self.draft.events().len()
     }
 
-    /// Notes that the events behind so many take changes back.
+    /// Records that the events from index `events` onward undo `changes`.
     pub(crate) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
         self.draft.note_undone(events, changes);
     }
@@ -205,22 +206,22 @@ impl Block {
         self.leg_ids = self.leg_ids.max(source);
     }
 
-    /// The changes that it takes back.
+    /// Returns the ids of the changes that the transaction undoes.
     pub(crate) fn undone(&self) -> Vec<Uuid> {
         self.draft.undone().collect()
     }
 
-    /// Whether a statement has looked at the schedule.
+    /// Returns whether the transaction has taken a snapshot.
     pub(crate) fn has_view(&self) -> bool {
         self.view.base().is_some()
     }
 
-    /// Whether all its statements see one state of the schedule.
+    /// Returns whether all statements see the same snapshot, as in REPEATABLE READ and SERIALIZABLE.
     pub(crate) fn is_fixed(&self) -> bool {
         matches!(self.modes.isolation, Isolation::RepeatableRead | Isolation::Serializable)
     }
 
-    /// Goes on to the newest state, if it may.
+    /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.
     pub(crate) fn advance(&mut self, newest: &Snapshot) -> Result<()> {
         let fixed = self.is_fixed();
         for (id, before) in self.view.advance(newest, fixed, &mut self.draft)? {
@@ -229,30 +230,32 @@ impl Block {
         Ok(())
     }
 
-    /// Begins with a state that is not the newest; `first` is a place of the feed up to where it has everything.
+    /// Sets the first snapshot to `base`, which need not be the latest. `base` contains everything up to the positions
+    /// `first`.
     pub(crate) fn begin_at(&mut self, base: Snapshot, first: Positions) {
         self.view.begin(base, first);
     }
 
-    /// What was read of an aggregate with the block's own events counts as read before them.
+    /// Lowers the recorded read versions of an aggregate to `version`. A read that included the transaction's own
+    /// events counts as a read of the base version.
     fn clamp(&self, id: &AggregateId, version: Version) {
         if let Some(reads) = self.reads.get() {
             reads.clamp(id, version);
         }
     }
 
-    /// What its next statement sees.
+    /// Returns the snapshot for the next statement: the base plus the transaction's own events.
     pub(crate) fn snapshot(&mut self, now: i64) -> Result<Snapshot> {
         let (written, charge) = (self.draft.bytes(), &mut self.charge);
         self.view.snapshot(&self.draft, now, &mut |bytes| charge.set(written + bytes))
     }
 
-    /// Whether its next statement's view is much work.
+    /// Returns whether too many events are missing from the view to apply them on the connection's task.
     pub(crate) fn is_far_behind(&self) -> bool {
         self.view.behind(&self.draft) > EVENTS_FOLDED_HERE
     }
 
-    /// Decides the commands of a statement, all or none, and keeps what they emit.
+    /// Decides the commands of a statement atomically and buffers their events.
     pub(crate) fn decide(&mut self, requests: &[Request<Schedule>]) -> Result<Decided, Undecided> {
         let base = self.view.base().cloned();
         let base = base.ok_or_else(|| SqlError::internal("a block decides on what it has seen"))?;
@@ -289,7 +292,8 @@ impl Block {
         Ok(())
     }
 
-    /// A refusal says what an aggregate is, and the statement may go on without it.
+    /// Records a refusal as a read of the aggregate, because it reveals the aggregate's state and the statement may
+    /// continue.
     fn note_refused(&self, id: &AggregateId, base: &Snapshot) -> Result<()> {
         if let Some(reads) = self.reads().filter(|_| !matches!(id, AggregateId::Flight(_))) {
             reads.note([(*id, base.version(id)?, Part::Itself)]);
@@ -308,13 +312,14 @@ impl Block {
         Ok(())
     }
 
-    /// Forgets a savepoint and those after it; whether it was there.
+    /// Removes a savepoint and all later ones. Returns whether it existed.
     pub(crate) fn release(&mut self, name: &str) -> bool {
         let found = self.savepoints.iter().rposition(|it| it.name == name);
         found.map(|at| self.savepoints.truncate(at)).is_some()
     }
 
-    /// Forgets what was written since a savepoint; what the session was before it, if it was there.
+    /// Discards the events since a savepoint. Returns the session state to restore, or `None` if the savepoint does not
+    /// exist.
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<Before> {
         let at = self.savepoints.iter().rposition(|it| it.name == name)?;
         self.savepoints.truncate(at + 1);
@@ -331,11 +336,11 @@ impl Block {
             self.clamp(&id, base);
         }
         self.view.forget_events();
-        // It has become less.
+        // Reducing the charge cannot fail.
         let _ = self.charge.set(self.draft.bytes());
     }
 
-    /// What is to be stored; none if it has written nothing.
+    /// Prepares the transaction for commit. Returns `None` if it has no events.
     pub(crate) fn finish(self) -> Option<Finished> {
         if self.draft.events().is_empty() {
             return None;
