@@ -1,4 +1,4 @@
-//! Puts a flight leg record and the segment data behind it together.
+//! Combines a flight leg record with the segment data records that follow it.
 
 use std::sync::Arc;
 
@@ -13,17 +13,17 @@ use super::operator;
 use super::record::Record;
 use super::segment::{self, Segment};
 
-/// The attributes that are remembered, so that records with equal ones share them.
+/// The most distinct attribute sets that are interned, so that equal records share one allocation.
 const SHARED_MAX: usize = 1 << 16;
 
-/// The most bytes of attributes that a leg may have: hundreds of segment data records.
+/// The size limit of one leg's attributes, enough for hundreds of segment data records.
 const ATTRIBUTES_BYTES_MAX: usize = 32 << 10;
 
-/// The leg record that may get segment data.
+/// Holds the current leg record until all its segment data has been read.
 #[derive(Debug, Default)]
 pub(super) struct Assembly {
     open: Option<Open>,
-    /// Its attributes so far.
+    /// The encoded attributes of the current record.
     stored: Vec<u8>,
     shared: FxHashSet<Arc<[u8]>>,
 }
@@ -37,7 +37,7 @@ struct Open {
 }
 
 impl Assembly {
-    /// Starts with a leg record, of this number in the file.
+    /// Starts a new leg record. `number` is its record number in the file.
     pub(super) fn begin(&mut self, number: u64, record: Record<'_>, meaning: Meaning) {
         attributes::begin(record, meaning.spelling, &mut self.stored);
         let operator = operator::of_leg(record.byte(149), record.array(129));
@@ -45,7 +45,7 @@ impl Assembly {
             Some(Open { number, expansion: meaning.expansion, has_segments: false, operator });
     }
 
-    /// Adds segment data to it.
+    /// Adds a segment data record to the current leg record.
     pub(super) fn add(&mut self, record: Record<'_>) -> Result<(), Fault> {
         let Some(open) = &mut self.open else { return Ok(()) };
         let leg = &open.expansion.leg;
@@ -63,7 +63,7 @@ impl Assembly {
         Ok(())
     }
 
-    /// The leg record with all that came, if there is one.
+    /// Returns the completed leg record, if one was started.
     pub(super) fn finish(&mut self) -> Option<SsimRecord> {
         let Open { number, mut expansion, operator, .. } = self.open.take()?;
         let shared = self.shared.get(self.stored.as_slice()).cloned();

@@ -1,19 +1,19 @@
-//! What a flight leg record says beside what a leg holds, as it was said: terminals, classes, seats, meals, joint
-//! operation, owner and crew, onward flight, restrictions, disclosure, and the segment data behind it.
+//! The fields of a flight leg record that a leg has no column for, kept verbatim for export: terminals, classes, seats,
+//! meals, joint operation, owner and crew, onward flight, restrictions, disclosure and segment data.
 //!
-//! Stored, these are:
+//! The stored encoding is:
 //!
 //! ```text
 //! 1 byte    version
-//! 1         marks: which passenger times follow or are blank, and how midnight and no aircraft type are spelled
+//! 1         flags: passenger times that differ or are blank; spelling of midnight and of a missing aircraft type
 //! 0 or 2    passenger departure minus aircraft departure, in minutes; big endian
 //! 0 or 2    passenger arrival minus aircraft arrival, likewise
-//! runs      where blanks end: position in the record, number of bytes, bytes
+//! runs      each run of non-blank bytes: position in the record, length, bytes
 //! 1         0, if segment data follows
 //! segments  each: 2 bytes of length, text (see `segment`)
 //! ```
 //!
-//! Times are differences, so that they move with the aircraft when a leg is re-timed.
+//! Passenger times are relative, so that they follow the aircraft times when a leg is retimed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,51 +24,51 @@ use super::record::{EQUIPMENT_VARIES, Line, Record};
 use super::segment::Segment;
 use super::value;
 
-/// The version of the stored form.
+/// The version of the stored encoding.
 const VERSION: u8 = 1;
 
-/// What is kept as bytes: from terminal to seats, without what a leg holds and the itinerary variation's hundreds.
+/// The byte ranges of the record that are stored verbatim. They exclude the leg's own columns and the overflow digit of
+/// the itinerary variation.
 const KEPT: [(usize, usize); 4] = [(53, 54), (71, 72), (76, 127), (129, 192)];
 
-/// As many blanks between two characters do not end a run: a new one would cost as much.
+/// A run continues across this many blanks, because the header of a new run would be as long.
 const BLANKS_IN_A_RUN: usize = 2;
 
-/// The passenger times differ from the aircraft's.
+/// Flags a passenger time that differs from the aircraft time.
 const DEPARTURE_DIFFERS: u8 = 1;
 const ARRIVAL_DIFFERS: u8 = 1 << 1;
-/// They are blank.
+/// Flags a blank passenger time.
 const DEPARTURE_BLANK: u8 = 1 << 2;
 const ARRIVAL_BLANK: u8 = 1 << 3;
-/// An arrival at midnight is `0000` of the day that starts, and not `2400`.
+/// Flags an aircraft arrival at midnight that is written as `0000` of the next day instead of `2400`.
 const MIDNIGHT_STARTS: u8 = 1 << 4;
-/// The same for passengers.
+/// Like [`MIDNIGHT_STARTS`], for the passenger arrival.
 const PASSENGER_MIDNIGHT_STARTS: u8 = 1 << 5;
-/// A leg without an aircraft type has blanks there, and not `EQV`.
+/// Flags a missing aircraft type that is written as blanks instead of `EQV`.
 const TYPE_BLANK: u8 = 1 << 6;
 const MARKS: u8 = (1 << 7) - 1;
 
-/// What a flight leg record says beside what a [`Leg`](rotabase_engine::schedule::Leg) holds, in the form in which it
-/// is stored.
+/// The encoded fields of a flight leg record that a [`Leg`](rotabase_engine::schedule::Leg) has no column for.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SsimAttributes(Arc<[u8]>);
 
-/// These bytes are not what [`SsimAttributes::stored`] gives.
+/// The error for bytes that [`SsimAttributes::stored`] cannot have produced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("these are no SSIM attributes of version {VERSION}")]
 pub struct NoSsimAttributes;
 
 impl SsimAttributes {
-    /// The stored form.
+    /// Returns the stored encoding.
     pub fn stored(&self) -> &[u8] {
         &self.0
     }
 
-    /// The attributes of a stored form.
+    /// Validates and wraps a stored encoding.
     pub fn from_stored(stored: &[u8]) -> Result<Self, NoSsimAttributes> {
         StoredParts::read(stored).map(|_| Self(stored.into())).ok_or(NoSsimAttributes)
     }
 
-    /// Of what a reader has put together.
+    /// Wraps an encoding that the reader has just built.
     pub(super) fn new(stored: Arc<[u8]>) -> Self {
         debug_assert!(StoredParts::read(&stored).is_some(), "{stored:?}");
         Self(stored)
@@ -78,12 +78,12 @@ impl SsimAttributes {
         StoredParts::read(&self.0).expect("checked when they were made")
     }
 
-    /// Whether an arrival at midnight is written as the start of a day.
+    /// Whether an arrival at midnight is written as `0000` instead of `2400`.
     pub(super) fn midnight_starts(&self) -> bool {
         self.0[1] & MIDNIGHT_STARTS != 0
     }
 
-    /// Puts them into a leg record, whose aircraft departs and arrives at these minutes of the day.
+    /// Writes the attributes into a leg record. `departure` and `arrival` are the aircraft times in minutes of the day.
     pub(super) fn put(&self, line: &mut Line, departure: i32, arrival: i32) {
         let parts = self.parts();
         if parts.marks & TYPE_BLANK != 0 && line.bytes(73, 75) == EQUIPMENT_VARIES.as_bytes() {
@@ -105,7 +105,7 @@ impl SsimAttributes {
         }
     }
 
-    /// The flight that the record proposes for the airplane next, if it says one.
+    /// Returns the onward flight: the next flight of the same airplane, if the record names one.
     pub fn onward_flight(&self) -> Option<OnwardFlight> {
         const FIRST: usize = 138;
         let mut field = [b' '; 9];
@@ -125,7 +125,7 @@ impl SsimAttributes {
         Some(OnwardFlight { flight: FlightId { carrier, number, suffix }, layover })
     }
 
-    /// The segment data behind the record.
+    /// Returns the segment data of the record.
     pub(super) fn segments(&self) -> impl Iterator<Item = Segment<'_>> {
         self.parts()
             .segments()
@@ -145,10 +145,10 @@ impl fmt::Debug for SsimAttributes {
     }
 }
 
-/// What a leg record says of its times and its aircraft type that its leg does not.
+/// The details of a record's times and aircraft type that its leg does not preserve.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Spelling {
-    /// Passenger time minus aircraft time; none if it is blank.
+    /// Passenger time minus aircraft time, in minutes. `None` if the passenger time is blank.
     pub(super) departure: Option<i32>,
     pub(super) arrival: Option<i32>,
     /// Whether an arrival at midnight is `0000`.
@@ -157,7 +157,7 @@ pub(super) struct Spelling {
     pub(super) type_blank: bool,
 }
 
-/// Starts the attributes of a leg record in `stored`; its segment data may follow.
+/// Replaces `stored` with the encoded attributes of a leg record. [`add_segment`] can append to them.
 pub(super) fn begin(record: Record<'_>, spelling: Spelling, stored: &mut Vec<u8>) {
     stored.clear();
     stored.extend([VERSION, 0]);
@@ -166,7 +166,7 @@ pub(super) fn begin(record: Record<'_>, spelling: Spelling, stored: &mut Vec<u8>
         (spelling.departure, DEPARTURE_DIFFERS, DEPARTURE_BLANK),
         (spelling.arrival, ARRIVAL_DIFFERS, ARRIVAL_BLANK),
     ] {
-        // Half a day more or less is the shorter way around midnight.
+        // Normalise the difference to at most half a day, since the two times may lie on either side of midnight.
         match difference.map(|minutes| (minutes + 719).rem_euclid(1440) - 719) {
             None => marks |= blank,
             Some(0) => {}
@@ -186,7 +186,7 @@ pub(super) fn begin(record: Record<'_>, spelling: Spelling, stored: &mut Vec<u8>
     }
 }
 
-/// Appends what is not blank in `bytes`, which start at this position of the record.
+/// Appends the non-blank runs of `bytes`, which start at position `first` of the record.
 fn put_runs(bytes: &[u8], first: usize, stored: &mut Vec<u8>) {
     let mut at = 0;
     while let Some(blanks) = leading_blanks(&bytes[at..]) {
@@ -206,8 +206,8 @@ fn put_runs(bytes: &[u8], first: usize, stored: &mut Vec<u8>) {
     }
 }
 
-/// How many blanks there are before something else; none if there is nothing else. Records are mostly blank, so it looks
-/// at eight bytes at a time.
+/// Counts leading blanks, or returns `None` if all bytes are blank. It compares eight bytes at a time, because records
+/// are mostly blank.
 fn leading_blanks(bytes: &[u8]) -> Option<usize> {
     let (words, rest) = bytes.as_chunks::<8>();
     let blank = words.iter().take_while(|word| **word == [b' '; 8]).count() * 8;
@@ -215,7 +215,7 @@ fn leading_blanks(bytes: &[u8]) -> Option<usize> {
     rest.iter().position(|byte| *byte != b' ').map(|more| blank + more)
 }
 
-/// Appends segment data to attributes that were begun; it is the first for this leg record or not.
+/// Appends one segment's text to encoded attributes. `first` is true for a leg record's first segment.
 pub(super) fn add_segment(text: &str, first: bool, stored: &mut Vec<u8>) {
     if first {
         stored.push(0);
@@ -225,7 +225,7 @@ pub(super) fn add_segment(text: &str, first: bool, stored: &mut Vec<u8>) {
     stored.extend_from_slice(text.as_bytes());
 }
 
-/// The stored form, taken apart.
+/// A parsed view of the stored encoding.
 #[derive(Clone, Copy, Debug)]
 struct StoredParts<'a> {
     marks: u8,
@@ -236,7 +236,7 @@ struct StoredParts<'a> {
 }
 
 impl<'a> StoredParts<'a> {
-    /// None if it is no stored form.
+    /// Returns `None` if the encoding is invalid.
     fn read(stored: &'a [u8]) -> Option<Self> {
         let [VERSION, marks, rest @ ..] = stored else { return None };
         let mut rest = rest;
@@ -290,10 +290,10 @@ impl<'a> StoredParts<'a> {
     }
 }
 
-/// A run of a leg record: its position and its bytes.
+/// A run of non-blank bytes, with its position in the leg record.
 type Run<'a> = (usize, &'a [u8]);
 
-/// The first run and what follows it.
+/// Splits off the first run, and returns it with the remaining bytes.
 fn run(stored: &[u8]) -> Option<(Run<'_>, &[u8])> {
     let [position @ 1..=u8::MAX, length, rest @ ..] = stored else { return None };
     let (first, length) = (usize::from(*position), usize::from(*length));

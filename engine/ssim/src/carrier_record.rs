@@ -1,4 +1,4 @@
-//! The carrier record (type 2): whose schedule follows, in which time mode, and for which period.
+//! Parses the carrier record (type 2), which gives the airline, time mode and validity of the legs that follow.
 
 use rotabase_engine::schedule::{Carrier, DayOfOrigin};
 
@@ -9,20 +9,20 @@ use super::leg_record::Block;
 use super::record::Record;
 use super::value::{self, Limit, TimeMode};
 
-/// A carrier record: a file is the whole schedule of this carrier for this period.
+/// A carrier record. It declares that the file holds the carrier's complete schedule for a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SsimCarrier {
-    /// The carrier.
+    /// The airline whose schedule the block contains.
     pub carrier: Carrier,
-    /// The first and the last date on which first legs of its flights depart. None if the record does not say them
-    /// readably, or has no end and there is no horizon.
+    /// The first and last departure date of the flights' first legs. `None` if the dates are unreadable, or if the
+    /// period is open-ended and no horizon is set.
     pub period: Option<(DayOfOrigin, DayOfOrigin)>,
-    /// Whether these are dates of UTC, and not local ones.
+    /// Whether the period's dates are in UTC instead of local time.
     pub utc: bool,
 }
 
 impl SsimCarrier {
-    /// What the record of a block says, if it names a carrier.
+    /// Describes a carrier block, or returns `None` if its carrier is unknown.
     pub(super) fn of(block: &Block, horizon: Option<DayOfOrigin>) -> Option<Self> {
         let (_, carrier) = block.airline?;
         let period = block.validity.and_then(|(from, to)| {
@@ -36,7 +36,7 @@ impl SsimCarrier {
     }
 }
 
-/// Reads a carrier record into its block, as far as it can be read.
+/// Parses a carrier record into `block`. The fields before an error are kept.
 pub(super) fn read(
     record: Record<'_>,
     block: &mut Block,
@@ -75,7 +75,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// The validity; none if it cannot be read, so that no leg is checked against it.
+/// Parses the schedule validity. An unreadable one yields `None`, which disables the validity check of legs.
 fn read_validity(
     record: Record<'_>,
     findings: &mut Findings,

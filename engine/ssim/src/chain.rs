@@ -1,10 +1,9 @@
-//! The legs of one flight that depart on one day of origin, as leg records can say them.
+//! Arranges the legs of one flight and day of origin into sequences that SSIM can represent, for the writer.
 //!
-//! In a file the legs of a flight and itinerary variation are numbered 01, 02, 03: each departs where the one
-//! before arrives, not earlier, and the first departs on the day of origin. Legs from SSIM are like that, until
-//! planners change them. What does not fit any more keeps all but its leg sequence or its itinerary variation: it
-//! becomes a first leg, or follows another leg of its flight. A first leg that departs on another date than its day of
-//! origin says so in its date variation.
+//! SSIM numbers the legs of an itinerary variation 01, 02, 03. The first departs on the day of origin, and each later
+//! one departs from the previous leg's destination after its arrival. Planners' edits can break these rules. Such a leg
+//! gets another leg sequence or itinerary variation: it becomes a first leg, or follows another leg of its flight. A
+//! first leg that does not depart on its day of origin gets a date variation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,16 +15,16 @@ use super::attributes::SsimAttributes;
 use super::value;
 use super::writer::{SsimExportError, SsimLeftOut};
 
-/// The highest itinerary variation and leg sequence that a record can say.
+/// The highest itinerary variation that fits into a record.
 const VARIATION_MAX: u32 = 999;
 const SEQUENCE_MAX: u8 = 99;
 
-/// A leg relative to its day of origin: what legs of one record have in common.
+/// A leg with times relative to its day of origin. Legs with equal shapes can share a record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Shape {
     pub(super) departure_airport: AirportCode,
     pub(super) arrival_airport: AirportCode,
-    /// Minutes in UTC from the midnight at which the day of origin starts.
+    /// Minutes from midnight UTC of the day of origin.
     departure_minutes: i64,
     arrival_minutes: i64,
     pub(super) departure_offset: i32,
@@ -36,25 +35,25 @@ pub(super) struct Shape {
     pub(super) attributes: Option<SsimAttributes>,
 }
 
-/// A date variation and a time of the day as a record says them.
+/// A departure or arrival as written in a record: a date variation and a time of day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Moment {
     pub(super) days: i32,
     pub(super) minutes: i32,
 }
 
-/// The legs 01, 02, 03 of a flight and itinerary variation.
+/// The consecutive legs of one itinerary variation of a flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Chain {
     pub(super) variation: u32,
     pub(super) legs: Vec<Shape>,
 }
 
-/// A leg with what its record said beside it.
+/// A leg to export, with the attributes of the record that it was imported from.
 pub(super) type Written = (Leg, Option<SsimAttributes>);
 
-/// The chains of a flight, and the days of origin on which each is flown, ascending. Legs that no record can say are
-/// left out.
+/// Returns the chains of a flight, each with its days of origin in ascending order. Legs that SSIM cannot represent are
+/// added to `left_out`.
 pub(super) fn chains(
     mut legs: Vec<Written>,
     left_out: &mut SsimLeftOut,
@@ -88,17 +87,18 @@ pub(super) fn chains(
     chains
 }
 
-/// The chains of one day of origin.
+/// Builds the chains of one day of origin.
 #[derive(Default)]
 struct Day {
     chains: Vec<Chain>,
     loose: Vec<(Leg, Shape)>,
-    /// What the ids of the placed legs are derived from, beside flight and day.
+    /// The departure airport, leg sequence and itinerary variation of each placed leg. They must be unique, because an
+    /// import derives leg ids from them.
     taken: BTreeSet<(AirportCode, usize, u32)>,
 }
 
 impl Day {
-    /// Places a leg where its leg sequence and itinerary variation say; false if it does not fit there.
+    /// Places a leg under its own leg sequence and itinerary variation. Returns `false` if it does not fit there.
     fn place_as_it_is(&mut self, leg: &Leg, shape: &Shape) -> bool {
         let sequence =
             u8::try_from(leg.leg_sequence).ok().filter(|it| (1..=SEQUENCE_MAX).contains(it));
@@ -113,7 +113,7 @@ impl Day {
         })
     }
 
-    /// Places what did not fit, and gives all chains.
+    /// Renumbers and places the remaining legs, and returns all chains.
     fn finish(mut self, left_out: &mut SsimLeftOut) -> Vec<Chain> {
         for (leg, shape) in std::mem::take(&mut self.loose) {
             let starts = leg.leg_sequence == 1 && shape.departs_on_its_day();
@@ -133,7 +133,7 @@ impl Day {
         variations.any(|variation| self.start(shape, variation))
     }
 
-    /// Starts a chain, if its variation is free.
+    /// Starts a chain with a first leg. Returns `false` if the itinerary variation is taken.
     fn start(&mut self, shape: &Shape, variation: u32) -> bool {
         if !self.taken.insert((shape.departure_airport, 1, variation)) {
             return false;
@@ -142,7 +142,7 @@ impl Day {
         true
     }
 
-    /// Lets a leg follow the last one of a chain, if it can.
+    /// Appends a leg to the chain at index `at`. Returns `false` if it cannot follow the chain's last leg.
     fn append(&mut self, at: usize, shape: &Shape) -> bool {
         let chain = &mut self.chains[at];
         let last = chain.legs.last().expect("a chain has a leg");
@@ -160,18 +160,19 @@ impl Day {
     }
 }
 
-/// The itinerary variation of a leg, if a record can say it.
+/// Returns a leg's itinerary variation, if it fits into a record.
 fn variation(leg: &Leg) -> Option<u32> {
     let variation = u32::try_from(leg.itinerary_variation).ok();
     variation.filter(|it| (1..=VARIATION_MAX).contains(it))
 }
 
 impl Shape {
-    /// Departure and arrival as a record in local time says them; none if it cannot.
+    /// Returns the departure and arrival in local time, or `None` if a date variation is out of range.
     pub(super) fn moments(&self) -> Option<(Moment, Moment)> {
         let departure = moment(self.departure_minutes + i64::from(self.departure_offset))?;
         let mut arrival = moment(self.arrival_minutes + i64::from(self.arrival_offset))?;
-        // Midnight is the end of a day, unless its record said otherwise or that day cannot be said.
+        // Write midnight as `2400` of the previous day, unless the imported record used `0000` or that day is out of
+        // range.
         let midnight_starts = self.attributes.as_ref().is_some_and(SsimAttributes::midnight_starts);
         if arrival.minutes == 0 && arrival.days > -1 && !midnight_starts {
             arrival = Moment { days: arrival.days - 1, minutes: 1440 };
@@ -191,7 +192,7 @@ fn moment(minutes: i64) -> Option<Moment> {
     Some(Moment { days, minutes: i32::try_from(minutes.rem_euclid(DAY_MINUTES)).ok()? })
 }
 
-/// A leg relative to its day of origin, or why no record can say it.
+/// Converts a leg to its shape, or returns the reason why SSIM cannot represent it.
 fn shape(leg: &Leg, attributes: Option<&SsimAttributes>) -> Result<Shape, &'static str> {
     let (Some(departure), Some(arrival)) =
         (leg.block.departure().whole_minutes(), leg.block.arrival().whole_minutes())
@@ -214,7 +215,7 @@ fn shape(leg: &Leg, attributes: Option<&SsimAttributes>) -> Result<Shape, &'stat
         return Err("its aircraft type does not have three characters");
     }
     let day = leg.designator.day_of_origin.0;
-    // A leg departs within a week or so of its day of origin.
+    // The record's dates lie up to about a week from the day of origin, and must all be writable.
     if [day.saturating_sub(2), day.saturating_add(9)].map(value::date_text).contains(&None) {
         return Err("its day of origin is not between 1970 and 2069");
     }

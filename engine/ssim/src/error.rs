@@ -1,24 +1,24 @@
-//! What is wrong with a file, and where.
+//! The reader's errors and warnings, each with its position in the file.
 
 use std::fmt;
 
 use super::record::Record;
 
-/// The most bad records that are remembered.
+/// The most bad records that are reported individually.
 pub const ERRORS_MAX: usize = 20;
 
-/// A fault of one record.
+/// An error in one record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct SsimError {
-    /// The number of the record in the file, from 1; zero records and blank lines count.
+    /// The 1-based record number. Zero records and blank lines are counted.
     pub record: u64,
-    /// The first byte of what is wrong, from 1.
+    /// The 1-based byte position of the error within the record.
     pub byte: usize,
-    /// What kind of fault, such as `E310`.
+    /// The error code, such as `E310`.
     pub code: &'static str,
-    /// The fault in words.
+    /// The error message.
     pub text: String,
-    /// What the field holds, if it is a field that is wrong.
+    /// The contents of the invalid field, if the error concerns a field.
     pub field: Option<String>,
 }
 
@@ -30,17 +30,17 @@ impl fmt::Display for SsimError {
     }
 }
 
-/// A file was refused: its first bad records.
+/// The error for a rejected file. It lists the first bad records.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .errors[0])]
 pub struct SsimRefused {
-    /// The first faults, at most [`ERRORS_MAX`], one for each bad record; never empty.
+    /// One error for each of the first [`ERRORS_MAX`] bad records. Never empty.
     pub errors: Vec<SsimError>,
-    /// How many faults there are in all.
+    /// The total number of bad records.
     pub count: u64,
 }
 
-/// A fault whose record is not said yet.
+/// An error without its record number, which `Findings` adds.
 #[derive(Debug)]
 pub(super) struct Fault {
     pub(super) byte: usize,
@@ -50,12 +50,12 @@ pub(super) struct Fault {
 }
 
 impl Fault {
-    /// A fault that is not about the content of a field.
+    /// Creates an error that does not quote a field.
     pub(super) fn new(byte: usize, code: &'static str, text: impl Into<String>) -> Self {
         Self { byte, code, text: text.into(), field: None }
     }
 
-    /// A fault of the field in bytes `first` to `last` of `record`.
+    /// Creates an error that quotes the field in bytes `first` to `last` of `record`.
     pub(super) fn field(
         record: Record<'_>,
         first: usize,
@@ -67,18 +67,18 @@ impl Fault {
     }
 }
 
-/// A kind of deviation that left one meaning, so that the file was read nevertheless.
+/// One kind of deviation from the standard that the reader tolerated, because it is unambiguous.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SsimWarning {
-    /// The code under which a strict reader refuses it.
+    /// The error code that a strict reader would report.
     pub code: &'static str,
-    /// What deviates, and how it was read.
+    /// A description of the deviation and its interpretation.
     pub text: &'static str,
-    /// How many records have it.
+    /// The number of affected records.
     pub count: u64,
-    /// The number of the first one.
+    /// The record number of the first occurrence.
     pub record: u64,
-    /// Where in that record, from 1.
+    /// The 1-based byte position of the first occurrence within its record.
     pub byte: usize,
 }
 

@@ -1,45 +1,45 @@
-//! A flight leg record as dated legs.
+//! Expands a flight leg record into one dated leg per day of operation.
 
 use rotabase_engine::schedule::{BlockTime, Carrier, DayOfOrigin, Leg, UtcTime};
 
 use super::attributes::SsimAttributes;
 use super::leg_id::LegIds;
 
-/// The most days that the period of one record may have.
+/// The longest period of operation of one record, in days.
 pub const PERIOD_DAYS_MAX: i32 = 3660;
 
-/// A flight leg record with its segment data: legs that differ in nothing but their date.
+/// A flight leg record with its segment data. It describes legs that differ only in their date.
 #[derive(Clone, Debug)]
 pub struct SsimRecord {
-    /// The number of the leg record in the file, from 1; zero records and blank lines count.
+    /// The 1-based record number. Zero records and blank lines are counted.
     pub number: u64,
-    /// What it says beside what a leg holds.
+    /// The fields that a leg has no column for.
     pub attributes: SsimAttributes,
-    /// The carrier that operates its legs, if it names another than their own; they say it as well.
+    /// The operating carrier, if it differs from the legs' own carrier. The legs carry the same value.
     pub operating_carrier: Option<Carrier>,
     pub(super) expansion: Expansion,
 }
 
 impl SsimRecord {
-    /// What its legs have in common. Id, day of origin and block time are not.
+    /// Returns the values that all legs of the record share. Its id, day of origin and block time are placeholders.
     pub fn template(&self) -> &Leg {
         &self.expansion.leg
     }
 
-    /// The dated legs, in order. Their ids say what the record says, so two records for one leg give one id twice.
+    /// Returns the dated legs in date order. Ids are derived from the record, so duplicate records yield duplicate ids.
     pub fn legs(&self) -> impl Iterator<Item = Leg> {
         self.expansion.legs()
     }
 }
 
-/// The dates on which a record's leg departs, at its own departure airport.
+/// A period of operation: the dates on which a leg departs from its own departure airport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Period {
     pub(super) from: i32,
     pub(super) to: i32,
-    /// The lowest bit is Monday.
+    /// The days of operation as a bit set, with Monday as the lowest bit.
     pub(super) days: u8,
-    /// Only every second week, counted from `from`.
+    /// Whether the leg operates only every second week, counted from `from`.
     pub(super) fortnightly: bool,
 }
 
@@ -50,13 +50,13 @@ impl Period {
         self.days >> DayOfOrigin(day).weekday() & 1 == 1 && !(self.fortnightly && week % 2 == 1)
     }
 
-    /// The dates in order.
+    /// Returns the departure dates in ascending order.
     pub(super) fn dates(&self) -> impl DoubleEndedIterator<Item = i32> {
         let period = *self;
         (self.from..=self.to).filter(move |day| period.operates(*day))
     }
 
-    /// How many dates there are.
+    /// Returns the number of departure dates.
     pub(super) fn count(&self) -> u64 {
         if self.fortnightly {
             return u64::try_from(self.dates().count()).expect("at most ten years of days");
@@ -67,35 +67,35 @@ impl Period {
         of_weeks + u64::try_from(rest.count()).expect("less than a week")
     }
 
-    /// The days of the week that have a date in the period.
+    /// Returns the bit set of weekdays that occur between `from` and `to`.
     pub(super) fn occurring_days(&self) -> u8 {
         let week = self.from..=self.to.min(self.from.saturating_add(6));
         week.fold(0, |days, day| days | 1 << DayOfOrigin(day).weekday())
     }
 
-    /// A listed day of the week, from 0 for Monday, that has no date in the period.
+    /// Returns a day of operation (0 is Monday) that does not occur within the period.
     pub(super) fn day_that_never_occurs(&self) -> Option<u8> {
         let missing = self.days & !self.occurring_days();
         (0..7).find(|index| missing >> index & 1 == 1)
     }
 }
 
-/// A record that has been checked.
+/// A validated record, ready to be expanded into legs.
 #[derive(Clone, Debug)]
 pub(super) struct Expansion {
-    /// What its legs have in common.
+    /// The values that all legs of the record share.
     pub(super) leg: Leg,
     pub(super) period: Period,
-    /// The date of departure, in the file's time mode, minus the day of origin, which is local.
+    /// The departure date in the file's time mode, minus the local day of origin.
     pub(super) departure_days: i32,
-    /// The departure in UTC, in minutes from the midnight at which the date of departure starts.
+    /// The departure, in minutes from midnight UTC of the departure date.
     pub(super) departure_minutes: i64,
-    /// The arrival in UTC, likewise.
+    /// The arrival, in minutes from midnight UTC of the departure date.
     pub(super) arrival_minutes: i64,
 }
 
 impl Expansion {
-    /// The dated legs, in order.
+    /// Returns the dated legs in date order.
     pub(super) fn legs(&self) -> impl Iterator<Item = Leg> {
         let leg = &self.leg;
         let designator = leg.designator;

@@ -1,13 +1,13 @@
-//! What is found wrong while a file is read: faults refuse it; deviations leave one meaning, and refuse it only where
-//! the reader is strict.
+//! Collects the errors and warnings of a file while it is read. An error rejects the file. An unambiguous deviation is
+//! a warning, or an error in strict mode.
 
 use super::error::{ERRORS_MAX, Fault, SsimError, SsimRefused, SsimWarning};
 
-/// The faults of a file, the first one of each bad record, and its deviations, one of each kind.
+/// The first error of each bad record, and one warning per kind of deviation.
 #[derive(Debug)]
 pub(super) struct Findings {
     strict: bool,
-    /// The record that is being read.
+    /// The number of the current record.
     record: u64,
     errors: Vec<SsimError>,
     count: u64,
@@ -24,22 +24,22 @@ impl Findings {
         self.strict
     }
 
-    /// Says which record is being read.
+    /// Sets the number of the current record.
     pub(super) fn at(&mut self, record: u64) {
         self.record = record;
     }
 
-    /// The record that is being read.
+    /// Returns the number of the current record.
     pub(super) fn record(&self) -> u64 {
         self.record
     }
 
-    /// Refuses the file for a fault of the record that is being read.
+    /// Records an error in the current record, which rejects the file.
     pub(super) fn refuse(&mut self, fault: Fault) {
         self.refuse_at(self.record, fault);
     }
 
-    /// Refuses the file for a fault of a record, of which only the first one counts.
+    /// Records an error in the given record. Further errors in the same record are ignored.
     pub(super) fn refuse_at(&mut self, record: u64, fault: Fault) {
         if self.last == Some(record) {
             return;
@@ -52,8 +52,8 @@ impl Findings {
         }
     }
 
-    /// Notes a deviation of the record that is being read, whose kind `text` names, together with how it is read.
-    /// To a strict reader it is a fault.
+    /// Records a deviation in the current record as a warning, or returns it as an error in strict mode. `text`
+    /// describes the kind of deviation and its interpretation.
     pub(super) fn allow(&mut self, fault: Fault, text: &'static str) -> Result<(), Fault> {
         if self.strict {
             return Err(fault);
@@ -68,7 +68,7 @@ impl Findings {
         Ok(())
     }
 
-    /// The same for a record that has been read.
+    /// Like [`Self::allow`], for an earlier record. In strict mode it records the error itself.
     pub(super) fn allow_at(&mut self, record: u64, fault: Fault, text: &'static str) {
         let reading = std::mem::replace(&mut self.record, record);
         if let Err(fault) = self.allow(fault, text) {
@@ -81,7 +81,7 @@ impl Findings {
         self.count > 0
     }
 
-    /// The warnings, unless the file is refused.
+    /// Returns the warnings, or the errors if there are any.
     pub(super) fn into_result(self) -> Result<Vec<SsimWarning>, SsimRefused> {
         if self.count == 0 {
             return Ok(self.warnings);

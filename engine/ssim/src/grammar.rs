@@ -1,5 +1,7 @@
-//! The order of records in a file, and their serial numbers: header, then blocks of carrier, legs with their
-//! segment data, trailer. Zero records may stand anywhere and do not count.
+//! Checks the order and serial numbers of records, and passes each record to its parser.
+//!
+//! A file has a header followed by carrier blocks. A block has a carrier record, leg records with their segment data,
+//! and a trailer. Zero records are padding and may appear anywhere.
 
 use super::assembly::Assembly;
 use super::carrier_record::{self, SsimCarrier};
@@ -13,21 +15,21 @@ use super::segment;
 use super::value::{self, TimeMode};
 use super::waiting::Waiting;
 
-/// What a serial number is followed by after 999999: 000001 is the header's.
+/// The serial number that follows 999999. 000001 is reserved for the header.
 const SERIAL_AFTER_LAST: u32 = 2;
 
-/// How far a file has been read.
+/// The parser's state between records.
 #[derive(Debug)]
 pub(super) struct Grammar {
     options: SsimOptions,
-    /// Whether a record of types 1 to 5 has come, and a type 1 and a type 2.
+    /// Whether any record of types 1 to 5 has been read.
     started: bool,
     header: bool,
     carrier: bool,
-    /// The serial number of the record before; none if it is not known.
+    /// The serial number of the previous record, if it is known.
     serial: Option<u32>,
     block: Option<Block>,
-    /// The record number and the end code of the trailer before, until it is checked against what follows.
+    /// The record number and continuation code of a trailer, kept until the next record is checked against it.
     trailer: Option<(u64, u8)>,
     assembly: Assembly,
     waiting: Waiting,
@@ -36,20 +38,20 @@ pub(super) struct Grammar {
     blocks: Blocks,
 }
 
-/// The carrier blocks so far.
+/// The carrier blocks read so far.
 #[derive(Debug, Default)]
 struct Blocks {
     carriers: Vec<SsimCarrier>,
-    /// Whether some block has no beginning or no end.
+    /// Whether a block lacks its carrier record or trailer, which suggests a truncated file.
     is_cut: bool,
 }
 
-/// The time modes of the carrier records so far, for legs that stand outside their blocks.
+/// The time modes of the carrier records so far. They determine the mode of legs outside any block.
 #[derive(Debug, Default)]
 struct Modes {
     first: Option<TimeMode>,
     differ: bool,
-    /// The first leg outside a block.
+    /// The record number of the first leg outside a block.
     outside: Option<u64>,
 }
 
@@ -75,8 +77,7 @@ impl Grammar {
         self.legs
     }
 
-    /// A record came that could not be read; of its type only the first byte is known. What depends on it is not
-    /// held against the records that follow.
+    /// Accounts for an unreadable record whose first byte is `first`, so that it causes no follow-on errors.
     pub(super) fn damaged(&mut self, first: Option<u8>) {
         self.serial = None;
         self.trailer = None;
@@ -97,7 +98,7 @@ impl Grammar {
         }
     }
 
-    /// Takes the record of which `findings` knows the number.
+    /// Processes the next record. The caller has set its number in `findings`.
     pub(super) fn record(
         &mut self,
         record: Record<'_>,
@@ -126,7 +127,7 @@ impl Grammar {
         }
         let first = !std::mem::replace(&mut self.started, true);
         if record_type != b'4' {
-            self.hand_over(findings, sink);
+            self.emit_pending(findings, sink);
         }
         let result = match record_type {
             b'1' => self.header(record, findings),
@@ -143,13 +144,13 @@ impl Grammar {
         result
     }
 
-    /// Ends a file after the record of which `findings` knows the number.
+    /// Processes the end of the file. `findings` still holds the number of the last record.
     pub(super) fn finish(
         &mut self,
         findings: &mut Findings,
         sink: &mut impl FnMut(SsimRecord),
     ) -> Result<(), Fault> {
-        self.hand_over(findings, sink);
+        self.emit_pending(findings, sink);
         findings.at(findings.record() + 1);
         if !self.started && !findings.is_refused() {
             findings.at(1);
@@ -172,7 +173,7 @@ impl Grammar {
         Ok(())
     }
 
-    /// The carriers, and whether the file is complete as far as it says.
+    /// Returns the carrier records, and whether the file's structure is complete.
     pub(super) fn into_carriers(self) -> (Vec<SsimCarrier>, bool) {
         let Blocks { mut carriers, is_cut } = self.blocks;
         carriers.sort_unstable();
@@ -180,8 +181,8 @@ impl Grammar {
         (carriers, !is_cut)
     }
 
-    /// Hands over the leg record whose segment data is complete.
-    fn hand_over(&mut self, findings: &Findings, sink: &mut impl FnMut(SsimRecord)) {
+    /// Passes the pending leg record to `sink`, unless the file is already rejected.
+    fn emit_pending(&mut self, findings: &Findings, sink: &mut impl FnMut(SsimRecord)) {
         if let Some(record) = self.assembly.finish()
             && !findings.is_refused()
         {
@@ -189,14 +190,14 @@ impl Grammar {
         }
     }
 
-    /// Reads the records of the block that have waited for others.
+    /// Processes the block's deferred records.
     fn end_block(&mut self, findings: &mut Findings, sink: &mut impl FnMut(SsimRecord)) {
         let number = findings.record();
         for waiting in self.waiting.take() {
             let record = waiting.record();
             findings.at(waiting.number);
             let result = if record.byte(1) == b'3' {
-                self.hand_over(findings, sink);
+                self.emit_pending(findings, sink);
                 self.read_leg(record, findings)
             } else {
                 self.read_segment(record, findings)
@@ -205,7 +206,7 @@ impl Grammar {
                 findings.refuse(fault);
             }
         }
-        self.hand_over(findings, sink);
+        self.emit_pending(findings, sink);
         findings.at(number);
     }
 
@@ -235,7 +236,7 @@ impl Grammar {
         findings.allow(Fault::field(record, 195, 200, code, text), kind)
     }
 
-    /// Checks the serial number against the one before and returns the one before.
+    /// Checks that the serial number follows the previous one, and returns the previous one.
     fn serial(
         &mut self,
         record: Record<'_>,
@@ -366,7 +367,7 @@ impl Grammar {
         };
         let airline = block.airline;
         self.trailer = Some((findings.record(), code));
-        // Legs before any carrier record go on waiting for one.
+        // Legs that precede every carrier record stay deferred until one supplies their time mode.
         if block.mode.is_some() || findings.is_strict() {
             self.end_block(findings, sink);
             self.block = None;
@@ -400,7 +401,7 @@ const SERIALS_MISSING: &str = "record serial numbers are missing";
 const SERIALS_OFF: &str = "record serial numbers do not go on from record to record";
 
 impl Modes {
-    /// Notes the time mode of a carrier record.
+    /// Records the time mode of a carrier record.
     fn note(&mut self, mode: Option<TimeMode>, findings: &mut Findings) {
         let Some(mode) = mode else { return };
         if *self.first.get_or_insert(mode) != mode {
@@ -409,7 +410,7 @@ impl Modes {
         }
     }
 
-    /// The time mode of legs outside a block, from here on; none if no carrier record has come.
+    /// Returns the time mode for legs outside a block, or `None` before the first carrier record.
     fn outside(&mut self, findings: &mut Findings) -> Option<TimeMode> {
         self.outside.get_or_insert(findings.record());
         self.check(findings);

@@ -1,4 +1,4 @@
-//! The fields of a flight leg record (type 3), as far as each can be read by itself.
+//! Parses the fields of a flight leg record (type 3). Checks that involve other records are in `leg_record`.
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, ServiceType, Suffix};
 
@@ -7,7 +7,7 @@ use super::findings::Findings;
 use super::record::{EQUIPMENT_VARIES, Record};
 use super::value::{self, Limit};
 
-/// What identifies a leg record in its block.
+/// The fields that identify a leg record within its carrier block.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Key {
     pub(super) carrier: Carrier,
@@ -18,7 +18,7 @@ pub(super) struct Key {
 }
 
 impl Key {
-    /// Carrier, flight and itinerary variation in 53 bits.
+    /// Packs carrier, flight number, suffix and itinerary variation into 53 bits.
     pub(super) fn flight(self) -> u64 {
         let [one, two, three] = self.carrier.stored();
         let flight =
@@ -27,7 +27,7 @@ impl Key {
     }
 }
 
-/// What a leg record says for itself.
+/// The parsed fields of a leg record, other than its [`Key`].
 pub(super) struct Fields {
     pub(super) service_type: ServiceType,
     pub(super) from: Limit,
@@ -36,23 +36,23 @@ pub(super) struct Fields {
     pub(super) fortnightly: bool,
     pub(super) departure: Point,
     pub(super) arrival: Point,
-    /// None for `EQV` and, to a reader that is not strict, for blanks.
+    /// `None` for `EQV`, and for a blank field outside strict mode.
     pub(super) aircraft_type: Option<AircraftType>,
 }
 
-/// What it says of a departure or an arrival.
+/// The fields of a departure or an arrival.
 pub(super) struct Point {
     pub(super) airport: AirportCode,
-    /// The aircraft's, in minutes of the day.
+    /// The aircraft time, in minutes of the day.
     pub(super) time: i32,
-    /// The passengers'; none if it is blank.
+    /// The passenger time, in minutes of the day. `None` if it is blank.
     pub(super) passenger_time: Option<i32>,
     pub(super) offset: i32,
-    /// Days since the day of origin; none if it is blank.
+    /// The date variation, in days after the day of origin. `None` if it is blank.
     pub(super) days: Option<i32>,
 }
 
-/// An airline designator: 2 letters or digits and a blank, or 3 letters.
+/// Parses an airline designator: 2 letters or digits and a blank, or 3 letters.
 pub(super) fn carrier(bytes: [u8; 3]) -> Option<Carrier> {
     let alphanumeric = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
     match bytes {
@@ -64,7 +64,7 @@ pub(super) fn carrier(bytes: [u8; 3]) -> Option<Carrier> {
     }
 }
 
-/// Reads what identifies a record in the block of this airline.
+/// Parses the key of a leg record. `airline` is the designator of the enclosing carrier block.
 pub(super) fn key(
     record: Record<'_>,
     airline: Option<([u8; 3], Carrier)>,
@@ -121,7 +121,7 @@ fn read_carrier(
     carrier(bytes).ok_or_else(|| fault(other))
 }
 
-/// The itinerary variation, hundreds included.
+/// Parses the itinerary variation, including its overflow digit in byte 128.
 fn read_variation(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fault> {
     let hundreds = match record.byte(128) {
         b' ' => 0,
@@ -149,7 +149,7 @@ fn read_variation(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fa
     Ok(hundreds + variation)
 }
 
-/// Reads what a record says beside that.
+/// Parses all fields of a leg record except its key.
 pub(super) fn fields(record: Record<'_>, findings: &mut Findings) -> Result<Fields, Fault> {
     let fault = |first, last, code, text: &str| Err(Fault::field(record, first, last, code, text));
     let Some(service_type) = ServiceType::from_stored(record.bytes(14, 14)) else {
@@ -242,7 +242,7 @@ fn read_arrival(
     Ok(Point { airport, time, passenger_time, offset, days: None })
 }
 
-/// A passenger time may be missing, but not be something else.
+/// Tolerates a passenger time that failed to parse only if it is blank.
 fn allow_blank_time(
     record: Record<'_>,
     first: usize,
@@ -256,7 +256,7 @@ fn allow_blank_time(
     findings.allow(fault, "passenger times are blank")
 }
 
-/// Whether a flight of this service type may arrive where it departed: tests, training and the like.
+/// Whether a flight of this service type may return to its departure airport, as test and training flights do.
 fn returns(service_type: u8) -> bool {
     matches!(service_type, b'K' | b'P' | b'T' | b'D' | b'W' | b'E' | b'N' | b'I' | b'X')
 }
@@ -279,7 +279,7 @@ fn read_aircraft_type(
     findings.allow(fault, "aircraft types are blank").map(|()| None)
 }
 
-/// The onward flight proposes rotations and does not make them, so it is only kept.
+/// Validates the onward flight. The field is only a hint for building rotations, so an incomplete one is tolerated.
 fn check_onward_flight(record: Record<'_>, findings: &mut Findings) -> Result<(), Fault> {
     if record.is_blank(138, 146) {
         return Ok(());

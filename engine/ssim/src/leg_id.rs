@@ -1,38 +1,38 @@
-//! The ids of legs from SSIM: the same leg has the same id in every file (decision 18).
+//! Derives leg ids from SSIM records, so that a leg has the same id in every file (decision 18).
 //!
-//! An id is a UUID of version 8 that says which leg it is, so that no two legs share one and the legs of a flight stand
-//! side by side wherever they are stored by their ids:
+//! An id is a UUID version 8 that encodes the leg's identity. Ids therefore cannot collide, and the legs of one flight
+//! are adjacent in id order:
 //!
 //! ```text
-//! 13 bits   spread: flights stand anywhere, so that what is cut evenly has parts of about one size
-//! 16        carrier, three letters or digits of base 37
+//! 13 bits   hash of the flight, so that equal id ranges hold similar numbers of legs
+//! 16        carrier, three letters or digits in base 37
 //! 14        flight number
 //!  5        operational suffix, 0 for none
-//! 20        day of origin, from 2^19 days before 2000-01-01 on
+//! 20        day of origin, counted from 2^19 days before 2000-01-01
 //!  7        leg sequence number
 //! 10        itinerary variation
-//! 15        departure airport, three letters of base 26
+//! 15        departure airport, three letters in base 26
 //! 22        zero
 //! ```
 //!
-//! Legs were once named by a hash (version 5): [`LegIds::named`] finds those that were loaded then.
+//! Older databases contain hashed ids (UUID version 5), which [`LegIds::named`] computes.
 
 use rotabase_engine::schedule::{DayOfOrigin, FlightDesignator, FlightId, Leg, LegId};
 use uuid::{Builder, Uuid};
 
-/// The namespace of ids that are hashes. It never changes: loading a file again has to find its legs.
+/// The UUID namespace of hashed ids. It must never change, or a reload would not find existing legs.
 const NAMESPACE: Uuid = Uuid::from_u128(0x6f1d_8a52_3c5e_4b0e_9a41_7d2c_4be0_f913);
 
-/// The days of origin that an id has room for, on either side of 2000-01-01.
+/// The range of days of origin that an id can encode, before and after 2000-01-01.
 const DAYS: i32 = 1 << 19;
 
-/// The ids of the legs that differ in nothing but their day of origin.
+/// Generates the ids of legs that differ only in their day of origin.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LegIds {
     designator: FlightDesignator,
     leg_sequence: i32,
     itinerary_variation: i32,
-    // All but the day, if there is room for it.
+    // The id without the day of origin. `None` if a field is too large to encode.
     bits: Option<u128>,
 }
 
@@ -55,18 +55,18 @@ impl LegIds {
         Self { designator, leg_sequence, itinerary_variation, bits }
     }
 
-    /// The id of the leg on that day.
+    /// Returns the id of the leg with this day of origin.
     pub(super) fn on(&self, day_of_origin: DayOfOrigin) -> LegId {
         let day = u32::try_from(day_of_origin.0.saturating_add(DAYS)).ok();
         let day = day.filter(|day| *day < 1 << 20).map(u128::from);
-        // What is in no file only has to have an id of its own.
+        // Values outside the encodable range occur in no file. A hash gives such a leg a unique id.
         let Some((bits, day)) = self.bits.zip(day) else { return self.named(day_of_origin) };
-        // The bits between belong to the version and the variant.
+        // The day is split around the UUID's variant bits.
         let bits = bits | (day >> 8) << 64 | (day & 0xff) << 54;
         LegId(Builder::from_custom_bytes(bits.to_be_bytes()).into_uuid())
     }
 
-    /// The id that the leg on that day had while ids were hashes: of `LH400D FRA 2026-03-29 1 2`.
+    /// Returns the hashed id of the leg with this day of origin. The hash input looks like `LH400D FRA 2026-03-29 1 2`.
     pub(super) fn named(&self, day_of_origin: DayOfOrigin) -> LegId {
         let Self { designator, leg_sequence, itinerary_variation, .. } = self;
         let FlightId { carrier, number, suffix } = designator.flight;
@@ -78,18 +78,18 @@ impl LegIds {
     }
 }
 
-/// The first and the last id that legs of a flight can have if they come from a file.
+/// Returns the inclusive range of the ids of a flight's imported legs.
 pub fn leg_id_bounds(flight: &FlightId) -> (LegId, LegId) {
     let first = flight_bits(flight) << 80;
     (LegId(Uuid::from_u128(first)), LegId(Uuid::from_u128(first | ((1 << 80) - 1))))
 }
 
-/// Whether an id is one that legs of this flight have if they come from a file.
+/// Whether an id is a structured id of this flight.
 pub(super) fn is_of(LegId(id): LegId, flight: &FlightId) -> bool {
     id.get_version_num() == 8 && id.as_u128() >> 80 == flight_bits(flight)
 }
 
-/// The first 48 bits of the ids of a flight's legs.
+/// Returns the first 48 bits of the ids of a flight's legs.
 fn flight_bits(flight: &FlightId) -> u128 {
     let carrier = flight.carrier.stored().iter().fold(0, |all, letter| {
         all * 37
@@ -106,13 +106,13 @@ fn flight_bits(flight: &FlightId) -> u128 {
     u128::from(spread << 35 | flight)
 }
 
-/// The id of a leg that came from SSIM, which says what its flight, departure airport, day of origin, leg sequence and
-/// itinerary variation are.
+/// Returns the id of an imported leg. It encodes the flight, departure airport, day of origin, leg sequence and
+/// itinerary variation.
 pub fn leg_id(designator: &FlightDesignator, leg_sequence: i32, itinerary_variation: i32) -> LegId {
     LegIds::new(*designator, leg_sequence, itinerary_variation).on(designator.day_of_origin)
 }
 
-/// The id of the same leg if it was loaded while ids were hashes of all that (decision 18).
+/// Returns the hashed id that older versions gave to the same leg (decision 18).
 pub fn named_leg_id(
     designator: &FlightDesignator,
     leg_sequence: i32,
@@ -121,7 +121,7 @@ pub fn named_leg_id(
     LegIds::new(*designator, leg_sequence, itinerary_variation).named(designator.day_of_origin)
 }
 
-/// Whether a leg has the id of one that came from a file.
+/// Whether a leg's id is a structured or hashed id that an SSIM import gives to its flight.
 pub fn is_from_ssim(leg: &Leg) -> bool {
     is_of(leg.id, &leg.designator.flight)
         || named_leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation) == leg.id
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_tells_legs_apart_tells_their_ids_apart() {
+    fn different_legs_get_different_ids() {
         let mut ids = BTreeSet::new();
         let mut count = 0;
         for text in ["LH1 FRA", "LH1A FRA", "LH9999Z FRA", "LH1 MUC", "0B1 FRA", "ZZ32 ZZZ"] {
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn the_legs_of_a_flight_stand_in_order_of_their_days() {
+    fn ids_of_a_flight_sort_by_day_of_origin() {
         let of_record = LegIds::new(designator("LH400 FRA"), 1, 1);
         let ids: Vec<LegId> = (9000..10_000).map(|day| of_record.on(DayOfOrigin(day))).collect();
         assert!(ids.is_sorted());
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_says_what_it_is_on_other_days() {
+    fn an_id_can_be_shifted_to_another_day() {
         let of_record = LegIds::new(designator("LH400D FRA"), 2, 77);
         let on = |day| of_record.on(DayOfOrigin(day));
         for day in [0, 255, 256, 9584, -40_000] {

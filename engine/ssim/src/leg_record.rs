@@ -1,4 +1,4 @@
-//! The flight leg record (type 3): what it means, and how it agrees with its carrier and with the legs before it.
+//! Interprets a flight leg record (type 3), and checks it against its carrier record and its flight's earlier legs.
 
 use rotabase_engine::schedule::{
     BlockTime, Carrier, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, LegId, UtcTime,
@@ -15,66 +15,66 @@ use super::reader::SsimOptions;
 use super::record::Record;
 use super::value::{self, Limit, TimeMode};
 
-/// Minutes of a day.
+/// Minutes per day.
 const DAY: i32 = 1440;
 
-/// What is known of a carrier block. What its carrier record did not say readably is none, and not checked.
+/// The state of a carrier block. An unreadable field of the carrier record is `None`, which disables its checks.
 #[derive(Debug, Default)]
 pub(super) struct Block {
     pub(super) airline: Option<([u8; 3], Carrier)>,
     pub(super) mode: Option<TimeMode>,
     pub(super) validity: Option<(i32, Limit)>,
-    /// How far each flight and itinerary variation has come.
+    /// The legs read so far for each flight and itinerary variation, by [`Key::flight`].
     flights: FxHashMap<u64, Progress>,
     pub(super) last_leg: LastLeg,
-    /// Whether no carrier record stands before it.
+    /// Whether the legs are not preceded by a carrier record.
     pub(super) is_outside: bool,
-    /// Whether some leg record of it could not be read.
+    /// Whether the block has an unreadable leg record.
     pub(super) has_unread: bool,
 }
 
 impl Block {
-    /// Legs without a carrier record, in this time mode if it is known.
+    /// Creates an implicit block for legs without a carrier record.
     pub(super) fn outside(mode: Option<TimeMode>) -> Self {
         Self { mode, is_outside: true, ..Self::default() }
     }
 }
 
-/// The leg record before a segment data record.
+/// The most recent leg record, to which segment data records belong.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) enum LastLeg {
-    /// There is none in the block.
+    /// The block has no leg record yet.
     #[default]
     None,
-    /// It could not be read.
+    /// The record was unreadable.
     Unknown,
-    /// It waits for others.
+    /// The record is deferred until the end of the block.
     Waiting,
-    /// Its bytes 2 to 14 and 128.
+    /// The record's key: bytes 2 to 14 and byte 128.
     Known([u8; 14]),
 }
 
-/// What has come of a flight and itinerary variation, and what its next leg is checked against.
+/// The legs read so far of one flight and itinerary variation. The next leg is checked against them.
 #[derive(Clone, Copy, Debug)]
 struct Progress {
-    /// The last leg.
+    /// The sequence number of the latest leg.
     sequence: u8,
-    /// Whether it was read; if not, its successor is not checked against it.
+    /// Whether the latest leg was valid. If it was not, the next leg is not checked against it.
     known: bool,
     arrival_airport: [u8; 3],
-    /// Its arrival in UTC, in minutes from the midnight at which the day of origin starts.
+    /// The latest leg's arrival, in minutes from midnight UTC of the day of origin.
     arrival_minutes: i32,
-    /// The legs that have come, by bits.
+    /// The bit set of the sequence numbers read so far.
     seen: u128,
     first: First,
 }
 
-/// What later legs need to know of the first leg.
+/// The values of a flight's first leg that its later legs depend on.
 #[derive(Clone, Copy, Debug)]
 struct First {
     from: Limit,
     days: u8,
-    /// Its local date of departure minus its date of departure in the file's time mode.
+    /// The local departure date minus the departure date in the file's time mode.
     local_days: i32,
 }
 
@@ -88,26 +88,26 @@ fn bit(sequence: u8) -> u128 {
     1 << sequence
 }
 
-/// What a leg record means.
+/// An interpreted leg record.
 pub(super) struct Meaning {
     pub(super) expansion: Expansion,
     pub(super) spelling: Spelling,
 }
 
-/// Whether a leg record can only be understood once the first leg of its flight has come: its day of origin is that
-/// leg's local date, and blank date variations follow from that leg's period.
+/// Whether a leg record must be deferred until its flight's first leg has been read. The first leg's local date is the
+/// day of origin, and its period determines blank date variations.
 pub(super) fn needs_first_leg(record: Record<'_>, block: &Block) -> bool {
     let says_days = block.mode == Some(TimeMode::Local) && !record.is_blank(193, 194);
     if record.bytes(12, 13) == b"01" || says_days {
         return false;
     }
-    // What is wrong with it is said when it is read.
+    // Errors are discarded here. They are reported when the record is read.
     let key = leg_fields::key(record, block.airline, &mut Findings::new(false));
     key.is_ok_and(|key| !block.flights.get(&key.flight()).is_some_and(|flight| flight.has(1)))
 }
 
-/// Reads a leg record and checks it. None if it has no legs, or if it cannot be told what it means because its carrier
-/// record is bad.
+/// Parses and checks a leg record. Returns `None` if it yields no legs, or if a bad carrier record prevents its
+/// interpretation.
 pub(super) fn read(
     record: Record<'_>,
     block: &mut Block,
@@ -175,14 +175,14 @@ pub(super) fn read(
     Ok(Some(Meaning { expansion, spelling: spelling(record, &fields, mode) }))
 }
 
-/// Bytes 2 to 14 and 128 of a leg record.
+/// Returns bytes 2 to 14 and byte 128 of a leg record, which its segment data records repeat.
 fn leg_key(record: Record<'_>) -> [u8; 14] {
     let mut key = [record.byte(128); 14];
     key[..13].copy_from_slice(record.bytes(2, 14));
     key
 }
 
-/// Legs of a flight and itinerary variation come as 01, 02, 03, each once.
+/// Checks that the legs of an itinerary variation are numbered consecutively from 01, without duplicates.
 fn check_sequence(
     record: Record<'_>,
     key: Key,
@@ -205,8 +205,8 @@ fn check_sequence(
     Ok(())
 }
 
-/// The days from the day of origin to departure, in the file's time mode. Where the record does not say, the period of
-/// a later leg is that of the first leg, moved.
+/// Returns the days from the day of origin to the departure, in the file's time mode. A blank date variation is
+/// inferred from how far the leg's period is shifted against the first leg's.
 fn departure_days(
     record: Record<'_>,
     key: Key,
@@ -231,7 +231,7 @@ fn departure_days(
     Ok(departure)
 }
 
-/// The local date of departure minus the date in the file's time mode.
+/// Returns the local departure date minus the departure date in the file's time mode.
 fn local_days(fields: &Fields, mode: TimeMode) -> i32 {
     match mode {
         TimeMode::Local => 0,
@@ -239,7 +239,7 @@ fn local_days(fields: &Fields, mode: TimeMode) -> i32 {
     }
 }
 
-/// Departure and arrival in UTC, in minutes from the midnight at which the date of departure starts.
+/// Returns the departure and arrival, in minutes from midnight UTC of the departure date.
 fn times(
     record: Record<'_>,
     fields: &Fields,
@@ -253,7 +253,7 @@ fn times(
     };
     let departure = fields.departure.time - departure_offset;
     let arrival = fields.arrival.time - arrival_offset;
-    // The one date that makes it fly for more than nothing and for a day at most.
+    // The only arrival that gives a positive block time of at most one day.
     let next = departure + (arrival - departure - 1).rem_euclid(DAY) + 1;
     let Some(arrival_days) = fields.arrival.days else { return Ok((departure, next)) };
     let arrival = arrival + (arrival_days - departure_days) * DAY;
@@ -264,7 +264,7 @@ fn times(
     let text = format!("date variation of arrival: the leg would take {minutes} minutes");
     let fault = Fault::field(record, 194, 194, "E321", text);
     if minutes > DAY {
-        // The dates may be right: trucks take days.
+        // Do not correct the date: surface transport can really take several days.
         return Err(fault);
     }
     let text = "legs that would arrive before they depart arrive on the next possible date";
@@ -272,7 +272,7 @@ fn times(
     Ok((departure, next))
 }
 
-/// Checks a leg that departs at `departure`, in minutes from its day of origin, against the one before it.
+/// Checks that a leg continues the previous leg of its flight. `departure` is in minutes from the day of origin.
 fn check_connection(
     record: Record<'_>,
     fields: &Fields,
@@ -291,13 +291,14 @@ fn check_connection(
     }
     let fault = Fault::field(record, 44, 47, "E324", "departure: before the leg before arrives");
     if fields.departure.days.is_none() {
-        // Either it belongs to the flight of the day before, or its period is that of the flight's first leg.
+        // This is ambiguous: the leg may belong to the previous day's flight, or its period may be that of the first
+        // leg.
         return Err(fault);
     }
     findings.allow(fault, "legs of a flight depart before the leg before arrives")
 }
 
-/// What legs of the record have in common.
+/// Builds the leg that holds the values common to all dates of the record.
 fn template(key: Key, fields: &Fields) -> Leg {
     let number = FlightNumber::new(i64::from(key.number)).expect("1 to 4 digits, above 0");
     Leg {

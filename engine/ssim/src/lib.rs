@@ -1,34 +1,44 @@
-//! SSIM Chapter 7 files: what airlines exchange their schedules in. Records of 200 bytes, each a *period* of
-//! equal legs, become dated legs and back.
+//! Reads and writes IATA SSIM chapter 7 files, the format in which airlines exchange schedules.
+//!
+//! Each flight leg record has 200 bytes and describes one leg over a period of operation. This crate converts between
+//! records and dated legs. It does no I/O: `COPY ssim` in `rotabase-database` supplies the bytes and stores the legs.
 //!
 //! # Reading
 //!
-//! [`SsimReader`] takes the bytes in whatever pieces they come. `reader` cuts them into lines, and `line` makes records
-//! of them; `grammar` checks each record's place in the file and its serial number; `leg_fields` reads a flight leg
-//! record (type 3) field by field, and `leg_record` checks it against its carrier and the leg before it; `assembly`
-//! puts it together with its segment data (type 4). The caller gets it as a [`SsimRecord`], which `expansion` turns into
-//! dated legs, or these legs one by one. Nothing is kept of a leg; what is kept of a record is some 100 bytes, until
-//! its carrier block ends.
+//! [`SsimReader`] accepts input in chunks of any size, and passes it through these modules:
 //!
-//! The day of origin of a leg is the local date on which its flight's first leg departs, whatever the file's time mode.
+//! 1. `reader` splits the input into lines, and `line` normalises each line into a record.
+//! 2. `grammar` checks the order and the serial numbers of the records.
+//! 3. `leg_fields` parses a flight leg record (type 3). `leg_record` checks it against its carrier and the previous
+//!    leg.
+//! 4. `assembly` attaches the segment data (type 4), which yields a [`SsimRecord`].
+//! 5. `expansion` turns that record into dated legs.
 //!
-//! A file that deviates from the standard and still has one meaning is read, and each kind of deviation is a
-//! [`SsimWarning`]; [`SsimOptions::strict`] refuses it. What could be read in two ways is refused always. The reader goes
-//! on after a bad record to find the others, but gives no more legs, and the load is refused as a whole.
+//! The reader retains no legs, and about 100 bytes per record until the carrier block ends.
 //!
-//! Some bounds of ours have codes of their own: `E329`, a period longer than [`PERIOD_DAYS_MAX`], `E010`, more dated
-//! legs than the load may have, `E011`, more records that wait for others than are kept, and `E012`, more segment data
-//! than a leg may have.
+//! A leg's day of origin is the local departure date of its flight's first leg, in either time mode.
+//!
+//! A deviation from the standard that has only one interpretation produces a [`SsimWarning`], or an error under
+//! [`SsimOptions::strict`]. Ambiguous input is always an error. After an error the reader continues in order to report
+//! other bad records, but returns no more legs and rejects the whole file.
+//!
+//! Rotabase's own limits have these error codes:
+//!
+//! | code | limit exceeded |
+//! | --- | --- |
+//! | `E010` | dated legs per file |
+//! | `E011` | records deferred until a later record arrives |
+//! | `E012` | segment data per leg |
+//! | `E329` | days per period ([`PERIOD_DAYS_MAX`]) |
 //!
 //! # Writing
 //!
-//! [`SsimWriter`] takes legs flight by flight, each with its [`SsimAttributes`], which are what its record said beside
-//! what a leg holds. `chain` joins the legs of a flight that depart on one day of origin; `series` covers the days of
-//! equal chains by periods and days of operation; `writer` writes the records, in local time. What is written reads back
-//! as the same legs, ids included, as far as they came from SSIM: an id is derived from what the file says ([`leg_id`]).
-//! A leg that SSIM cannot say is left out and reported.
+//! [`SsimWriter`] takes the legs of one flight at a time, each with its [`SsimAttributes`]. `chain` joins the legs that
+//! share a day of origin, `series` groups equal chains into periods and days of operation, and `writer` emits the
+//! records in local time. Imported legs survive a round trip with their ids, which are derived from the record
+//! ([`leg_id`]). A leg that SSIM cannot represent is omitted and reported.
 //!
-//! The aircraft type `EQV` ("equipment varies") stands for a leg without one, both ways.
+//! In both directions, the aircraft type `EQV` ("equipment varies") means a leg without an aircraft type.
 
 mod assembly;
 mod attributes;

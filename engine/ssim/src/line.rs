@@ -1,42 +1,41 @@
-//! From a line to a record: its length and its characters.
+//! Turns a line into a record, after checking its length and characters.
 //!
-//! A line of 200 bytes of printable ASCII is a record as it is. Others become one where only one is meant: blanks that
-//! are missing at the end or too many there, accents in free text, lower case in coded fields, marks of editors and
-//! systems at either end.
+//! A line of 200 printable ASCII bytes is used as it is. Other lines are repaired if the repair is unambiguous: missing
+//! or extra trailing blanks, accents in free text, lower case in coded fields, byte order marks and end-of-file marks.
 
 use super::error::Fault;
 use super::findings::Findings;
 use super::record::{RECORD_BYTES, Record, is_control};
 
-/// The most bytes that a line may have, blanks behind its record included. A character takes up to four.
+/// The longest line in bytes, including trailing blanks. A character can take four bytes.
 pub(super) const LINE_BYTES_MAX: usize = 4096;
 
-/// What editors write before UTF-8.
+/// The mark that some editors write at the start of a UTF-8 file.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// What ends a file on systems that know no length.
+/// The end-of-file mark of DOS (Ctrl+Z).
 const END_OF_FILE: u8 = 0x1a;
 
 const NO_BREAK_SPACE: char = '\u{a0}';
 
-/// A record that had to be put together.
+/// The buffer for a repaired record.
 #[derive(Debug)]
-pub(super) struct Mended {
+pub(super) struct RepairedRecord {
     bytes: [u8; RECORD_BYTES],
     text: String,
 }
 
-impl Default for Mended {
+impl Default for RepairedRecord {
     fn default() -> Self {
         Self { bytes: [b' '; RECORD_BYTES], text: String::new() }
     }
 }
 
-/// The record of a line, which has a line end or is the last one; none if it is passed over.
+/// Returns the record of a line, or `None` if the line is skipped. `has_end` is false for an unterminated last line.
 pub(super) fn record<'a>(
     line: &'a [u8],
     has_end: bool,
-    mended: &'a mut Mended,
+    repaired: &'a mut RepairedRecord,
     findings: &mut Findings,
 ) -> Result<Option<Record<'a>>, Fault> {
     let fault = match whole_record(line) {
@@ -49,19 +48,19 @@ pub(super) fn record<'a>(
     let text = unmarked(line, findings)?;
     let kept = text.trim_end_matches([' ', '\r']);
     if kept.is_empty() {
-        // Of marks there is a warning already.
+        // A line that held only marks has already produced a warning.
         if text.len() == line.len() {
             findings.allow(fault, "blank lines are passed over")?;
         }
         return Ok(None);
     }
     check_length(&text, kept, has_end, findings)?;
-    mended.fill(kept, findings)?;
-    let text = (!kept.is_ascii()).then_some(mended.text.as_str());
-    Ok(Some(Record { bytes: &mended.bytes, text }))
+    repaired.fill(kept, findings)?;
+    let text = (!kept.is_ascii()).then_some(repaired.text.as_str());
+    Ok(Some(Record { bytes: &repaired.bytes, text }))
 }
 
-/// Checks what holds for every record: its length and its characters.
+/// Returns the line as a record if its length and characters need no repair.
 fn whole_record(line: &[u8]) -> Result<Record<'_>, Fault> {
     if line.iter().all(|byte| *byte == b' ') && line.len() <= RECORD_BYTES {
         return Err(Fault::new(1, "E107", "the line is blank"));
@@ -92,13 +91,13 @@ fn too_short(length: usize) -> Fault {
     Fault::new(length + 1, "E100", format!("the record has {length} bytes instead of 200"))
 }
 
-/// Where a coded field first has a lower case letter.
+/// Returns the index of the first lower case letter in a coded field.
 fn first_lower(record: &[u8; RECORD_BYTES]) -> Option<usize> {
     let lower = |(at, byte): (usize, &u8)| byte.is_ascii_lowercase() && !is_free(record[0], at + 1);
     record.iter().enumerate().position(lower)
 }
 
-/// Whether a byte belongs to free text or is spare, where anything printable may stand.
+/// Whether a byte position belongs to a free text or spare field, which may hold any printable character.
 fn is_free(record_type: u8, byte: usize) -> bool {
     match record_type {
         b'1' => matches!(byte, 36..=40 | 42..=191),
@@ -110,7 +109,7 @@ fn is_free(record_type: u8, byte: usize) -> bool {
     }
 }
 
-/// The characters of a line without the marks at its ends.
+/// Decodes a line and strips byte order marks and end-of-file marks.
 fn unmarked(mut line: &[u8], findings: &mut Findings) -> Result<String, Fault> {
     if line.starts_with(b"\xff\xfe") || line.starts_with(b"\xfe\xff") {
         return Err(Fault::new(1, "E101", "the file is in UTF-16; save it as ANSI or UTF-8"));
@@ -134,7 +133,7 @@ fn unmarked(mut line: &[u8], findings: &mut Findings) -> Result<String, Fault> {
             line = rest.trim_ascii_end();
         }
     }
-    // What is not UTF-8 is taken as Latin-1, whose characters are the first 256.
+    // Decode invalid UTF-8 as Latin-1, whose bytes equal the first 256 code points.
     let text = std::str::from_utf8(line)
         .map_or_else(|_| line.iter().map(|byte| char::from(*byte)).collect(), str::to_owned);
     let Some(at) = text.chars().position(|it| it == NO_BREAK_SPACE) else { return Ok(text) };
@@ -143,7 +142,8 @@ fn unmarked(mut line: &[u8], findings: &mut Findings) -> Result<String, Fault> {
     Ok(text.replace(NO_BREAK_SPACE, " "))
 }
 
-/// Checks that a line, of which `kept` is not blank, lacks or has too many blanks at its end and nothing else.
+/// Accepts a line of the wrong length only if trailing blanks account for the difference. `kept` is the line without
+/// trailing blanks.
 fn check_length(
     text: &str,
     kept: &str,
@@ -167,7 +167,7 @@ fn check_length(
         b'3' => 70,
         _ => 1,
     };
-    // The end of a record that was cut off may be missing, and not only blanks.
+    // A truncated record may have lost data, not only blanks.
     if characters < least || !has_end && matches!(kept[0], b'2'..=b'4') {
         return Err(too_short(length));
     }
@@ -180,10 +180,10 @@ fn check_length(
     findings.allow(too_short(length), "blanks that are missing at the end of records are added")
 }
 
-/// Whether a short record ends with its serial number, so that something is missing before it.
+/// Whether a short record ends with its serial number, which means that bytes are missing before it.
 fn has_displaced_serial(kept: &[u8]) -> bool {
     let Some((before, serial)) = kept.split_last_chunk::<6>() else { return false };
-    // Without its own serial number, a trailer may end with that of the record before.
+    // A trailer without a serial number can end with its check reference, which also has six digits.
     let is_reference = kept[0] == b'5' && kept.len() == 193;
     let free = kept[0] == b'4' && !before.ends_with(b" ");
     matches!(kept[0], b'1'..=b'5')
@@ -191,8 +191,8 @@ fn has_displaced_serial(kept: &[u8]) -> bool {
         && !(is_reference || free || kept.len() == 194)
 }
 
-impl Mended {
-    /// Puts characters into their places, capitals into coded fields.
+impl RepairedRecord {
+    /// Fills the buffer with one byte per character, and converts coded fields to upper case.
     fn fill(&mut self, kept: &str, findings: &mut Findings) -> Result<(), Fault> {
         self.bytes = [b' '; RECORD_BYTES];
         let record_type = kept.as_bytes()[0];
@@ -207,7 +207,7 @@ impl Mended {
                 ' '..='~' => u8::try_from(character).expect("ASCII"),
                 _ if free && !is_control(character) => {
                     accent.get_or_insert(at + 1);
-                    // What is spare in a leg record is kept as bytes.
+                    // The spare fields of a leg record are stored as ASCII, so other characters become blanks.
                     if record_type == b'3' { b' ' } else { b'?' }
                 }
                 _ => return Err(Fault::new(at + 1, "E101", misplaced(character))),

@@ -1,4 +1,4 @@
-//! When a flight leg record operates: its period, days and frequency, and the carrier's validity.
+//! Computes a flight leg record's period of operation, and checks it against the carrier record's validity.
 
 use rotabase_engine::schedule::DayOfOrigin;
 
@@ -9,17 +9,17 @@ use super::leg_fields::Fields;
 use super::record::Record;
 use super::value::{self, Limit};
 
-/// What bounds an open period.
+/// The limits that close an open-ended period.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
-    /// Of the carrier record, which is about the days of origin.
+    /// The carrier record's validity, in days of origin.
     pub(super) validity: Option<(i32, Limit)>,
     pub(super) horizon: Option<DayOfOrigin>,
-    /// The date of departure minus the day of origin.
+    /// The departure date minus the day of origin.
     pub(super) departure_days: i32,
 }
 
-/// The dates of a leg record; none if it has none.
+/// Returns the record's period of operation, or `None` if it contains no departure.
 pub(super) fn period(
     record: Record<'_>,
     fields: &Fields,
@@ -69,7 +69,7 @@ pub(super) fn period(
     Ok(Some(period))
 }
 
-/// The first and the last day.
+/// Returns the first and last day of the period, with open ends resolved.
 fn limits(record: Record<'_>, fields: &Fields, bounds: Bounds) -> Result<(i32, i32), Fault> {
     let from = match (fields.from, bounds.validity) {
         (Limit::Day(from), _) => from,

@@ -1,38 +1,40 @@
-//! Who operates a leg, where its carrier only sells it: the leg record says that somebody else does (byte 149), and names
-//! them itself (129 to 131) or in its segment data (050, 127).
+//! Reads and writes the operating carrier of a codeshare leg.
+//!
+//! Byte 149 of the leg record shows that another airline operates the leg. That airline is named in bytes 129 to 131,
+//! or in segment data element 050 or 127.
 
 use rotabase_engine::schedule::Carrier;
 
 use super::leg_fields;
 use super::record::Line;
 
-/// The data elements of segment data that name the operating carrier: by the flight that it operates, and with its name.
+/// The segment data element that names the operating carrier's flight. [`DISCLOSURE`] names the carrier itself.
 const OPERATED_FLIGHT: &str = "050";
 const DISCLOSURE: &str = "127";
 
-/// The carrier that a leg record names, by its bytes 149 and 129 to 131.
+/// Returns the operating carrier from byte 149 (`disclosure`) and bytes 129 to 131 (`owner`) of a leg record.
 pub(super) fn of_leg(disclosure: u8, owner: [u8; 3]) -> Option<Carrier> {
-    // An X stands for a name in the segment data.
+    // An X means that the segment data names the carrier.
     let is_named = matches!(disclosure, b'L' | b'S') && !matches!(&owner, b"X  " | b"XX ");
     leg_fields::carrier(owner).filter(|_| is_named)
 }
 
-/// The carrier that is named by a leg record and segment data behind it, once `before` was.
+/// Returns the operating carrier after one more segment data record. `before` is the result so far.
 pub(super) fn of_segment(before: Option<Carrier>, element: &str, data: &str) -> Option<Carrier> {
     match element {
         OPERATED_FLIGHT => data.get(..3).and_then(designator).or(before),
-        // Such as `CPB/CORPORATE EXPRESS`.
+        // For example `CPB/CORPORATE EXPRESS`.
         DISCLOSURE => before.or_else(|| data.split('/').next().and_then(designator)),
         _ => before,
     }
 }
 
-/// Whether segment data may name the operating carrier.
+/// Whether a segment data element can name the operating carrier.
 pub(super) fn is_named_by(element: &str) -> bool {
     matches!(element, OPERATED_FLIGHT | DISCLOSURE)
 }
 
-/// Has a leg record name the operating carrier, or none.
+/// Sets or clears the operating carrier in a leg record.
 pub(super) fn put(line: &mut Line, operator: Option<Carrier>) {
     line.put(129, b"   ");
     line.put(149, if operator.is_some() { b"L" } else { b" " });

@@ -1,7 +1,7 @@
-//! Cuts a stream of bytes into records.
+//! The reader's entry point, which splits a byte stream into records.
 //!
-//! A record is a line, ended by LF, CR LF or CR; the last one may lack its line end. A file without any line ends,
-//! the form of a tape, is told by its 201st byte, which then starts the next record.
+//! A record is a line that ends with LF, CR LF or CR. The last line may be unterminated. A file in tape format has no
+//! line ends, and is recognised by a record type in byte 201.
 
 use rotabase_engine::schedule::{DayOfOrigin, Leg};
 
@@ -10,24 +10,24 @@ use super::error::{SsimRefused, SsimWarning};
 use super::expansion::SsimRecord;
 use super::findings::Findings;
 use super::grammar::Grammar;
-use super::line::{self, LINE_BYTES_MAX, Mended};
+use super::line::{self, LINE_BYTES_MAX, RepairedRecord};
 use super::record::RECORD_BYTES;
 
-/// The dated legs that one load may have unless it is told otherwise.
+/// The default limit on the dated legs of one file.
 pub const LEGS_MAX: u64 = 50_000_000;
 
-/// The bytes that are looked at to tell whether a file has lines: two records, so that a first line that is too
-/// long is still a line.
+/// The number of bytes that are inspected to detect line ends. It covers two records, so that an overlong first line is
+/// still recognised.
 const FORM_BYTES: usize = 2 * (RECORD_BYTES + 2);
 
-/// How a file is read.
+/// Options for a [`SsimReader`].
 #[derive(Clone, Copy, Debug)]
 pub struct SsimOptions {
-    /// The last day of operation for what the file leaves open; none refuses it.
+    /// The last day of open-ended periods. Without it, they are errors.
     pub horizon: Option<DayOfOrigin>,
-    /// The most dated legs.
+    /// The most dated legs that the file may have.
     pub legs_max: u64,
-    /// Whether a deviation from the standard refuses the file even if it leaves one meaning.
+    /// Whether even unambiguous deviations from the standard are errors.
     pub strict: bool,
 }
 
@@ -37,23 +37,23 @@ impl Default for SsimOptions {
     }
 }
 
-/// What was in a file.
+/// Totals and warnings of a file that was read successfully.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SsimSummary {
-    /// Records, zero records included.
+    /// The number of records, including zero records.
     pub records: u64,
-    /// Dated legs.
+    /// The number of dated legs.
     pub legs: u64,
-    /// Its carrier records, ordered, equal ones once. Legs of other airlines may be among theirs.
+    /// The distinct carrier records, sorted. Their blocks may also contain legs of other airlines.
     pub carriers: Vec<SsimCarrier>,
-    /// Whether each carrier block has its record and its trailer, and the last trailer does not say that more follows.
-    /// Else the file may be cut off.
+    /// Whether every block has a carrier record and a trailer, and the last trailer marks the end. Otherwise the file
+    /// may be truncated.
     pub complete: bool,
-    /// Deviations from the standard that left one meaning, one for each kind.
+    /// One warning for each kind of tolerated deviation from the standard.
     pub warnings: Vec<SsimWarning>,
 }
 
-/// Reads an SSIM file that comes in pieces.
+/// A streaming parser that accepts an SSIM file in chunks of any size.
 ///
 /// ```
 /// # use rotabase_ssim::{SsimOptions, SsimReader};
@@ -67,43 +67,44 @@ pub struct SsimSummary {
 pub struct SsimReader {
     form: Form,
     line: Vec<u8>,
-    mended: Box<Mended>,
+    repaired: Box<RepairedRecord>,
     records: u64,
     findings: Findings,
     grammar: Grammar,
 }
 
-/// How records are told from each other.
+/// How the file separates its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Form {
-    /// Not seen enough yet.
+    /// Too few bytes have been read to decide.
     Undecided,
-    /// By line ends, which end with this byte.
+    /// Records are lines, terminated by this byte.
     Lines(u8),
-    /// By their length.
+    /// Records have no separator and are split by length.
     Tape,
 }
 
 impl SsimReader {
-    /// A reader of a file of which nothing has come yet.
+    /// Creates a reader for one file.
     pub fn new(options: SsimOptions) -> Self {
         Self {
             form: Form::Undecided,
             line: Vec::new(),
-            mended: Box::default(),
+            repaired: Box::default(),
             records: 0,
             findings: Findings::new(options.strict),
             grammar: Grammar::new(options),
         }
     }
 
-    /// Takes the next bytes of the file, and gives the legs of the records that they complete. After the first
-    /// bad record no more legs are given, and those that were given are void.
+    /// Parses the next chunk, and passes the legs of each completed record to `sink`. After a bad record no more legs
+    /// are produced, and the caller must discard the earlier ones.
     pub fn feed(&mut self, bytes: &[u8], sink: &mut impl FnMut(Leg)) {
         self.feed_records(bytes, &mut |record| record.legs().for_each(&mut *sink));
     }
 
-    /// The same, record by record. One is complete when the next that is no segment data has come.
+    /// Like [`Self::feed`], but passes unexpanded records. A leg record is complete once a record other than segment
+    /// data follows it.
     pub fn feed_records(&mut self, bytes: &[u8], sink: &mut impl FnMut(SsimRecord)) {
         match self.form {
             Form::Undecided => {
@@ -118,22 +119,22 @@ impl SsimReader {
         }
     }
 
-    /// Whether the file is refused already.
+    /// Whether an error has already rejected the file.
     pub fn is_refused(&self) -> bool {
         self.findings.is_refused()
     }
 
-    /// How many dated legs have been read so far.
+    /// Returns the number of dated legs read so far.
     pub fn legs(&self) -> u64 {
         self.grammar.legs()
     }
 
-    /// Ends the file.
+    /// Ends the input, passes the remaining legs to `sink`, and returns the summary or the errors.
     pub fn finish(self, sink: &mut impl FnMut(Leg)) -> Result<SsimSummary, SsimRefused> {
         self.finish_records(&mut |record| record.legs().for_each(&mut *sink))
     }
 
-    /// The same, record by record.
+    /// Like [`Self::finish`], but passes unexpanded records.
     pub fn finish_records(
         mut self,
         sink: &mut impl FnMut(SsimRecord),
@@ -186,7 +187,7 @@ impl SsimReader {
         self.keep(bytes);
     }
 
-    /// Keeps the start of a line, and one byte more than it may have.
+    /// Buffers part of a line, up to one byte beyond the limit so that an overlong line is detected.
     fn keep(&mut self, bytes: &[u8]) {
         let room = LINE_BYTES_MAX + 1 - self.line.len();
         self.line.extend_from_slice(&bytes[..bytes.len().min(room)]);
@@ -210,7 +211,7 @@ impl SsimReader {
         self.findings.at(self.records);
         let line = &line[..line.len().min(LINE_BYTES_MAX + 1)];
         let line = line.strip_suffix(b"\r").unwrap_or(line);
-        let result = match line::record(line, has_end, &mut self.mended, &mut self.findings) {
+        let result = match line::record(line, has_end, &mut self.repaired, &mut self.findings) {
             Ok(Some(record)) => self.grammar.record(record, &mut self.findings, sink),
             Ok(None) => Ok(()),
             Err(fault) => {
@@ -224,7 +225,7 @@ impl SsimReader {
     }
 }
 
-/// The form of a file that starts without LF: lines may end with CR alone.
+/// Detects the format of a file with no LF at its start. Its lines may end with a bare CR.
 fn form_without_lf(start: &[u8], is_tape: bool) -> Form {
     match memchr::memchr(b'\r', start) {
         Some(end) if end + 1 < start.len() => Form::Lines(b'\r'),

@@ -1,43 +1,40 @@
-//! A record and its fields, numbered as the standard numbers them: from 1, both ends included.
+//! Access to the bytes of a record. As in the standard, positions start at 1 and ranges are inclusive.
 
 use std::borrow::Cow;
 
-/// The bytes of a record, its line end not counted.
+/// The length of a record, without its line end.
 pub(super) const RECORD_BYTES: usize = 200;
 
-/// The aircraft type of a leg that has none.
+/// The code for a missing aircraft type.
 pub(super) const EQUIPMENT_VARIES: &str = "EQV";
 
 /// A record: 200 bytes of printable ASCII without lower case letters in coded fields.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record<'a> {
     pub(super) bytes: &'a [u8; RECORD_BYTES],
-    /// The same with its accents, which are `?` in the bytes, if it has any.
+    /// The original text, if it has non-ASCII characters. `bytes` has `?` in their place.
     pub(super) text: Option<&'a str>,
 }
 
 impl<'a> Record<'a> {
-    /// One byte.
     pub(super) fn byte(self, at: usize) -> u8 {
         self.bytes[at - 1]
     }
 
-    /// The bytes `first` to `last`.
     pub(super) fn bytes(self, first: usize, last: usize) -> &'a [u8] {
         &self.bytes[first - 1..last]
     }
 
-    /// The bytes from `first`, as many as asked for.
+    /// Returns `N` bytes from position `first`.
     pub(super) fn array<const N: usize>(self, first: usize) -> [u8; N] {
         self.bytes(first, first + N - 1).try_into().expect("N bytes")
     }
 
-    /// Whether the bytes `first` to `last` are blank.
     pub(super) fn is_blank(self, first: usize, last: usize) -> bool {
         self.bytes(first, last).iter().all(|byte| *byte == b' ')
     }
 
-    /// The free text in the bytes `first` to `last`, accents included.
+    /// Returns the text from position `first` to `last`, including non-ASCII characters.
     pub(super) fn free_text(self, first: usize, last: usize) -> Cow<'a, str> {
         match self.text {
             Some(text) => text.chars().take(last).skip(first - 1).collect(),
@@ -45,7 +42,7 @@ impl<'a> Record<'a> {
         }
     }
 
-    /// The bytes `first` to `last` for a message.
+    /// Returns the bytes from `first` to `last` as text for an error message.
     pub(super) fn printable(self, first: usize, last: usize) -> String {
         self.bytes(first, last)
             .iter()
@@ -54,7 +51,8 @@ impl<'a> Record<'a> {
     }
 }
 
-/// Whether a character is no text. Latin-1's second row of controls holds punctuation in files from Windows.
+/// Whether a character is an ASCII control character. The range 0x80 to 0x9F is allowed, because Windows uses it for
+/// punctuation.
 pub(super) fn is_control(character: char) -> bool {
     character < ' ' || character == '\u{7f}'
 }
@@ -69,12 +67,11 @@ impl Line {
         line
     }
 
-    /// Puts a value into the bytes from `first`.
+    /// Writes `value` at position `first`.
     pub(super) fn put(&mut self, first: usize, value: &[u8]) {
         self.0[first - 1..first - 1 + value.len()].copy_from_slice(value);
     }
 
-    /// The bytes `first` to `last`.
     pub(super) fn bytes(&self, first: usize, last: usize) -> &[u8] {
         &self.0[first - 1..last]
     }

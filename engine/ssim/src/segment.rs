@@ -1,8 +1,10 @@
-//! Segment data records (type 4): what stands behind a leg record about the leg or a segment that starts with it.
+//! Checks and encodes segment data records (type 4), which add data to the preceding leg or to a segment that starts
+//! with it.
 //!
-//! As part of a leg's attributes, one is a text: bytes 29 to 33 (indicators and data element identifier), the stations
-//! of 34 to 39, and the data without the blanks at its end. A station that is the leg's own is one character that
-//! says so, and changes with the leg. What repeats the leg record is left out, and so are spare bytes if they are blank.
+//! A leg's attributes store each record as text: bytes 29 to 33 (point indicators and data element identifier), the
+//! stations in bytes 34 to 39, and the data without trailing blanks. The leg's own stations are replaced by
+//! one-character markers, so that they follow a change of the leg. Blank spare bytes and the fields that repeat the leg
+//! record are omitted.
 
 use rotabase_engine::schedule::AirportCode;
 
@@ -12,16 +14,16 @@ use super::leg_record::LastLeg;
 use super::record::{Line, Record, is_control};
 use super::value;
 
-/// The leg's stations.
+/// The marker for the leg's departure station. [`ARRIVAL`] marks its arrival station.
 const DEPARTURE: &str = "\u{1}";
 const ARRIVAL: &str = "\u{2}";
-/// What stands before spare bytes.
+/// The marker that precedes non-blank spare bytes.
 const SPARE: &str = "\u{3}";
 
-/// The bytes of the data.
+/// The byte range of the data field.
 pub(super) const DATA: (usize, usize) = (40, 194);
 
-/// The text of a segment data record, taken apart.
+/// A parsed view of the stored text of a segment data record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Segment<'a> {
     /// Bytes 15 to 27.
@@ -34,7 +36,7 @@ pub(super) struct Segment<'a> {
 }
 
 impl<'a> Segment<'a> {
-    /// None if `text` is none of a segment data record.
+    /// Parses a stored text. Returns `None` if it is invalid.
     pub(super) fn read(text: &'a str) -> Option<Self> {
         let (spare, text) = match text.strip_prefix(SPARE) {
             Some(text) => text.split_at_checked(13).map(|(spare, text)| (Some(spare), text))?,
@@ -56,12 +58,12 @@ impl<'a> Segment<'a> {
         (coded && fits).then_some(Self { spare, indicators_and_element, board, off, data })
     }
 
-    /// The data element identifier.
+    /// Returns the data element identifier.
     pub(super) fn element(&self) -> &'a str {
         &self.indicators_and_element[2..]
     }
 
-    /// Puts all but the data into a record whose key is there.
+    /// Writes all fields except the key and the data into a record.
     pub(super) fn put(&self, line: &mut Line, departure: AirportCode, arrival: AirportCode) {
         line.put(15, self.spare.unwrap_or_default().as_bytes());
         line.put(29, self.indicators_and_element.as_bytes());
@@ -78,7 +80,7 @@ impl<'a> Segment<'a> {
     }
 }
 
-/// Checks a segment data record behind a leg record.
+/// Validates a segment data record, and checks that it refers to the preceding leg record.
 pub(super) fn check(
     record: Record<'_>,
     last_leg: Option<LastLeg>,
@@ -114,14 +116,14 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Bytes 2 to 14 and 28, which are 2 to 14 and 128 of the leg record.
+/// Returns bytes 2 to 14 and byte 28, which repeat bytes 2 to 14 and byte 128 of the leg record.
 fn key(record: Record<'_>) -> [u8; 14] {
     let mut key = [record.byte(28); 14];
     key[..13].copy_from_slice(record.bytes(2, 14));
     key
 }
 
-/// The text of a record behind the record of a leg between these stations.
+/// Encodes a segment data record for storage. `departure` and `arrival` are the stations of its leg.
 pub(super) fn text(record: Record<'_>, departure: AirportCode, arrival: AirportCode) -> String {
     let mut text = String::with_capacity(32);
     let plain = |first, last| record.bytes(first, last).iter().map(|byte| char::from(*byte));

@@ -1,13 +1,13 @@
-//! Dates as periods with days of operation.
+//! Compresses a list of dates into periods with days of operation, for the writer.
 
 use rotabase_engine::schedule::DayOfOrigin;
 
 use super::expansion::{PERIOD_DAYS_MAX, Period};
 
-/// Covers `dates`, which are ascending and without repeats, by periods that name these dates and no others.
+/// Returns periods that contain exactly `dates`, which must be strictly ascending.
 ///
-/// A period starts at the first date that is left and goes on as long as every date that it names is there,
-/// weekly or fortnightly, whichever goes further.
+/// The algorithm is greedy. Each period starts at the first uncovered date, and is weekly or fortnightly, whichever
+/// covers more dates.
 pub(super) fn cover(mut dates: &[i32]) -> Vec<Period> {
     let mut periods = Vec::new();
     while !dates.is_empty() {
@@ -23,14 +23,14 @@ pub(super) fn cover(mut dates: &[i32]) -> Vec<Period> {
     periods
 }
 
-/// How many of `dates`, from the first on, one period can name.
+/// Returns the length of the longest prefix of `dates` that forms one period.
 fn longest(dates: &[i32], fortnightly: bool) -> usize {
     let from = dates[0];
     let mut period = Period { from, to: from, days: 0, fortnightly };
     let mut length = 0;
     for date in dates {
         let in_first_week = date - from < 7;
-        // After the first week the days are settled, and each date has to be the next that they name.
+        // The first week fixes the days of operation. Each later date must be the period's next date.
         let follows = in_first_week || {
             let before = dates[length - 1];
             (before + 1..=*date).find(|it| period.operates(*it)) == Some(*date)

@@ -1,8 +1,8 @@
-//! The formats of values in records, read and written.
+//! Parses and formats the field types of SSIM: dates, times, UTC variations, days of operation and flight numbers.
 
 use rotabase_engine::schedule::DayOfOrigin;
 
-/// "No limit", where a date could stand.
+/// The value of a date field that means "no limit".
 pub(super) const OPEN_DATE: [u8; 7] = *b"00XXX00";
 
 const MONTHS: [[u8; 3]; 12] = [
@@ -10,25 +10,25 @@ const MONTHS: [[u8; 3]; 12] = [
     *b"NOV", *b"DEC",
 ];
 
-/// An end of a period.
+/// The start or end of a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Limit {
-    /// `00XXX00`: as far as the carrier record goes.
+    /// `00XXX00`: the limit is that of the carrier record.
     Open,
     /// A date, in days since 2000-01-01.
     Day(i32),
 }
 
-/// How the times of a block are meant.
+/// The time mode of a carrier block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TimeMode {
-    /// Local at the station.
+    /// Times and dates are local to each station.
     Local,
-    /// UTC, dates and days as well.
+    /// Times, dates and days of operation are in UTC.
     Utc,
 }
 
-/// Digits only, as a number.
+/// Parses a field that consists only of digits.
 pub(super) fn digits(bytes: &[u8]) -> Option<u32> {
     bytes.iter().try_fold(0, |number: u32, byte| {
         let digit = byte.is_ascii_digit().then(|| u32::from(byte - b'0'))?;
@@ -36,7 +36,7 @@ pub(super) fn digits(bytes: &[u8]) -> Option<u32> {
     })
 }
 
-/// `29MAR26`; years 70 to 99 are of the last century.
+/// Parses a date such as `29MAR26` into days since 2000-01-01. The years 70 to 99 mean 1970 to 1999.
 pub(super) fn date(bytes: [u8; 7]) -> Option<i32> {
     let [d1, d2, m1, m2, m3, y1, y2] = bytes;
     let day = u8::try_from(digits(&[d1, d2])?).ok()?;
@@ -46,12 +46,12 @@ pub(super) fn date(bytes: [u8; 7]) -> Option<i32> {
     DayOfOrigin::from_calendar(year, u8::try_from(month + 1).ok()?, day).map(|it| it.0)
 }
 
-/// A date or `00XXX00`.
+/// Parses a date or `00XXX00`.
 pub(super) fn limit(bytes: [u8; 7]) -> Option<Limit> {
     if bytes == OPEN_DATE { Some(Limit::Open) } else { date(bytes).map(Limit::Day) }
 }
 
-/// The date as a record has it; none outside 1970 to 2069.
+/// Formats a date. Returns `None` outside the years 1970 to 2069.
 pub(super) fn date_text(day: i32) -> Option<[u8; 7]> {
     let (year, month, day) = DayOfOrigin(day).calendar();
     if !(1970..2070).contains(&year) {
@@ -63,31 +63,31 @@ pub(super) fn date_text(day: i32) -> Option<[u8; 7]> {
     Some([d1, d2, m1, m2, m3, y1, y2])
 }
 
-/// The two lowest digits of a number.
+/// Formats the two lowest digits of a number.
 pub(super) fn two_digits(number: u32) -> [u8; 2] {
     let digit = |it: u32| b'0' + u8::try_from(it % 10).expect("a digit");
     [digit(number / 10), digit(number)]
 }
 
-/// `0825` as minutes of the day, up to `2359`.
+/// Parses a time from `0000` to `2359` into minutes of the day.
 pub(super) fn time(bytes: [u8; 4]) -> Option<i32> {
     let [h1, h2, m1, m2] = bytes;
     let (hour, minute) = (digits(&[h1, h2])?, digits(&[m1, m2])?);
     (hour < 24 && minute < 60).then(|| i32::try_from(hour * 60 + minute).expect("a day's minutes"))
 }
 
-/// A time that may be `2400`.
+/// Like [`time`], but also accepts `2400`.
 pub(super) fn arrival_time(bytes: [u8; 4]) -> Option<i32> {
     if bytes == *b"2400" { Some(1440) } else { time(bytes) }
 }
 
-/// Minutes of the day, up to 1440, as a record has them.
+/// Formats up to 1440 minutes of the day as `HHMM`.
 pub(super) fn time_text(minutes: u32) -> [u8; 4] {
     let ([h1, h2], [m1, m2]) = (two_digits(minutes / 60), two_digits(minutes % 60));
     [h1, h2, m1, m2]
 }
 
-/// `+0530` as minutes, `-1200` to `+1400`.
+/// Parses a UTC variation from `-1200` to `+1400` into minutes.
 pub(super) fn variation(bytes: [u8; 5]) -> Option<i32> {
     let [sign, h1, h2, m1, m2] = bytes;
     let (hours, minutes) = (digits(&[h1, h2])?, digits(&[m1, m2])?);
@@ -103,7 +103,7 @@ pub(super) fn variation(bytes: [u8; 5]) -> Option<i32> {
     (-720..=840).contains(&signed).then_some(signed)
 }
 
-/// A variation as a record has it; none beyond `-1200` to `+1400`.
+/// Formats a UTC variation. Returns `None` outside `-1200` to `+1400`.
 pub(super) fn variation_text(minutes: i32) -> Option<[u8; 5]> {
     if !(-720..=840).contains(&minutes) {
         return None;
@@ -112,8 +112,8 @@ pub(super) fn variation_text(minutes: i32) -> Option<[u8; 5]> {
     Some([if minutes < 0 { b'-' } else { b'+' }, h1, h2, m1, m2])
 }
 
-/// `1 3 5 7` as bits, the lowest one Monday; none if a byte is neither blank nor the digit of its place, or all
-/// are blank.
+/// Parses days of operation such as `1 3 5 7` into a bit set, with Monday as the lowest bit. Returns `None` if a digit
+/// is out of position or no day is set.
 pub(super) fn days(bytes: [u8; 7]) -> Option<u8> {
     let mut days = 0;
     for (index, byte) in (0..7_u8).zip(bytes) {
@@ -126,8 +126,8 @@ pub(super) fn days(bytes: [u8; 7]) -> Option<u8> {
     (days != 0).then_some(days)
 }
 
-/// Days of operation whose digits are not in their places, or with marks between them; none if they could be read in
-/// two ways: `0010000` is Wednesday to some and Monday to others.
+/// Parses days of operation with misplaced digits or filler characters. Returns `None` for ambiguous input: `0010000`
+/// could mean Wednesday or Monday.
 pub(super) fn loose_days(bytes: [u8; 7]) -> Option<u8> {
     let mut days = 0;
     for byte in bytes {
@@ -141,30 +141,30 @@ pub(super) fn loose_days(bytes: [u8; 7]) -> Option<u8> {
     (days != 0 && !could_be_a_mark).then_some(days)
 }
 
-/// Days of operation as a record has them.
+/// Formats a bit set as days of operation.
 pub(super) fn days_text(days: u8) -> [u8; 7] {
     [0, 1, 2, 3, 4, 5, 6].map(|index| if days >> index & 1 == 1 { b'1' + index } else { b' ' })
 }
 
-/// Days of operation, each `by` days later.
+/// Shifts each day of operation by `by` days.
 pub(super) fn days_moved(days: u8, by: i32) -> u8 {
     let by = by.rem_euclid(7);
     (days << by | days >> (7 - by)) & 0x7f
 }
 
-/// A flight number: 1 to 4 digits on the right, blanks or zeros before them.
+/// Parses a right-aligned flight number of 1 to 4 digits, padded with blanks or zeros.
 pub(super) fn flight_number(bytes: [u8; 4]) -> Option<u32> {
     let blanks = bytes.iter().take_while(|byte| **byte == b' ').count();
     digits(&bytes[blanks..]).filter(|number| blanks < 4 && *number > 0)
 }
 
-/// A number above 0 with blanks on either side.
+/// Parses a positive number that may have blanks on either side.
 pub(super) fn loose_number(bytes: &[u8]) -> Option<u32> {
     let bytes = bytes.trim_ascii();
     digits(bytes).filter(|number| *number > 0)
 }
 
-/// Days of a date variation.
+/// Parses a date variation into days. `A` is the previous day.
 pub(super) fn date_variation(byte: u8) -> Option<i32> {
     match byte {
         b'0'..=b'7' => Some(i32::from(byte - b'0')),
@@ -173,7 +173,7 @@ pub(super) fn date_variation(byte: u8) -> Option<i32> {
     }
 }
 
-/// A date variation as a record has it; none beyond `A` and `0` to `7`.
+/// Formats a date variation. Returns `None` outside -1 to 7 days.
 pub(super) fn date_variation_text(days: i32) -> Option<u8> {
     match days {
         -1 => Some(b'A'),
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_read_as_the_standard_says() {
+    fn values_parse_according_to_the_standard() {
         assert_eq!(date(*b"29MAR26"), Some(9584));
         assert_eq!(date(*b"30FEB26"), None);
         assert_eq!(date(*b"00NOV26"), None);
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_written_as_they_read() {
+    fn formatted_values_parse_back() {
         for day in [-10_957, -1, 0, 9584, 25_000] {
             assert_eq!(date(date_text(day).unwrap()), Some(day));
         }

@@ -1,24 +1,24 @@
-//! Records that can only be understood once others have come: later legs of a flight before its first one, and legs
-//! before any carrier record.
+//! Defers records that depend on a later record: legs that precede their flight's first leg, and legs that precede
+//! every carrier record.
 
 use super::error::Fault;
 use super::record::{RECORD_BYTES, Record};
 
-/// The most records that wait, some 60 MB.
+/// The most deferred records, which take about 60 MB.
 const WAITING_MAX: usize = 1 << 18;
 
-/// Records that wait, leg records with their segment data.
+/// The deferred leg records, each followed by its segment data.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     records: Vec<WaitingRecord>,
 }
 
-/// One of them.
+/// A copy of a deferred record.
 #[derive(Debug)]
 pub(super) struct WaitingRecord {
-    /// Its number in the file.
+    /// The record number in the file.
     pub(super) number: u64,
-    /// The leg sequence number of the leg record, its own or that before it.
+    /// The leg sequence number. Segment data has that of its leg record.
     sequence: [u8; 2],
     bytes: [u8; RECORD_BYTES],
     text: Option<Box<str>>,
@@ -45,7 +45,7 @@ impl Waiting {
         Ok(())
     }
 
-    /// All of them, first legs first.
+    /// Removes all records and returns them in leg sequence order.
     pub(super) fn take(&mut self) -> Vec<WaitingRecord> {
         let mut records = std::mem::take(&mut self.records);
         records.sort_by_key(|it| it.sequence);

@@ -1,9 +1,8 @@
-//! Writes legs as an SSIM file that the reader accepts.
+//! Writes legs as an SSIM file in local time.
 //!
-//! Legs come flight by flight. Those of an airline are kept as series, which are what records will say, and
-//! written when the next airline comes. A flight, itinerary variation and leg sequence may stand once in a block; where
-//! several records are needed to say their dates, the further ones go to further blocks of the same airline. Times
-//! are local.
+//! Legs arrive in flight order. The writer groups an airline's legs into series, and writes them when the next airline
+//! begins. A combination of flight, itinerary variation and leg sequence may occur only once per carrier block. If its
+//! dates need several records, the additional records go into additional blocks of the same airline.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -19,22 +18,22 @@ use super::record::{EQUIPMENT_VARIES, Line, RECORD_BYTES};
 use super::series;
 use super::value;
 
-/// The airline of a file without legs: a file needs one.
+/// The airline designator for a file without legs, which still needs a carrier record.
 const NO_AIRLINE: &str = "XX";
 
-/// What holds for the legs of a chain.
+/// The panic message for values that `chain` has validated.
 const CHECKED: &str = "checked when the chain was built";
 
-/// Records of a tape block.
+/// The number of records in a tape block. Zero records pad the file to block boundaries.
 const BLOCK_RECORDS: u64 = 5;
 
-/// A leg cannot be said in SSIM.
+/// The error for a leg that SSIM cannot represent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("could not write leg {} of {} as SSIM: {reason}", .leg.designator, .leg.designator.day_of_origin)]
 pub struct SsimExportError {
-    /// Which leg.
+    /// The leg that was omitted.
     pub leg: Box<Leg>,
-    /// Why.
+    /// The limit of the format that the leg exceeds.
     pub reason: &'static str,
 }
 
@@ -44,12 +43,12 @@ impl SsimExportError {
     }
 }
 
-/// The legs that are not in a file, because it could not say them.
+/// The legs that were omitted from a file because SSIM cannot represent them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SsimLeftOut {
-    /// How many there are.
+    /// The number of omitted legs.
     pub count: u64,
-    /// The first ones and why, at most [`ERRORS_MAX`].
+    /// The errors of the first [`ERRORS_MAX`] omitted legs.
     pub first: Vec<SsimExportError>,
 }
 
@@ -66,23 +65,23 @@ impl SsimLeftOut {
     }
 }
 
-/// Writes an SSIM file.
+/// A streaming writer of SSIM files.
 #[derive(Debug)]
 pub struct SsimWriter {
     created: UtcTime,
     flight: Option<FlightId>,
     legs: Vec<Written>,
     left_out: SsimLeftOut,
-    /// The series of the airline, by block.
+    /// The current airline's series, by the index of their carrier block.
     blocks: BTreeMap<usize, Vec<Series>>,
-    /// The records written so far, zero records included.
+    /// The number of records written so far, including zero records.
     records: u64,
     serial: u32,
-    /// The airline whose trailer is not yet written, because it has to say whether another block follows.
+    /// The airline whose trailer is pending. A trailer states whether another block follows, so it is written late.
     trailer: Option<Carrier>,
 }
 
-/// A chain on the days of origin of one period: a record for each of its legs.
+/// A chain and its period of days of origin. Each leg of the chain becomes one record.
 #[derive(Debug)]
 struct Series {
     flight: FlightId,
@@ -91,14 +90,14 @@ struct Series {
 }
 
 impl Series {
-    /// The date variation of its first leg's departure.
+    /// Returns the departure date variation of the first leg.
     fn first_days(&self) -> i32 {
         self.chain.legs[0].moments().map_or(0, |(departure, _)| departure.days)
     }
 }
 
 impl SsimWriter {
-    /// A writer of a file that says it was made at `created`.
+    /// Creates a writer for a file with the creation time `created`.
     pub fn new(created: UtcTime) -> Self {
         Self {
             created,
@@ -112,15 +111,15 @@ impl SsimWriter {
         }
     }
 
-    /// Takes a leg of which nothing else is known, and appends to `out` what can be written. Legs come in the order of
-    /// their flights. A leg that cannot be written is an error, if not at once then with a later leg or at the end.
+    /// Adds a leg without attributes, and appends any completed records to `out`. Legs must arrive in flight order. The
+    /// error for an unrepresentable leg may be returned by a later call or by [`Self::finish`].
     pub fn leg(&mut self, leg: &Leg, out: &mut Vec<u8>) -> Result<(), SsimExportError> {
         self.leg_with(leg, None, out);
         self.left_out.as_result()
     }
 
-    /// Takes a leg with what its record said beside it, and appends to `out` what can be written. Legs come in the order
-    /// of their flights. One that cannot be written is left out; [`Self::finish_with`] tells.
+    /// Adds a leg with its attributes, and appends any completed records to `out`. Legs must arrive in flight order. An
+    /// unrepresentable leg is omitted and reported by [`Self::finish_with`].
     pub fn leg_with(&mut self, leg: &Leg, attributes: Option<&SsimAttributes>, out: &mut Vec<u8>) {
         let flight = leg.designator.flight;
         if let Some(before) = self.flight.filter(|before| *before != flight) {
@@ -134,12 +133,12 @@ impl SsimWriter {
         self.legs.push((*leg, attributes.cloned()));
     }
 
-    /// Ends the file. It is an error if a leg could not be written.
+    /// Writes the rest of the file. Fails if any leg was omitted.
     pub fn finish(self, out: &mut Vec<u8>) -> Result<(), SsimExportError> {
         self.finish_with(out).as_result()
     }
 
-    /// Ends the file, and tells which legs are not in it.
+    /// Writes the rest of the file, and returns the omitted legs.
     pub fn finish_with(mut self, out: &mut Vec<u8>) -> SsimLeftOut {
         self.end_flight();
         if let Some(flight) = self.flight {
@@ -155,7 +154,7 @@ impl SsimWriter {
         self.left_out
     }
 
-    /// Turns the legs of the flight into series.
+    /// Groups the current flight's legs into series.
     fn end_flight(&mut self) {
         let Some(flight) = self.flight else { return };
         let mut blocks_used: BTreeMap<u32, usize> = BTreeMap::new();
@@ -229,7 +228,7 @@ impl SsimWriter {
             .fold(operator::of_leg(leg.bytes(149, 149)[0], owner), |named, it| {
                 operator::of_segment(named, it.element(), it.data)
             });
-        // What planners have changed since is the leg's.
+        // If a planner has changed the operating carrier, the leg overrides the imported attributes.
         let is_as_named =
             named.filter(|it| *it != series.flight.carrier) == shape.operating_carrier;
         if !is_as_named {
@@ -245,7 +244,7 @@ impl SsimWriter {
         }
     }
 
-    /// Writes the trailer that is due, if one is.
+    /// Writes the pending trailer, if any, with the continuation code `code`.
     fn write_trailer(&mut self, code: u8, out: &mut Vec<u8>) {
         let Some(carrier) = self.trailer.take() else { return };
         let mut line = Line::new(b'5');
@@ -256,7 +255,8 @@ impl SsimWriter {
         self.write_zeros(4, out);
     }
 
-    /// Writes a record with its serial number. The text stands in its last field, and may have accents.
+    /// Writes a record with the next serial number. A non-empty `text` fills the data field of a segment record, and
+    /// may be non-ASCII.
     fn write(&mut self, line: &Line, text: &str, out: &mut Vec<u8>) {
         self.serial = if self.serial == 999_999 { 2 } else { self.serial + 1 };
         self.records += 1;
@@ -281,7 +281,7 @@ impl SsimWriter {
         const MINUTE: i64 = 60_000_000;
         let minutes = self.created.0.div_euclid(MINUTE);
         let day = i32::try_from(minutes.div_euclid(1440)).unwrap_or_default();
-        // A clock that is wrong by decades gives a date that is wrong, but can be said.
+        // If the clock is outside the years that SSIM can represent, use 2000-01-01.
         (
             if value::date_text(day).is_some() { day } else { 0 },
             u32::try_from(minutes.rem_euclid(1440)).expect("a day's minutes"),
@@ -289,7 +289,7 @@ impl SsimWriter {
     }
 }
 
-/// The record of a leg of a series.
+/// Builds the record for the leg at index `at` of a series.
 fn leg_line(series: &Series, at: usize, shape: &Shape) -> Line {
     let Series { flight, chain, period } = series;
     let (departure, arrival) = shape.moments().expect(CHECKED);

@@ -1,4 +1,4 @@
-//! What leg records say beside their legs comes out as it came in.
+//! The fields of a leg record that a leg has no column for survive an import and an export.
 
 use std::collections::BTreeMap;
 
@@ -34,8 +34,8 @@ fn write(legs: &[(Leg, SsimAttributes)]) -> Vec<u8> {
     out
 }
 
-/// What a file says of each leg and date: bytes 37 to 192 of its record without byte 128, and its segment data.
-fn said(file: &[u8]) -> Vec<(String, Vec<String>)> {
+/// Returns, for each leg and date, bytes 37 to 192 of its record except byte 128, and its segment data.
+fn contents(file: &[u8]) -> Vec<(String, Vec<String>)> {
     let text = |line: &[u8]| match std::str::from_utf8(line) {
         Ok(text) => text.chars().collect::<Vec<char>>(),
         Err(_) => line.iter().map(|byte| char::from(*byte)).collect(),
@@ -44,7 +44,7 @@ fn said(file: &[u8]) -> Vec<(String, Vec<String>)> {
         file.split(|byte| *byte == b'\n').map(text).filter(|line| line.len() >= 200).collect();
     let part =
         |line: &[char], from: usize, to: usize| line[from - 1..to].iter().collect::<String>();
-    let mut said = Vec::new();
+    let mut contents = Vec::new();
     for (at, line) in lines.iter().enumerate().filter(|(_, line)| line[0] == '3') {
         let behind = lines[at + 1..].iter().take_while(|line| line[0] == '4');
         let segments: Vec<String> =
@@ -52,14 +52,14 @@ fn said(file: &[u8]) -> Vec<(String, Vec<String>)> {
         let flight = part(line, 1, 5) + &part(line, 6, 9).replace(' ', "0") + &part(line, 12, 14);
         let content = part(line, 37, 127) + &part(line, 129, 192);
         for date in dates(&part(line, 15, 36)) {
-            said.push((format!("{flight} {date:?} {content}"), segments.clone()));
+            contents.push((format!("{flight} {date:?} {content}"), segments.clone()));
         }
     }
-    said.sort();
-    said
+    contents.sort();
+    contents
 }
 
-/// The dates of bytes 15 to 36.
+/// Expands the period of operation in bytes 15 to 36 into dates.
 fn dates(field: &str) -> Vec<DayOfOrigin> {
     let day = |text: &str| {
         const MONTHS: &str = "JANFEBMARAPRMAYJUNJULAUGSEPOCTNOVDEC";
@@ -82,15 +82,15 @@ fn dates(field: &str) -> Vec<DayOfOrigin> {
 #[test]
 fn the_samples_come_out_as_they_went_in() {
     let local = samples::example("example_local.ssim");
-    assert_eq!(said(&write(&load(&local))), said(&local));
+    assert_eq!(contents(&write(&load(&local))), contents(&local));
     let utc = samples::example("example_utc.ssim");
-    assert_eq!(said(&write(&load(&utc))), said(&local), "the output is in local time");
+    assert_eq!(contents(&write(&load(&utc))), contents(&local), "the output is in local time");
     for name in
         ["hr_2015_codeshare", "me_2022_netline", "gna_duplicates_crlf", "ssimparser_af_test"]
     {
         let Some(file) = samples::sample(name) else { continue };
         let file: Vec<u8> = file.into_iter().filter(|byte| *byte != b'\r').collect();
-        assert_eq!(said(&write(&load(&file))), said(&file), "{name}");
+        assert_eq!(contents(&write(&load(&file))), contents(&file), "{name}");
     }
 }
 
@@ -112,7 +112,7 @@ fn every_byte_of_a_leg_record_comes_back() {
     good.put(13, 194, "!");
     good.0[12].splice(41..42, "\u{fc}".bytes());
     let file = good.file();
-    assert_eq!(said(&write(&load(&file))), said(&file));
+    assert_eq!(contents(&write(&load(&file))), contents(&file));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn midnight_is_spelled_as_it_was() {
         good.put(16, 62, passenger);
         good.put(16, 193, days);
         let file = good.file();
-        assert_eq!(said(&write(&load(&file))), said(&file), "{aircraft} {passenger}");
+        assert_eq!(contents(&write(&load(&file))), contents(&file), "{aircraft} {passenger}");
     }
 }
 
@@ -139,11 +139,11 @@ fn a_blank_stays_blank() {
         good.put(14, byte, &" ".repeat(width));
     }
     let file = good.file();
-    assert_eq!(said(&write(&load(&file))), said(&file));
+    assert_eq!(contents(&write(&load(&file))), contents(&file));
 }
 
 #[test]
-fn what_planners_change_is_the_legs_and_the_rest_stays() {
+fn edits_of_a_leg_keep_its_other_attributes() {
     let mut legs = load(&Good::new().file());
     let second = legs.iter_mut().find(|(leg, _)| leg.leg_sequence == 2).unwrap();
     let day = second.0.designator.day_of_origin;
@@ -257,7 +257,7 @@ fn the_operating_carrier_is_known_where_the_file_names_another() {
 
 proptest! {
     #[test]
-    fn what_is_taken_as_stored_can_be_written(
+    fn any_valid_stored_encoding_can_be_written(
         marks in 0..=255_u8,
         rest in proptest::collection::vec(prop_oneof![0..8_u8, 50..200_u8, Just(b'A')], 0..40),
     ) {

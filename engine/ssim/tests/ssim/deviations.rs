@@ -1,12 +1,12 @@
-//! Files that deviate from the standard and still have one meaning: they are read as it, with a warning for each kind.
-//! Their neighbours with two meanings are refused.
+//! Unambiguous deviations from the standard are read with one warning per kind. Similar but ambiguous ones are
+//! rejected.
 
 use rotabase_engine::schedule::{DayOfOrigin, Leg};
 use rotabase_ssim::{SsimOptions, SsimRecord, SsimSummary};
 
 use crate::samples::{self, Good};
 
-/// The legs, in order, and each warning as code, count, record and byte.
+/// Returns the sorted legs, and each warning as its code, count, record and byte.
 fn load(file: &[u8]) -> (Vec<Leg>, Vec<String>) {
     let (legs, summary) = load_all(file);
     let warnings = summary.warnings.iter();
@@ -22,7 +22,7 @@ fn load_all(file: &[u8]) -> (Vec<Leg>, SsimSummary) {
     (legs, summary)
 }
 
-/// The file gives the good file's legs, with these warnings; a strict reader refuses it.
+/// Asserts that the file yields the valid file's legs with these warnings, and that a strict reader rejects it.
 #[track_caller]
 fn assert_same(file: &[u8], warnings: &[&str]) {
     let (good, none) = load(&Good::new().file());
@@ -40,7 +40,7 @@ fn assert_same_after(change: impl FnOnce(&mut Good), warnings: &[&str]) {
     assert_same(&good.file(), warnings);
 }
 
-/// The code of the fault for which the changed file is refused.
+/// Changes the valid file, and returns the position and code of the resulting error.
 fn fault(change: impl FnOnce(&mut Good)) -> String {
     let mut good = Good::new();
     change(&mut good);
@@ -75,7 +75,7 @@ fn blanks_that_are_missing_at_the_end_are_added() {
         }
     };
     assert_same_after(trimmed, &["E100 9 1/195", "E105 9 1/195"]);
-    // What else is missing would move all that follows.
+    // Bytes missing elsewhere would shift all later fields.
     assert_eq!(fault(|good| drop(good.0[13].drain(180..181))), "14/200 E100");
     assert_eq!(fault(|good| drop(good.0[13].drain(100..120))), "14/181 E100");
     assert_eq!(fault(|good| good.0[13].insert(100, b' ')), "14/201 E100");
@@ -144,7 +144,7 @@ fn data_sets_may_follow_one_another() {
     let warnings: Vec<(&str, u64, u64)> =
         summary.warnings.iter().map(|it| (it.code, it.count, it.record)).collect();
     assert_eq!(warnings, [("E007", 2, 21)]);
-    // A trailer in the middle says that the file ends.
+    // A trailer in the middle of the file has the end code.
     let mut second = Good::new();
     second.0.drain(..5);
     let (legs, warnings) = load(&[good.file(), second.file()].concat());
@@ -152,7 +152,7 @@ fn data_sets_may_follow_one_another() {
 }
 
 #[test]
-fn a_file_says_whether_it_may_be_cut_off() {
+fn the_summary_reports_possible_truncation() {
     let complete = |change: fn(&mut Good)| {
         let mut good = Good::new();
         change(&mut good);
@@ -195,14 +195,14 @@ fn days_of_operation_may_be_out_of_place() {
     for days in ["1357   ", "7531   ", "   1357", "1.3.5.7", "1030507", "1-3-5-7"] {
         assert_same_after(|good| good.put(11, 29, days), &["E309 1 11/29"]);
     }
-    // Marks in places: 1 is Monday to some, and the third day to others.
+    // With positional flags, a 1 could mean Monday or the day at its position.
     for days in ["0010000", "1010101", "1111111", "   1   ", "X X X X", "       "] {
         assert_eq!(fault(|good| good.put(11, 29, days)), "11/29 E309", "{days}");
     }
 }
 
 #[test]
-fn days_that_do_not_occur_are_passed_over() {
+fn days_outside_the_period_are_ignored() {
     assert_same_after(|good| good.put(15, 29, "12345  "), &["E310 1 15/29"]);
     let mut good = Good::new();
     good.put(15, 29, "1      ");
@@ -242,7 +242,7 @@ fn a_carrier_has_its_period() {
 }
 
 #[test]
-fn what_a_leg_does_not_need_may_be_missing() {
+fn optional_fields_may_be_blank() {
     let blank = " ".repeat(20);
     let classless = |good: &mut Good| {
         good.put(14, 76, &blank);
@@ -261,13 +261,13 @@ fn what_a_leg_does_not_need_may_be_missing() {
     let mut good = Good::new();
     good.put(14, 73, "   ");
     assert_eq!(load(&good.file()).0.iter().filter(|it| it.aircraft_type.is_none()).count(), 5);
-    // Two days on the road, or one digit too many.
+    // This could be a two-day surface trip or a wrong digit.
     assert_eq!(fault(|good| good.put(14, 194, "2")), "14/194 E321");
     assert_eq!(fault(|good| good.put(14, 44, "7 00")), "14/44 E315");
 }
 
 #[test]
-fn legs_of_other_airlines_are_read_as_theirs() {
+fn legs_of_other_airlines_keep_their_carrier() {
     let mut good = Good::new();
     good.put(14, 3, "XY ");
     let (legs, warnings) = load(&good.file());
@@ -311,7 +311,7 @@ fn legs_outside_a_block_have_the_time_mode_of_the_file() {
     let in_utc = load(&moved("U").file()).0;
     let sydney = in_utc.iter().find(|it| it.flight_number().get() == 901).unwrap();
     assert_eq!(sydney.block.departure().to_string(), "2026-11-02T07:00:00Z");
-    // Blocks in local time and in UTC leave it open.
+    // Blocks in both local time and UTC make the time mode ambiguous.
     let both = [moved("L").file(), moved("U").file()].concat();
     let refused = samples::load(&both).unwrap_err();
     assert_eq!((refused.errors[0].code, refused.errors[0].record), ("E004", 2));
@@ -322,7 +322,7 @@ fn legs_outside_a_block_have_the_time_mode_of_the_file() {
 }
 
 #[test]
-fn a_leg_before_the_one_before_arrives_could_be_of_another_day() {
+fn a_departure_before_the_previous_arrival_is_ambiguous() {
     let change = |days| {
         move |good: &mut Good| {
             good.put(12, 15, "02NOV2608NOV261 3 5 7");
@@ -336,7 +336,7 @@ fn a_leg_before_the_one_before_arrives_could_be_of_another_day() {
 }
 
 #[test]
-fn each_kind_is_one_warning_in_words() {
+fn each_kind_of_deviation_gives_one_warning() {
     let mut good = Good::new();
     good.0.push(Vec::new());
     assert_eq!(

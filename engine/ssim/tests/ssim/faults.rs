@@ -1,8 +1,8 @@
-//! Every fault has its code, and is found where it is. A strict reader refuses all of them.
+//! A strict reader reports each kind of error with its code and position.
 
 use crate::samples::{Good, load_strictly};
 
-/// Changes the good file and gives the first fault, up to its code.
+/// Changes the valid file, and returns the position and code of the first error.
 fn fault(change: impl FnOnce(&mut Good)) -> String {
     let mut good = Good::new();
     assert!(good.load_strictly().is_ok());
@@ -271,7 +271,7 @@ fn faults_of_the_trailer() {
 }
 
 #[test]
-fn a_fault_says_what_the_field_holds() {
+fn an_error_quotes_the_field() {
     let mut good = Good::new();
     good.put(15, 15, "02NOV2603NOV26 23    ");
     assert_eq!(

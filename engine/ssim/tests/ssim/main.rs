@@ -1,4 +1,4 @@
-//! SSIM files: what they mean, what is refused and how, and what is written.
+//! Tests of the SSIM reader and writer through their public API.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

@@ -1,4 +1,4 @@
-//! What good files mean.
+//! Valid files expand to the expected legs.
 
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -9,7 +9,7 @@ use rotabase_ssim::{SsimOptions, leg_id, named_leg_id};
 
 use crate::samples::{self, Good};
 
-/// A leg as `example_expected_legs.csv` has it, without the file's name.
+/// Formats a leg as a row of `example_expected_legs.csv`, without the file name.
 fn row(leg: &Leg) -> String {
     let minute = |time: rotabase_engine::schedule::UtcTime| time.to_string().replace(":00Z", "Z");
     format!(
@@ -44,7 +44,7 @@ fn the_examples_give_the_expected_legs() {
 }
 
 #[test]
-fn a_leg_has_all_that_its_record_says() {
+fn a_leg_has_all_values_of_its_record() {
     let legs = samples::load(&samples::example("example_local.ssim")).unwrap();
     let first = legs[0];
     assert_eq!((first.departure_utc_offset_minutes, first.arrival_utc_offset_minutes), (60, 330));
@@ -52,14 +52,14 @@ fn a_leg_has_all_that_its_record_says() {
     assert_eq!(first.service_type.as_str(), "J");
     assert_eq!(first.aircraft_type.unwrap().as_str(), "789");
     assert_eq!(first.id, leg_id(&first.designator, 1, 1));
-    // For ever: loading a file again has to find the legs that it made.
+    // This id must never change, or a reload would not find the leg.
     assert_eq!(first.id.to_string(), "75c4bbc0-1220-8826-9280-8023bb800000");
     let named = named_leg_id(&first.designator, 1, 1);
     assert_eq!(named.to_string(), "03ef5827-9316-5cb8-9bf8-be6b3243703c");
 }
 
 #[test]
-fn the_samples_give_their_legs_and_are_refused_strictly_as_they_deserve() {
+fn samples_load_and_report_their_deviations_in_strict_mode() {
     let mut refused = String::new();
     for (name, legs) in [
         ("example_local", 17),
@@ -90,7 +90,7 @@ fn the_samples_give_their_legs_and_are_refused_strictly_as_they_deserve() {
     assert_eq!(refused.lines().collect::<Vec<_>>(), expected);
 }
 
-/// The faults of the samples: record, byte and code.
+/// The expected errors of the sample files: record, byte and code.
 const REFUSED: &str = "\
 gna_duplicates_crlf: 1/192 E111, 13/10 E328, 14/10 E328, 15/15 E325, 16/15 E325, 18/188 E501
 schiphol_2018_utc: 11/12 E304, 12/3 E301, 13/3 E301, 14/2 E400, 15/3 E301, 16/2 E400, 17/3 E301, 18/3 E301, 21/195 E106
@@ -200,7 +200,7 @@ fn several_airlines_and_blocks_follow_one_another() {
 }
 
 #[test]
-fn serial_numbers_go_on_after_the_last() {
+fn serial_numbers_wrap_around() {
     let mut good = Good::new();
     (0..5).for_each(|_| good.copy(13, 14));
     for (record, serial) in (13..=18).zip([999_998, 999_999, 2, 3, 4, 5]) {
@@ -208,7 +208,7 @@ fn serial_numbers_go_on_after_the_last() {
     }
     let (records, summary) = samples::load_records(&good.file(), SsimOptions::default()).unwrap();
     assert_eq!(records.len(), 5);
-    // The jump to these numbers, and nothing behind it.
+    // Only the jump to these serial numbers is reported, not the wraparound after it.
     let places: Vec<(&str, u64, u64)> =
         summary.warnings.iter().map(|it| (it.code, it.record, it.count)).collect();
     assert_eq!(places, [("E106", 13, 1)]);
@@ -255,7 +255,7 @@ fn a_generated_schedule_loads() {
     }
 }
 
-/// Not a bound that a slow machine could miss, but a number to look at.
+/// Prints the expansion rate. The test does not assert on it.
 #[test]
 fn a_long_record_expands_quickly() {
     let mut good = Good::new();
@@ -269,7 +269,7 @@ fn a_long_record_expands_quickly() {
 
 proptest! {
     #[test]
-    fn pieces_of_any_size_give_the_same(piece in 1..450_usize, crlf: bool, cut in 0..5200_usize) {
+    fn chunk_size_does_not_change_the_result(piece in 1..450_usize, crlf: bool, cut in 0..5200_usize) {
         let good = Good::new();
         let mut file = good.0.join(if crlf { &b"\r\n"[..] } else { &b"\n"[..] });
         file.truncate(cut);

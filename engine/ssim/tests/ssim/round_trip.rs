@@ -1,4 +1,4 @@
-//! What is written reads back as the same legs.
+//! Exported legs are imported again unchanged.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ fn by_id(legs: &[Leg]) -> BTreeMap<LegId, Leg> {
     legs.iter().map(|it| (it.id, *it)).collect()
 }
 
-/// Legs that came from SSIM come back, ids included.
+/// Asserts that imported legs survive an export and import, including their ids.
 pub(crate) fn assert_round_trip(legs: &[Leg]) {
     let again = read(&write(legs).unwrap());
     assert_eq!(again.len(), legs.len());
@@ -95,7 +95,7 @@ fn leg(number: i64, day: i32, minutes: i64, length: i64, stations: (&str, &str))
     }
 }
 
-/// The leg with what makes it differ from what it was planned as.
+/// Sets a leg's sequence and itinerary variation, and derives its id from them.
 fn planned(mut it: Leg, sequence: i32, variation: i32) -> Leg {
     (it.leg_sequence, it.itinerary_variation) = (sequence, variation);
     it.id = leg_id(&it.designator, sequence, variation);
@@ -114,7 +114,7 @@ fn equal_legs_on_irregular_days_need_further_blocks() {
 
 #[test]
 fn a_first_leg_may_depart_on_another_date_than_its_day_of_origin() {
-    // The local date is the next one, or the one before.
+    // The local date is one day after or before the day of origin.
     for (hour, offset, variation) in [(23, 120, "10"), (1, -120, "AA")] {
         let mut moved = leg(400, DAY, hour * 60, 59, ("FRA", "MUC"));
         moved.departure_utc_offset_minutes = offset;
@@ -143,10 +143,10 @@ fn a_later_leg_without_its_first_becomes_the_first() {
 }
 
 #[test]
-fn legs_of_one_flight_that_all_say_they_are_the_first_come_back() {
+fn several_first_legs_of_one_flight_round_trip() {
     let mut second = leg(400, DAY, 600, 60, ("MUC", "JFK"));
     assert_round_trip(&[leg(400, DAY, 480, 60, ("FRA", "MUC")), second]);
-    // A leg of the next day can only follow.
+    // A leg that departs on the next day is written as a later leg of the flight.
     second.block = leg(400, DAY + 1, 600, 60, ("MUC", "JFK")).block;
     let again = read(&write(&[leg(400, DAY, 480, 60, ("FRA", "MUC")), second]).unwrap());
     assert_eq!(again[1], planned(second, 2, 1));
@@ -164,7 +164,7 @@ fn legs_with_the_same_designator_are_all_written() {
 }
 
 #[test]
-fn what_ssim_cannot_say_is_refused() {
+fn unrepresentable_legs_are_rejected() {
     let good = leg(400, DAY, 480, 60, ("FRA", "MUC"));
     let refused = |change: fn(&mut Leg)| {
         let mut leg = good;
@@ -271,17 +271,17 @@ fn any_leg() -> impl Strategy<Value = Leg> {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read(legs in proptest::collection::vec(any_leg(), 0..60)) {
-        // Legs that no record can say are left out.
+    fn random_legs_round_trip(legs in proptest::collection::vec(any_leg(), 0..60)) {
+        // Skip the legs that SSIM cannot represent.
         let legs: Vec<Leg> = legs.into_iter().filter(|it| write(&[planned(*it, 1, 1)]).is_ok()).collect();
         let again = read(&write(&legs).unwrap());
         prop_assert_eq!(by_id(&again).len(), legs.len(), "each leg has an id of its own");
-        // Beside the numbers that had to change, all is the same.
-        let said = |legs: &[Leg]| {
-            let mut said: Vec<String> = legs.iter().map(|it| format!("{:?}", planned(*it, 1, 1))).collect();
-            said.sort();
-            said
+        // The writer may renumber legs. All other values must be equal.
+        let normalized = |legs: &[Leg]| {
+            let mut normalized: Vec<String> = legs.iter().map(|it| format!("{:?}", planned(*it, 1, 1))).collect();
+            normalized.sort();
+            normalized
         };
-        prop_assert_eq!(said(&again), said(&legs));
+        prop_assert_eq!(normalized(&again), normalized(&legs));
     }
 }

@@ -1,11 +1,11 @@
-//! Files to test with.
+//! Sample files, and helpers that load and modify them.
 
 use std::path::PathBuf;
 
 use rotabase_engine::schedule::Leg;
 use rotabase_ssim::{SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary};
 
-/// A file of the repository.
+/// Reads a sample file of the repository.
 pub(crate) fn example(name: &str) -> Vec<u8> {
     let path = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
         .join("../../tests/data/ssim")
@@ -13,7 +13,7 @@ pub(crate) fn example(name: &str) -> Vec<u8> {
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// A file of the repository, or of the samples beside it that are not ours to copy; none where these are missing.
+/// Reads a sample file. Third-party samples live beside the repository, and yield `None` if they are missing.
 pub(crate) fn sample(name: &str) -> Option<Vec<u8>> {
     let ours = matches!(name, "me_2022_netline" | "gna_duplicates_crlf" | "ssimparser_af_test");
     let name = format!("{name}.ssim");
@@ -23,7 +23,7 @@ pub(crate) fn sample(name: &str) -> Option<Vec<u8>> {
     shared("data/ssim").map(|folder| std::fs::read(folder.join(name)).unwrap())
 }
 
-/// A path beside the repository; none where it is missing.
+/// Returns a path in the `shared` directory beside the repository, if it exists.
 pub(crate) fn shared(path: &str) -> Option<PathBuf> {
     let path = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
         .join("../../../shared")
@@ -35,13 +35,13 @@ pub(crate) fn load(file: &[u8]) -> Result<Vec<Leg>, SsimRefused> {
     load_in_pieces(file, file.len().max(1), SsimOptions::default())
 }
 
-/// With every deviation from the standard as a fault.
+/// Loads a file in strict mode.
 pub(crate) fn load_strictly(file: &[u8]) -> Result<Vec<Leg>, SsimRefused> {
     let options = SsimOptions { strict: true, ..SsimOptions::default() };
     load_in_pieces(file, file.len().max(1), options)
 }
 
-/// Record by record, with what was in the file.
+/// Loads a file as unexpanded records, with its summary.
 pub(crate) fn load_records(
     file: &[u8],
     options: SsimOptions,
@@ -68,9 +68,9 @@ pub(crate) fn load_in_pieces(
     Ok(legs)
 }
 
-/// A good file to make faults in: the example, and a segment data record. Its records are numbered from 1:
-/// 1 header, 6 carrier, 11 and 12 the legs of RB145, 13 segment data, 14 to 16 further flights, 21 trailer; the
-/// others are zero records.
+/// A valid file into which tests insert errors: the example plus a segment data record. Record 1 is the header, 6 the
+/// carrier, 11 and 12 the legs of RB145, 13 segment data, 14 to 16 other flights and 21 the trailer. The rest are zero
+/// records.
 pub(crate) struct Good(pub(crate) Vec<Vec<u8>>);
 
 impl Good {
@@ -87,12 +87,12 @@ impl Good {
         good
     }
 
-    /// Puts `text` into the bytes of a record from `byte` on.
+    /// Overwrites part of a record, starting at position `byte`.
     pub(crate) fn put(&mut self, record: usize, byte: usize, text: &str) {
         self.0[record - 1][byte - 1..byte - 1 + text.len()].copy_from_slice(text.as_bytes());
     }
 
-    /// Makes `text` a record, of this number.
+    /// Inserts `text` as the record with this number.
     pub(crate) fn insert(&mut self, record: usize, text: &str) {
         self.0.insert(record - 1, text.as_bytes().to_vec());
     }
@@ -106,7 +106,7 @@ impl Good {
         self.0.remove(record - 1);
     }
 
-    /// Gives all records their serial numbers, and trailers their check reference.
+    /// Recomputes all serial numbers and the trailers' check references.
     pub(crate) fn renumber(&mut self) {
         let mut serial = 0;
         for line in self.0.iter_mut().filter(|line| line[0] != b'0') {
