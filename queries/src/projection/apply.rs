@@ -1,5 +1,5 @@
-//! Folding an entry: its events are decoded, the rows that they will look up are read together, then each is folded
-//! and noted in the histories.
+//! Applies one log entry: decodes its events, prefetches the rows that they need, then folds each event and records it
+//! in the history tables.
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
@@ -11,15 +11,15 @@ use super::key::Key;
 use super::row::undecoded;
 use super::rows::{Result, Rows};
 
-/// The events whose rows are read together: enough that neighbouring rows are read at once, and few enough to be held
-/// in memory decoded.
+/// The maximum number of events decoded and prefetched at a time: large enough to read neighbouring rows together, and
+/// small enough to bound memory.
 const TOGETHER_MAX: usize = 4096;
 
-/// So few events look their rows up one by one.
+/// The minimum number of events for which rows are prefetched.
 const TOGETHER_MIN: usize = 8;
 
 impl<R: Rows> Fold<R> {
-    /// Folds the events of an entry.
+    /// Applies the events of an entry and records them in the history tables.
     pub(crate) fn apply_entry(
         &mut self,
         committed: &CommittedEntry,
@@ -36,7 +36,7 @@ impl<R: Rows> Fold<R> {
                 let stored = entry.events.at(at);
                 self.apply(&id, entry.timestamp, &event)?;
                 historian.note(&mut self.rows, committed, at, &id, &event)?;
-                // Only the last version of a run of events of one aggregate stays.
+                // Of consecutive events of one aggregate, only the last version needs to be stored.
                 if entry.events.get(at + 1).is_none_or(|next| next.aggregate != stored.aggregate) {
                     self.set_version(stored.aggregate, stored.version.0);
                 }
@@ -45,7 +45,7 @@ impl<R: Rows> Fold<R> {
         historian.end_entry(&mut self.rows, committed)
     }
 
-    /// Reads the rows that events will look up by their keys.
+    /// Prefetches the rows that these events will look up by key.
     fn read_ahead(&mut self, events: &[(AggregateId, Event)]) -> Result<()> {
         let mut keys = Vec::with_capacity(2 * events.len());
         let mut rotation = None;
@@ -76,7 +76,7 @@ impl<R: Rows> Fold<R> {
     }
 }
 
-/// Decodes up to [`TOGETHER_MAX`] events of an entry.
+/// Decodes up to [`TOGETHER_MAX`] events of an entry, starting at index `first`.
 fn decode(
     committed: &CommittedEntry,
     first: usize,

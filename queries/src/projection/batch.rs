@@ -1,8 +1,8 @@
-//! What one batch of the fold changes, above the rows that are stored.
+//! The in-memory write buffer for one batch of the fold, layered over the stored rows.
 //!
-//! It is what [`Overlay`](super::overlay::Overlay) is for an open transaction, but most of what a fold writes is read
-//! back by its key only, or not at all. So only the tables that the fold reads in ranges are kept in order; the rest
-//! is put in order once, when it is written. Ranges of the other tables can be read, too, but not fast.
+//! It plays the role that [`Overlay`](super::overlay::Overlay) plays for an open transaction. The fold reads most of
+//! its writes back by key only, or not at all. So only the tables that it scans by range are kept sorted, and the rest
+//! is sorted once, when the batch is written. Range scans of the other tables work, but are slow.
 
 use std::hash::{Hash, Hasher};
 
@@ -15,20 +15,20 @@ use super::parallel::threads_for;
 use super::rows::{Direction, Range, ReadRows, Result, Rows, Visitor};
 use super::sorted_changes::SortedChanges;
 
-/// The changes that an empty batch may have room for.
+/// The maximum capacity, in changes, that a cleared batch retains.
 const ROOM_KEPT: usize = 4096;
 
-/// The longest key of a row that is kept by its key.
+/// The maximum key length in the hash map. Longer keys go to the sorted map.
 const SHORT_BYTES_MAX: usize = 31;
 
-/// How a change is kept.
+/// The data structure that buffers the changes of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kept {
-    /// In order, because the fold reads ranges of them.
+    /// A sorted map, for tables that the fold scans by range.
     Ordered,
-    /// By key.
+    /// A hash map, for tables that the fold reads by key.
     ByKey,
-    /// As they come, because the fold does not read them.
+    /// An append-only list, for tables that the fold does not read.
     AsTheyCome,
 }
 
@@ -60,7 +60,7 @@ fn kept(key: &[u8]) -> Kept {
     }
 }
 
-/// A short key in a place of fixed size, with its length behind it.
+/// A short key, stored inline and padded to a fixed size. The last byte is its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Short([u8; SHORT_BYTES_MAX + 1]);
 
@@ -85,14 +85,14 @@ impl Hash for Short {
     }
 }
 
-/// Where bytes are among those of the batch.
+/// The location of a key or value in the batch's byte arena.
 #[derive(Clone, Copy, Debug)]
 struct ByteRange {
     start: u32,
     length: u32,
 }
 
-/// Keys and values one after the other. Far less than 4 GB: a batch ends before.
+/// An arena of keys and values. Offsets fit 32 bits, because a batch is written long before it reaches 4 GB.
 #[derive(Debug, Default)]
 struct Bytes(Vec<u8>);
 
@@ -114,40 +114,40 @@ impl Bytes {
     }
 }
 
-/// Changes of rows; no value is a removal.
+/// Buffered row changes. A change without a value is a deletion.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     ordered: Pending,
     by_key: FxHashMap<Short, Known>,
-    // Keys and values.
+    // Key and value of each change, in insertion order.
     as_they_come: Vec<(ByteRange, Option<ByteRange>)>,
-    // Of those that are not in order.
+    // The arena for `by_key` and `as_they_come`.
     bytes: Bytes,
-    // What is not read back, and is of none of the keys above.
+    // Presorted changes that are never read back. Their keys do not occur in the fields above.
     runs: Vec<SortedChanges>,
     made: Vec<Made>,
 }
 
-/// Changes that are made while they are written.
+/// Changes that are generated lazily while the batch is written.
 #[derive(Debug)]
 struct Made {
     changes: usize,
     source: Box<dyn Source + Send + Sync>,
 }
 
-/// What is known of a row.
+/// A changed or prefetched row in the hash map.
 #[derive(Clone, Copy, Debug)]
 struct Known {
-    // None: there is no such row.
+    // `None` if the row does not exist.
     value: Option<ByteRange>,
-    // Whether that is not what is stored.
+    // False if the row was only prefetched.
     changed: bool,
 }
 
-/// A row's key and what it becomes.
+/// A row's key and its new value, which is `None` for a deletion.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Changed<'a> {
-    // The first bytes of the key as a number: mostly all that has to be compared.
+    // The first eight bytes of the key as an integer, which decides most comparisons.
     start: u64,
     pub(crate) key: &'a [u8],
     pub(crate) value: Option<&'a [u8]>,
@@ -167,7 +167,7 @@ impl<'a> Changed<'a> {
 }
 
 impl Batch {
-    /// Forgets all changes, and gives most of the memory back.
+    /// Discards all changes, and frees the memory if the batch was large.
     pub(crate) fn clear(&mut self) {
         if self.by_key.capacity().max(self.as_they_come.capacity()) > ROOM_KEPT {
             *self = Self::default();
@@ -181,28 +181,30 @@ impl Batch {
         self.made.clear();
     }
 
-    /// Adds changes of rows that nothing else of the batch changes, and that are not read before it is written.
+    /// Adds presorted changes. The batch must not change these rows in any other way, nor read them before it is
+    /// written.
     pub(crate) fn push_run(&mut self, run: SortedChanges) {
         if !run.is_empty() {
             self.runs.push(run);
         }
     }
 
-    /// Adds so many changes of such rows that are made only when the batch is written.
+    /// Adds a source that generates `changes` changes when the batch is written. The restrictions of [`Self::push_run`]
+    /// apply.
     pub(crate) fn push_made(&mut self, changes: usize, source: Box<dyn Source + Send + Sync>) {
         if changes > 0 {
             self.made.push(Made { changes, source });
         }
     }
 
-    /// Roughly the number of changes.
+    /// Returns the approximate number of changes.
     pub(crate) fn changes(&self) -> usize {
         let single = self.ordered.len() + self.by_key.len() + self.as_they_come.len();
         let runs: usize = self.runs.iter().map(SortedChanges::len).sum();
         single + runs + self.made.iter().map(|made| made.changes).sum::<usize>()
     }
 
-    /// The keys of the rows of some tables that change, if the fold reads these by key.
+    /// Returns the changed keys in `tables`, which must be tables that the fold reads by key.
     pub(crate) fn keys_of<'b>(
         &'b self,
         tables: &'b [u8],
@@ -215,15 +217,16 @@ impl Batch {
         by_key.chain(runs).filter(move |key| is_of(key))
     }
 
-    /// Visits all changes in key order, the last one of each row. Those that are made as they are written are gone then.
+    /// Visits the final change of each row, in key order. Consumes the lazily generated changes.
     pub(crate) fn drain<E>(&mut self, visit: &mut Visit<'_, E>) -> Result<(), E> {
         let made = std::mem::take(&mut self.made);
         let singly = self.sorted();
         merge(sources(&singly, self.runs.iter(), made), visit)
     }
 
-    /// The same for a large batch, which threads share: `write` is given the changes of the tables up to designators, then
-    /// those of the others, which take about as long. What it gives comes in that order.
+    /// Like [`Self::drain`], but splits the changes in two so that a large batch can be written in parallel. `write` is
+    /// called once for the tables up to `DESIGNATORS` and once for the rest, which take about equally long. Returns the
+    /// results in that order.
     pub(crate) fn drain_halves<T: Send>(
         &mut self,
         write: impl Fn(usize, Sources<'_>) -> T + Sync,
@@ -243,7 +246,7 @@ impl Batch {
         crew.each(halves, |(number, sources)| write(number, sources))
     }
 
-    /// Visits the changes of violations in key order, the last one of each row.
+    /// Visits the final change of each violation row, in key order.
     pub(crate) fn violations<E>(&self, visit: &mut Visit<'_, E>) -> Result<(), E> {
         let (from, to) = (Key::table(table::CONTINUITY), Key::table(table::AIRPLANE).successor());
         let range = Range { from, to };
@@ -256,7 +259,7 @@ impl Batch {
         merge(sources(&singly, self.runs.iter().filter(is_one), Vec::new()), visit)
     }
 
-    /// All changes but those in runs in key order, the last one of each row.
+    /// Returns the final change of each row, in key order, excluding presorted and lazily generated changes.
     fn sorted(&self) -> Vec<Changed<'_>> {
         let changes = self.by_key.len() + self.as_they_come.len();
         let mut all = Vec::with_capacity(self.ordered.len() + changes);
@@ -266,7 +269,7 @@ impl Batch {
         all.extend(by_key.map(|(key, known)| Changed::new(key.bytes(), value(known.value))));
         let as_they_come = self.as_they_come.iter();
         all.extend(as_they_come.map(|(key, it)| Changed::new(self.bytes.at(*key), value(*it))));
-        // What came later stays behind what came before, and takes its place.
+        // The sort is stable, so a later change of a key follows and replaces an earlier one.
         all.sort_by(|a, b| a.place().cmp(&b.place()));
         all.dedup_by(|later, earlier| {
             let same = later.key == earlier.key;
@@ -295,7 +298,7 @@ impl Batch {
         known.changed = true;
         let before = known.value.map(Bytes::range);
         match before.filter(|before| before.len() == value.len()) {
-            // Versions and rotations are written over and over: in place.
+            // Versions and rotations are updated repeatedly, so overwrite the value in place.
             Some(before) => bytes.0[before].copy_from_slice(value),
             None => known.value = Some(bytes.push(value)),
         }
@@ -314,7 +317,7 @@ impl Batch {
         }
     }
 
-    /// The changes within a range, in order.
+    /// Returns the changes within a key range as a sorted map.
     fn within(&self, range: &Range) -> Pending {
         let mut within = Pending::default();
         for changed in self.sorted() {
@@ -346,7 +349,7 @@ fn sources<'a>(
     sources
 }
 
-/// Whether all tables of a range are kept in order.
+/// Returns whether every table that the range touches is buffered in the sorted map.
 fn is_ordered(range: &Range) -> bool {
     let Some(from) = range.from.first() else { return false };
     let to = match range.to.as_deref() {
@@ -357,12 +360,12 @@ fn is_ordered(range: &Range) -> bool {
     (*from..=to).all(|table| kept_in(table) == Kept::Ordered)
 }
 
-/// Rows with a batch above them.
+/// A view of stored rows with the changes of a [`Batch`] applied on top.
 #[derive(Debug)]
 pub(crate) struct Batched<B> {
-    /// What is below; it does not change.
+    /// The underlying rows, which buffered changes do not modify.
     pub(crate) base: B,
-    /// The changes.
+    /// The buffered changes.
     pub(crate) batch: Batch,
 }
 
@@ -429,7 +432,7 @@ mod tests {
     use super::super::rows::MemoryRows;
     use super::*;
 
-    /// A key in a table that is kept in any of the three ways.
+    /// Returns a key in one of four tables, which cover all three kinds of buffering.
     fn key(number: u8) -> Key {
         let tables = [table::RIVALS, table::LEGS, table::DEPARTURES, table::ROTATION_LEGS];
         Key::table(tables[usize::from(number % 4)]).bytes(&[number / 4])
@@ -447,7 +450,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_batch_reads_as_if_it_was_written(
+        fn reads_through_a_batch_match_the_written_rows(
             base in prop::collection::vec((0u8..24, 0u8..4), 0..20),
             changes in prop::collection::vec((0u8..24, prop::option::of(prop::collection::vec(any::<u8>(), 0..2))), 0..40),
             from in 0u8..24,

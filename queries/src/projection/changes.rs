@@ -1,4 +1,5 @@
-//! What has changed: in an aggregate since it had a version, and everything between two places of the feed.
+//! Finds the changes to one aggregate since a given version, and all changes after a feed position. Transactions use
+//! them to detect conflicts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -18,18 +19,18 @@ use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 use crate::exec::Cancel;
 
-/// The aggregates and legs that [`Changes`] tell apart.
+/// The maximum number of changed aggregates and legs that are tracked individually.
 pub const CHANGES_MAX: usize = 100_000;
 
-/// The rows of a history that are read first: mostly little has changed.
+/// The number of history rows in the first read. It is small because usually little has changed.
 const NEWEST_ROWS: usize = 4;
 
-/// What has changed between two places of the feed.
+/// The aggregates, legs and transactions in a range of the feed.
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
-    /// The aggregates with events.
+    /// The aggregates that emitted events.
     pub aggregates: BTreeSet<AggregateId>,
-    /// The legs that these are about, each with the aggregate of the last one.
+    /// The changed legs, each with the aggregate of the last event read for it.
     pub legs: BTreeMap<LegId, AggregateId>,
     /// The first [`Changes::TRANSACTIONS_MAX`] transactions, each with one of its aggregates.
     pub transactions: BTreeMap<Uuid, AggregateId>,
@@ -61,44 +62,44 @@ impl Changes {
     }
 }
 
-/// What has happened to an aggregate since it had a version.
+/// The changes to one aggregate after a given version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Since {
-    /// Whether it is so much that anything may have changed.
+    /// Whether there were too many changes to track, so that every row counts as changed.
     pub all: bool,
-    /// The version of the newest change of its own row.
+    /// The version of the latest change to the aggregate's own row, if it changed.
     pub itself: Option<Version>,
-    /// The legs that came, changed or left, each with the version of the newest change; of an airplane its rotations, as
-    /// [`part_of`] has them.
+    /// The added, changed and removed legs, each with the version of its latest change. For an airplane, the keys are
+    /// rotation ids (see [`part_of`]).
     pub legs: BTreeMap<LegId, Version>,
 }
 
 impl Since {
-    /// Whether a leg has changed that was read at a version.
+    /// Returns whether the leg may have changed after version `read`.
     pub fn has_changed(&self, leg: LegId, read: Version) -> bool {
         self.all || self.legs.get(&leg).is_some_and(|changed| *changed > read)
     }
 
-    /// The same of the aggregate's own row.
+    /// Returns whether the aggregate's own row may have changed after version `read`.
     pub fn has_itself_changed(&self, read: Version) -> bool {
         self.all || self.itself.is_some_and(|changed| changed > read)
     }
 
-    /// Notes an event; those of an aggregate come newest first.
+    /// Records an event. Events must be passed newest first.
     fn note(&mut self, record: &Record) {
         let part = part_of(&record.event);
         if let Some(part) = part {
             self.legs.entry(part).or_insert(record.version);
         }
-        // What an airplane flies is a part of it, and shown in its own row.
+        // An airplane's own row shows its rotation, so an assignment changes that row too.
         if part.is_none() || matches!(record.aggregate, AggregateId::Airplane(_)) {
             self.itself = self.itself.or(Some(record.version));
         }
     }
 }
 
-/// The leg that an event is about, or the rotation that an airplane gets or gives up: rows that are parts of an aggregate,
-/// told apart by their ids. None if it is about what the aggregate is itself.
+/// Returns the id of the child row that an event changes: a leg, or the rotation assigned to or unassigned from an
+/// airplane (wrapped in a `LegId`). Returns `None` if the event changes only the aggregate's own row.
 pub fn part_of(event: &Event) -> Option<LegId> {
     match event {
         Event::RotationAssigned { rotation, .. } | Event::RotationUnassigned { rotation } => {
@@ -109,8 +110,8 @@ pub fn part_of(event: &Event) -> Option<LegId> {
 }
 
 impl Snapshot {
-    /// What has changed behind a place of the feed, up to this state and perhaps beyond; none if it is more than
-    /// [`CHANGES_MAX`].
+    /// Returns the changes after the positions `from`, up to this snapshot and possibly beyond. Returns `None` if more
+    /// than [`CHANGES_MAX`] aggregates and legs changed.
     pub fn changes_after(
         &self,
         from: &Positions,
@@ -118,7 +119,7 @@ impl Snapshot {
     ) -> crate::error::Result<Option<Changes>> {
         let mut changes = Changes::default();
         let Some(feed) = self.feed() else { return Ok(Some(changes)) };
-        // Of a transaction that is decided, a part may stand behind what is folded up to.
+        // Read to the end of the feed: part of a committed transaction may lie beyond the snapshot's positions.
         let to = feed.committed_positions();
         let mut entries = Vec::new();
         for shard in (0..feed.shards()).map(ShardId) {
@@ -137,7 +138,7 @@ impl Snapshot {
         Ok(Some(changes))
     }
 
-    /// What has happened to an aggregate since it had a version. Of the legs of a flight only `legs` are looked at.
+    /// Returns the changes to an aggregate after `version`. For a flight, only the given `legs` are checked.
     pub fn since(
         &self,
         aggregate: &AggregateId,
@@ -155,7 +156,7 @@ impl Snapshot {
             !since.all
         })?;
         if !matches!(aggregate, AggregateId::Flight(_)) {
-            // That was the history of all its events; a flight's has only what was filed.
+            // That history held all of the aggregate's events. A flight's history holds only its filings.
             return Ok(since);
         }
         for leg in legs {
@@ -172,7 +173,7 @@ impl Snapshot {
         Ok(since)
     }
 
-    /// Visits the events of a subject, newest first, for as long as `visit` wants more.
+    /// Visits the events of a subject, newest first, until `visit` returns false.
     fn newest_events(
         &self,
         feed: &dyn Feed,
@@ -229,7 +230,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
         #[test]
-        fn what_has_changed_since_a_version_is_what_its_events_say(actions in actions(1..80)) {
+        fn changes_since_a_version_match_the_newer_events(actions in actions(1..80)) {
             let happened = Model::of(&actions).happened;
             let directory = tempfile::tempdir().unwrap();
             let snapshot = folded(directory.path(), &happened);

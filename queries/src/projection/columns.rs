@@ -1,18 +1,16 @@
-//! Columns of the legs in memory, for scans: a part of the table's rows each, kept as wide as statements have asked.
+//! An in-memory column cache of the `legs` table, for scans. It is divided into chunks by key range, and each chunk
+//! holds only the columns that statements have requested. The relation decodes the rows; this module only stores the
+//! columns.
 //!
-//! # How they stay true
+//! # Consistency
 //!
-//! Writes are numbered. Whoever writes says which rows it is about to change ([`Columns::begin`]), writes, and says that
-//! it has ([`Columns::end`]). A snapshot knows the last write that had ended when it was taken: it shows all up to that
-//! one, and maybe some of the next. A chunk knows the same of the snapshot that it was read from, and which of its rows
-//! were changed by later writes. So for a snapshot that is not older than the chunk, the rows that nobody has changed are
-//! what the chunk says, and the others are few: they are read again, and the chunk goes on from there.
+//! Writes are numbered. A writer announces the keys that it will change ([`Columns::begin`]), writes, and then drops
+//! the returned guard. A snapshot records the last write that had finished when it was taken. It contains all writes up
+//! to that one, and possibly some of the next. A chunk records that number for the snapshot that it was read from, and
+//! the keys that later writes changed. A snapshot that is at least as new as a chunk can therefore use the chunk's
+//! unchanged rows. It rereads the few changed rows and updates the chunk.
 //!
-//! Who reads with an older snapshot reads the store. What is not read is forgotten when others need the room.
-//!
-//! # What it must never know
-//!
-//! What columns are for, and how rows are read: the bytes of rows are the relation's business.
+//! An older snapshot reads the store instead. Unused chunks are evicted when the memory is needed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -23,38 +21,38 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::column::{Column, Piece, Values};
 
-/// What bounds the memory and the work.
+/// Limits on the cache's memory and maintenance work.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
-    /// The bytes of all columns.
+    /// The maximum size of all cached columns, in bytes.
     pub(crate) bytes: usize,
-    /// The rows that a chunk is meant to have; it has twice as many at most.
+    /// The target number of rows per chunk. A chunk may have up to twice as many.
     pub(crate) chunk_rows: usize,
-    /// The changed rows of a chunk that are read again one by one; a chunk with more is forgotten.
+    /// The maximum number of changed rows per chunk that are reread individually. A chunk with more is evicted.
     pub(crate) changed: usize,
-    /// The changed rows that are remembered for chunks to come: of the writes that a snapshot may not show although they
-    /// are older than a chunk read from it.
+    /// The maximum number of recently changed keys to remember. A new chunk needs them to account for writes made
+    /// between its snapshot and its insertion into the cache.
     pub(crate) recent: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        // Some 60 bytes for each leg whose schedule is validated by scans.
+        // Scans that validate the schedule cache about 60 bytes per leg.
         Self { bytes: 256 << 20, chunk_rows: 1 << 13, changed: 512, recent: 1 << 15 }
     }
 }
 
-/// A chunk that so many scans have not used gives way to others.
+/// A chunk may be evicted after this many scans have not used it.
 const UNUSED_SCANS: u64 = 8;
 
-/// Roughly the bytes that a chunk takes beside its columns.
+/// The approximate overhead of a chunk in bytes, excluding its columns.
 const CHUNK_BYTES: usize = 512;
 
-/// Columns of one table whose keys are numbers of 128 bits.
+/// A column cache for one table with 128-bit keys.
 #[derive(Debug)]
 pub(crate) struct Columns {
     limits: Limits,
-    /// Whether anybody has asked for columns: until then writes need not say what they change.
+    /// Whether a scan has used the cache. Until then, writes skip recording their keys.
     asked: AtomicBool,
     ended: AtomicU64,
     writing: Mutex<()>,
@@ -64,39 +62,39 @@ pub(crate) struct Columns {
 #[derive(Debug, Default)]
 struct KeptChunks {
     begun: u64,
-    /// Rows that were changed lately, with the number of the write.
+    /// Recently changed keys, each with its write number.
     recent: VecDeque<(u64, u128)>,
-    /// `recent` has all changes of later writes than this one.
+    /// `recent` is complete for all writes after this one.
     recent_after: u64,
     chunks: BTreeMap<u128, Chunk>,
     bytes: usize,
-    /// Counts scans.
+    /// The number of scans started.
     scans: u64,
 }
 
-/// The rows from one key to another.
+/// The cached rows of one key range.
 #[derive(Debug)]
 struct Chunk {
     to: Option<u128>,
-    /// The last write that it is sure to show.
+    /// The last write that the chunk is guaranteed to contain.
     shows: u64,
-    /// The rows that later writes have changed, maybe more than once.
+    /// The keys that later writes changed, possibly with duplicates.
     changed: Vec<u128>,
     rows: Rows,
-    /// The last scan that used it.
+    /// The number of the last scan that used the chunk.
     used: u64,
 }
 
-/// Rows that stand together, as far as they are known.
+/// The keys and cached columns of consecutive rows.
 #[derive(Clone, Debug)]
 pub(crate) struct Rows {
-    /// Their keys, ascending.
+    /// The keys, in ascending order.
     pub(crate) keys: Arc<Column>,
-    /// The columns of the table that are known.
+    /// The table's columns. `None` marks a column that is not cached.
     pub(crate) columns: Vec<Option<Arc<Column>>>,
 }
 
-/// A write under way; writes come one after the other.
+/// A guard for a write in progress. Only one exists at a time.
 #[derive(Debug)]
 pub(crate) struct Writing<'a> {
     columns: &'a Columns,
@@ -106,42 +104,42 @@ pub(crate) struct Writing<'a> {
 }
 
 impl Writing<'_> {
-    /// Its number; those of later writes are higher.
+    /// Returns the write's sequence number.
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
 }
 
 impl Drop for Writing<'_> {
-    /// The write has ended; if it failed, its rows are read again, which does no harm.
+    /// Marks the write as finished. If it failed, scans reread its rows needlessly, which is harmless.
     fn drop(&mut self) {
         self.columns.ended.store(self.number, Ordering::Release);
     }
 }
 
-/// What is known of the rows at the beginning of a piece.
+/// The result of a cache lookup at the start of a key range.
 #[derive(Debug)]
 pub(crate) enum Found {
-    /// Rows from a chunk, of which some may have changed since.
+    /// A hit: the rows of a chunk, some of which may be stale.
     Rows {
-        /// Where the chunk stands.
+        /// The chunk's key range.
         piece: Piece,
-        /// Its rows.
+        /// The cached rows.
         rows: Rows,
-        /// Those that may have changed, ascending.
+        /// The keys of the rows that may be stale, in ascending order.
         changed: Vec<u128>,
     },
-    /// Nothing for this snapshot: the rows of the piece have to be read, and may be kept if so it says.
+    /// A miss: no chunk is usable for this snapshot, so the rows must be read from the store.
     Nothing {
-        /// What to read at most.
+        /// The largest key range to read before the next lookup.
         piece: Piece,
-        /// Whether what is read can be kept.
+        /// Whether the rows read may be added to the cache.
         keep: bool,
     },
 }
 
 impl Columns {
-    /// No columns yet.
+    /// Creates an empty cache.
     pub(crate) fn new(limits: Limits) -> Self {
         Self {
             limits,
@@ -152,12 +150,12 @@ impl Columns {
         }
     }
 
-    /// The rows that a chunk has at most.
+    /// Returns the maximum number of rows per chunk.
     pub(crate) fn chunk_rows_max(&self) -> usize {
         self.limits.chunk_rows * 2
     }
 
-    /// Begins a write of rows with these keys.
+    /// Starts a write that changes the rows with these keys. Blocks while another write is in progress.
     pub(crate) fn begin(&self, keys: impl Iterator<Item = u128>) -> Writing<'_> {
         let turn = self.writing.lock();
         let mut state = self.state.lock();
@@ -172,12 +170,12 @@ impl Columns {
         Writing { columns: self, number, turn }
     }
 
-    /// The last write that has ended; to be asked before a snapshot is taken.
+    /// Returns the number of the last finished write. Call this before taking a snapshot.
     pub(crate) fn ended(&self) -> u64 {
         self.ended.load(Ordering::Acquire)
     }
 
-    /// Begins a scan: gives its number.
+    /// Starts a scan and returns its number.
     pub(crate) fn scan(&self) -> u64 {
         self.asked.store(true, Ordering::Release);
         let mut state = self.state.lock();
@@ -185,7 +183,7 @@ impl Columns {
         state.scans
     }
 
-    /// The pieces in which about so many rows are read.
+    /// Splits the key space into the ranges that a scan reads, given the table's approximate row count.
     pub(crate) fn pieces(&self, rows: u64) -> VecDeque<Piece> {
         let state = self.state.lock();
         let known: usize = state.chunks.values().map(|chunk| chunk.rows.keys.len()).sum();
@@ -202,7 +200,8 @@ impl Columns {
             from = chunk.to;
         }
         if let Some(from) = from {
-            // Only where nothing is known is a piece worth cutting: keys that ascend with time stand at the end.
+            // Split the tail only if the cache is empty. Otherwise it holds just the newest keys, which ascend with
+            // time.
             let parts =
                 if state.chunks.is_empty() { unknown / self.limits.chunk_rows + 1 } else { 1 };
             pieces.extend(cut(from, parts));
@@ -210,7 +209,7 @@ impl Columns {
         pieces
     }
 
-    /// What is known of the rows at the beginning of a piece for a snapshot that shows all writes up to `shows`.
+    /// Looks up the start of `piece` for a snapshot that contains all writes up to `shows`.
     pub(crate) fn find(&self, piece: Piece, shows: u64, scan: u64) -> Found {
         let mut state = self.state.lock();
         let keep = state.recent_after <= shows;
@@ -235,7 +234,8 @@ impl Columns {
         Found::Nothing { piece: piece.until(next), keep }
     }
 
-    /// Keeps rows that were read from a snapshot that shows all writes up to `shows`, unless others were kept meanwhile.
+    /// Caches rows read from a snapshot that contains all writes up to `shows`. Does nothing if they conflict with a
+    /// chunk cached in the meantime, are too old or do not fit.
     pub(crate) fn keep(&self, piece: Piece, rows: Rows, shows: u64, scan: u64) {
         let mut state = self.state.lock();
         if state.recent_after > shows || !state.is_free(piece, shows) {
@@ -257,14 +257,14 @@ impl Columns {
         state.chunks.insert(piece.from, Chunk { to: piece.to, shows, changed, rows, used: scan });
     }
 
-    /// The bytes that the columns take.
+    /// Returns the size of the cache in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.state.lock().bytes
     }
 }
 
 impl KeptChunks {
-    /// Notes a change of a row.
+    /// Records that write `number` changes a row. Evicts the row's chunk if it has too many changed rows.
     fn change(&mut self, number: u64, key: u128, limits: &Limits) {
         if self.recent.len() >= limits.recent
             && let Some((forgotten, _)) = self.recent.pop_front()
@@ -289,7 +289,8 @@ impl KeptChunks {
         }
     }
 
-    /// Whether nothing stands at a piece but a chunk that begins with it, goes as far at least, and is not newer.
+    /// Returns whether a chunk may be cached at `piece`. The range must be empty, or hold one chunk that starts with
+    /// it, covers it and is not newer than `shows`.
     fn is_free(&self, piece: Piece, shows: u64) -> bool {
         let before = self.chunks.range(..piece.from).next_back();
         if before.is_some_and(|(_, chunk)| chunk.to.is_none_or(|to| piece.from < to)) {
@@ -304,8 +305,8 @@ impl KeptChunks {
         }
     }
 
-    /// Forgets chunks that no scan has used for a while, until no more than `bytes_max` are left. Those of late stay: of
-    /// a table that is too large, what is kept is of use to the next scan, and the rest is read.
+    /// Evicts least recently used chunks until at most `bytes_max` bytes remain. Recently used chunks always stay, so
+    /// that a table larger than the cache does not thrash it: the next scan uses the cached part and reads the rest.
     fn forget(&mut self, bytes_max: usize, scan: u64) {
         let mut unused: Vec<(u64, u128)> = self
             .chunks
@@ -326,7 +327,7 @@ impl KeptChunks {
 }
 
 impl Rows {
-    /// The keys.
+    /// Returns the keys as integers.
     pub(crate) fn ids(&self) -> &[u128] {
         match &self.keys.values {
             Values::Uuid(ids) => ids,
@@ -334,17 +335,17 @@ impl Rows {
         }
     }
 
-    /// The key of a row.
+    /// Returns the key of the row at an index.
     pub(crate) fn key(&self, row: usize) -> u128 {
         self.ids()[row]
     }
 
-    /// How many rows have smaller keys.
+    /// Returns the number of rows whose key is less than `key`.
     pub(crate) fn place(&self, key: u128) -> usize {
         self.ids().partition_point(|id| *id < key)
     }
 
-    /// Some of them.
+    /// Returns the rows in an index range.
     pub(crate) fn slice(&self, rows: Range<usize>) -> Self {
         let columns = self.columns.iter();
         let part = |column: &Arc<Column>| Arc::new(column.slice(rows.clone()));
@@ -361,7 +362,7 @@ impl Rows {
 }
 
 impl Piece {
-    /// It, up to a key.
+    /// Returns this range, truncated to end at `to` at the latest.
     fn until(self, to: Option<u128>) -> Self {
         let end = match (self.to, to) {
             (Some(own), Some(to)) => Some(own.min(to)),
@@ -370,13 +371,13 @@ impl Piece {
         Self { to: end, ..self }
     }
 
-    /// Whether a key belongs to it.
+    /// Returns whether the range contains `key`.
     pub(crate) fn holds(self, key: u128) -> bool {
         self.from <= key && self.to.is_none_or(|to| key < to)
     }
 }
 
-/// What is from a key on, cut as if keys were spread evenly.
+/// Splits the key space from `from` onward into `parts` ranges of equal width.
 fn cut(from: u128, parts: usize) -> VecDeque<Piece> {
     let parts = u128::try_from(parts).unwrap_or(1).max(1);
     let step = (u128::MAX - from) / parts;

@@ -8,10 +8,10 @@ use super::key::{Key, table};
 use super::row::Fields;
 use super::rows::{ReadRows, Result};
 
-/// The number of counts.
+/// The number of [`Count`] variants.
 pub(crate) const COUNTS: usize = 11;
 
-/// What is counted.
+/// A relation, or a subset of one, whose row count is maintained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 #[allow(missing_docs, reason = "the names are those of the relations")]
@@ -24,14 +24,14 @@ pub enum Count {
     ContinuityViolations,
     GroundTimeViolations,
     DesignatorViolations,
-    /// Legs with names for ids, as those from SSIM files once had.
+    /// Legs whose id is a name-based UUID, as older SSIM imports assigned.
     NamedLegs,
     AirplaneRotations,
     AirplaneViolations,
 }
 
 impl Count {
-    /// All of them, in order.
+    /// All variants, in discriminant order.
     pub const ALL: [Self; COUNTS] = [
         Self::Airports,
         Self::Airplanes,
@@ -46,29 +46,29 @@ impl Count {
         Self::AirplaneViolations,
     ];
 
-    /// How much more or less of [`Count::NamedLegs`] there is with a leg: hashes of names are UUIDs of version 5.
+    /// Returns the leg's contribution to [`Count::NamedLegs`]: 1 for a name-based (version 5) UUID, otherwise 0.
     pub(crate) fn named(leg: LegId) -> i64 {
         i64::from(leg.0.get_version_num() == 5)
     }
 
-    /// Its place in [`Count::ALL`].
+    /// Returns the index in [`Count::ALL`].
     #[expect(clippy::as_conversions, reason = "the discriminants are the places")]
     pub(crate) fn place(self) -> usize {
         self as usize
     }
 
-    /// The key of its row.
+    /// Returns the key under which the count is stored.
     pub(crate) fn key(self) -> Key {
         Key::table(table::COUNTS).bytes(&[u8::try_from(self.place()).expect("a few")])
     }
 
-    /// The number of rows.
+    /// Reads the stored count.
     pub(crate) fn read(self, rows: &impl ReadRows) -> Result<u64> {
         Ok(rows.get(&self.key(), |value| Fields(value).uint8())?.unwrap_or(0))
     }
 }
 
-/// The newest counts, for those who have no snapshot at hand.
+/// The latest row counts, readable without a snapshot.
 #[derive(Debug, Default)]
 pub struct Estimates([AtomicU64; COUNTS]);
 

@@ -1,4 +1,4 @@
-//! A violation of any kind, told in the domain's words: what is a row of `schedule_violations`.
+//! A common type for all kinds of violations, and its rendering as a row of `schedule_violations`.
 
 use std::fmt::Write as _;
 
@@ -18,10 +18,11 @@ use super::violation::{
 };
 use crate::types::Datum;
 
-/// What a violation is about: two violations with the same subject are one, wherever their rows stand.
+/// The identity of a violation. Two violations with equal subjects are the same violation, even if their storage keys
+/// differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
-    /// With the airplane, where the second leg is in its next rotation.
+    /// The registration is set if the second leg is in that airplane's next rotation.
     Continuity(RotationId, Option<Registration>, LegId, LegId),
     GroundTime(RotationId, Option<Registration>, LegId, LegId),
     Designator(FlightDesignator, LegId),
@@ -40,21 +41,21 @@ pub(crate) enum Finding {
 /// The legs that share a designator.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SharedDesignator {
-    /// Their number, at least two.
+    /// The number of legs, at least two.
     pub(crate) legs: u64,
-    /// The two with the lowest ids.
+    /// The two lowest leg ids.
     pub(crate) first_two: [LegId; 2],
 }
 
-/// The state of the schedule in which a violation exists, as far as its row shows that state.
+/// The schedule lookups needed to render a violation as a row.
 pub(crate) trait FindingContext {
-    /// The designator and the rotation of a leg of the violation.
+    /// Returns the designator and the rotation of a leg that the violation refers to.
     fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)>;
 
-    /// The airplane of a rotation that has the lowest registration.
+    /// Returns the lowest registration among the airplanes assigned to a rotation.
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>>;
 
-    /// The legs that have a designator, if there are several.
+    /// Returns the legs that share a designator, or `None` if fewer than two do.
     fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>>;
 }
 
@@ -80,7 +81,7 @@ impl FindingContext for Snapshot {
 }
 
 impl Finding {
-    /// The columns of its row.
+    /// The column names of `schedule_violations`.
     pub(crate) const COLUMNS: [&str; 6] =
         ["kind", "rotation_id", "leg_id", "other_leg_id", "detail", "registration"];
 
@@ -97,7 +98,7 @@ impl Finding {
         }
     }
 
-    /// Its row as JSON, by the names of the columns.
+    /// Returns the violation's row as a JSON object keyed by column name.
     pub(crate) fn json(&self, context: &impl FindingContext) -> rows::Result<String> {
         let mut json = String::from("{");
         for (at, column) in Self::COLUMNS.iter().enumerate() {
@@ -127,7 +128,7 @@ impl Finding {
         }
     }
 
-    /// The value of a column of its row.
+    /// Returns the value of the column with this index in [`Self::COLUMNS`].
     pub(crate) fn value(
         &self,
         column: usize,
@@ -161,7 +162,8 @@ impl Finding {
         }
     }
 
-    /// The airplane that it is about: between two of its rotations, or flying the rotation.
+    /// Returns the airplane that the violation concerns: the stored one, or else the first one assigned to the
+    /// rotation.
     fn registration(&self, context: &impl FindingContext) -> rows::Result<Option<Registration>> {
         let stored = match self {
             Self::Continuity(violation) => violation.registration,
@@ -184,7 +186,8 @@ impl Finding {
         }
     }
 
-    /// The next leg; of a designator, the first other leg that has it; of an airplane, the first leg of another rotation.
+    /// Returns `other_leg_id`: the next leg, another leg with the same designator, or the first leg of the overlapping
+    /// rotation.
     fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
         match self {
             Self::Continuity(violation) => Ok(Some(violation.next_leg)),
@@ -261,7 +264,7 @@ fn shared(
     context.shared(designator)?.ok_or_else(|| corrupted("a designator is shared by one leg"))
 }
 
-/// A leg as a detail names it.
+/// Formats a leg for the `detail` column.
 fn named(context: &impl FindingContext, id: LegId) -> rows::Result<String> {
     let (designator, _) = context.placement(id)?;
     Ok(format!("leg {designator} of {}", designator.day_of_origin))

@@ -1,4 +1,4 @@
-//! The flights of a carrier, with their legs and with what was filed of them.
+//! Snapshot lookups of flights, their legs and their filings (the values from the latest SSIM import).
 
 use std::ops::ControlFlow;
 
@@ -11,14 +11,14 @@ use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
 impl Snapshot {
-    /// What files have last said of a flight's legs.
+    /// Returns the values that the latest SSIM import gave for a flight's legs, or an empty filing.
     pub fn filing(&self, flight: FlightId) -> Result<Filing> {
         let key = Key::filing(flight);
         let filing = self.get(&key, |value| Ok(read_filing(&key, value)?.1))?;
         Ok(filing.unwrap_or_default())
     }
 
-    /// Whether any file has named any flight.
+    /// Returns whether any flight has a filing.
     pub fn has_filings(&self) -> Result<bool> {
         let mut found = false;
         let all = Range::prefix(Key::table(table::FILINGS));
@@ -29,7 +29,7 @@ impl Snapshot {
         Ok(found)
     }
 
-    /// The flights of a carrier that have legs, or of which something was filed, in order.
+    /// Returns the carrier's flights that have legs or a filing, in ascending order.
     pub fn flights_of_carrier(&self, carrier: Carrier) -> Result<Vec<FlightId>> {
         let mut flights = self.flights_in(table::DESIGNATORS, carrier)?;
         flights.append(&mut self.flights_in(table::FILINGS, carrier)?);
@@ -38,7 +38,7 @@ impl Snapshot {
         Ok(flights)
     }
 
-    /// Whether a carrier has a leg whose day of origin is one of these.
+    /// Returns whether the carrier has a leg whose day of origin is in `from..=to`.
     pub fn has_legs_between(&self, carrier: Carrier, from: i32, to: i32) -> Result<bool> {
         let mut found = false;
         let range = Range::prefix(Key::of_carrier(table::DESIGNATORS, carrier));
@@ -50,7 +50,8 @@ impl Snapshot {
         Ok(found)
     }
 
-    /// The flights of a carrier in a table whose keys begin with them: each is found behind the one before.
+    /// Returns the carrier's distinct flights in a table whose keys start with a flight. Seeks past each flight instead
+    /// of scanning its rows.
     fn flights_in(&self, table: u8, carrier: Carrier) -> Result<Vec<FlightId>> {
         let mut flights = Vec::new();
         let mut range = Range::prefix(Key::of_carrier(table, carrier));
@@ -69,7 +70,7 @@ impl Snapshot {
         }
     }
 
-    /// The legs of a flight, open or in rotations.
+    /// Returns all legs of a flight, whether open or in a rotation.
     pub fn legs_of_flight(&self, flight: FlightId) -> Result<Vec<LegRow>> {
         let mut ids = Vec::new();
         self.ids_of_flight(flight, &mut ids)?;
@@ -77,7 +78,7 @@ impl Snapshot {
         rows.ok_or_else(|| corrupted("an index names no leg"))
     }
 
-    /// The legs whose ids are between two, both included: far cheaper than one by one.
+    /// Returns the legs with ids in `first..=last`. One range scan is much cheaper than individual lookups.
     pub fn legs_between(&self, first: LegId, last: LegId) -> Result<Vec<LegRow>> {
         let range = Range { from: Key::leg(first), to: Key::leg(last).successor() };
         let mut legs = Vec::new();
@@ -105,7 +106,7 @@ impl Snapshot {
     }
 }
 
-/// Reads a row of the filings.
+/// Decodes a row of the filings table.
 pub(crate) fn read_filing(key: &[u8], value: &[u8]) -> Result<(FlightId, Filing)> {
     let filing = Filing::from_stored(value).map_err(|error| corrupted(&error.to_string()))?;
     Ok((Fields(&key[1..]).flight()?, filing))

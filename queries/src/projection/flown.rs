@@ -1,8 +1,8 @@
-//! The rotations of an airplane, one after the other: what is stored of each, which one counts at an instant, and what
-//! is wrong between them.
+//! The rotations assigned to an airplane: their stored rows, the current rotation at a point in time, and the
+//! violations between rotations.
 //!
-//! They are in order of their first departures. Neighbours whose spans do not overlap are a *step*, which is checked as
-//! two legs of one rotation are.
+//! An airplane's rotations are ordered by first departure. A *step* is the connection between two consecutive rotations
+//! that do not overlap. It is checked like two consecutive legs of one rotation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +17,8 @@ use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 use super::violation::{AirplaneViolation, check_continuity, check_ground_time};
 
-/// The overlaps of rotations that are told of one airplane: an airplane that was given a whole schedule by mistake would
-/// have millions.
+/// The maximum number of rotation overlaps reported per airplane. An airplane assigned to a whole schedule by mistake
+/// would otherwise have millions.
 pub(crate) const OVERLAPS_TOLD_MAX: usize = 10_000;
 
 /// The first and the last leg of a rotation.
@@ -30,23 +30,23 @@ pub struct Ends {
     pub last: RotationLeg,
 }
 
-/// A rotation that an airplane flies.
+/// The assignment of a rotation to an airplane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FlownRotation {
     /// The airplane.
     pub registration: Registration,
     /// The rotation.
     pub rotation: RotationId,
-    /// Where the rotation begins and ends; none if it has no legs.
+    /// The rotation's first and last leg, or `None` if it has no legs.
     pub ends: Option<Ends>,
-    /// Whether another airplane flies it, too, and comes before this one by its registration.
+    /// Whether the rotation is also assigned to an airplane with a lower registration.
     pub is_taken: bool,
 }
 
-/// The bytes of one end in a row.
+/// The encoded size of the first or last leg, in bytes.
 const END_BYTES: usize = 38;
 
-/// A leg without its rotation, which the key has.
+/// Appends a leg to `key`. The rotation id is omitted because the row's key contains it.
 fn end(key: Key, leg: &RotationLeg) -> Key {
     key.int8(leg.departure.0).uuid(leg.id.0).bytes(&leg.encode())
 }
@@ -85,13 +85,13 @@ impl FlownRotation {
         Ok(Self { registration, rotation, ends, is_taken })
     }
 
-    /// What the rotations of an airplane are in order of; those without legs come last.
+    /// Returns the sort key: first departure, then id. Rotations without legs sort last.
     fn order(&self) -> (bool, Option<UtcTime>, RotationId) {
         (self.ends.is_none(), self.ends.map(|ends| ends.first.departure), self.rotation)
     }
 }
 
-/// The rotations of an airplane, by id.
+/// Returns the rotations assigned to an airplane, ordered by id.
 pub(crate) fn flown_by(
     rows: &impl ReadRows,
     registration: Registration,
@@ -105,8 +105,8 @@ pub(crate) fn flown_by(
     Ok(flown)
 }
 
-/// The rotation of an airplane that counts at an instant: the one that it is flying, else the next one, else the last, else
-/// one without legs.
+/// Returns an airplane's current rotation at a point in time. In order of preference, that is the one in progress, the
+/// next one, the last finished one, or one without legs.
 pub(crate) fn at_instant(flown: &[FlownRotation], instant: UtcTime) -> Option<RotationId> {
     if let [only] = flown {
         return Some(only.rotation);
@@ -119,10 +119,10 @@ pub(crate) fn at_instant(flown: &[FlownRotation], instant: UtcTime) -> Option<Ro
     current.or_else(last).or_else(empty).map(|it| it.rotation)
 }
 
-/// Keys of violations' rows, with their values.
+/// Encoded violation rows, as pairs of key and value.
 pub(crate) type ViolationRows = Vec<(Key, Key)>;
 
-/// The rows of all that is wrong between the rotations of an airplane, in the order of their keys.
+/// Returns the violations between an airplane's rotations as encoded rows, sorted by key.
 pub(crate) fn check_rotations(
     registration: Registration,
     minimum: MinimumGroundTime,
@@ -167,12 +167,12 @@ pub(crate) fn check_rotations(
     Ok(rows)
 }
 
-/// The legs that a rotation begins and ends with; none without legs.
+/// Hypothetical first and last legs for some rotations. `None` means that the rotation has no legs.
 pub type OtherEnds = BTreeMap<RotationId, Option<(Leg, Leg)>>;
 
 impl Snapshot {
-    /// How many violations between the rotations of airplanes appear, and how many end, where some rotations begin and end
-    /// otherwise.
+    /// Returns how many violations between rotations would be added and how many resolved if the rotations in `others`
+    /// had the given first and last legs.
     pub fn steps_changed(&self, others: &OtherEnds) -> Result<(u64, u64)> {
         let mut airplanes = BTreeMap::new();
         for rotation in others.keys() {
@@ -206,7 +206,7 @@ impl Snapshot {
     }
 }
 
-/// The keys of the rows that an airplane's rotations have given, as one value.
+/// Encodes the keys of the violations between an airplane's rotations as one value, each prefixed by its length.
 pub(crate) fn encode_keys<'k>(keys: impl Iterator<Item = &'k Key>) -> Vec<u8> {
     let mut value = Vec::new();
     for key in keys {
@@ -216,7 +216,7 @@ pub(crate) fn encode_keys<'k>(keys: impl Iterator<Item = &'k Key>) -> Vec<u8> {
     value
 }
 
-/// Reads [`encode_keys`].
+/// Decodes a value written by [`encode_keys`].
 pub(crate) fn decode_keys(value: &[u8]) -> Result<Vec<Key>> {
     let (mut keys, mut fields) = (Vec::new(), Fields(value));
     while !fields.0.is_empty() {
@@ -232,7 +232,7 @@ mod tests {
     use super::super::testing::{leg_of, registration, rotation};
     use super::*;
 
-    /// A rotation of one leg; none without.
+    /// Returns an assigned rotation with one leg, or with none if `span` is `None`.
     fn flown(number: u8, span: Option<(u8, u8)>) -> FlownRotation {
         let leg = |(departure, minutes)| {
             RotationLeg::of(rotation(number), &leg_of(number, 0, 0, 0, 1, departure, minutes))
@@ -243,15 +243,15 @@ mod tests {
     }
 
     #[test]
-    fn a_row_reads_back() {
+    fn assigned_rotation_encoding_round_trips() {
         for it in [flown(1, Some((3, 20))), flown(2, None)] {
             assert_eq!(FlownRotation::decode(&it.key(), &it.encode()).unwrap(), it);
         }
     }
 
     #[test]
-    fn the_rotation_that_is_flown_counts_then_the_next_then_the_last() {
-        // At 10 to 30 minutes and at 100 to 120; one without legs.
+    fn current_rotation_is_the_active_then_the_next_then_the_last() {
+        // One rotation without legs, one from minute 100 to 120, and one from minute 10 to 30.
         let all = [flown(0, None), flown(1, Some((20, 20))), flown(2, Some((2, 20)))];
         let at = |minutes: i64| {
             at_instant(&all, UtcTime(minutes * super::super::testing::MINUTE)).unwrap()

@@ -1,33 +1,33 @@
-//! When the thread that folds puts its next step off, so that commits are folded together.
+//! Decides how long the projection thread delays its next step, so that it applies several commits in one batch.
 //!
-//! It is told of each step what was folded, who waited and whether anybody reads, and knows no clock: it says how long
-//! a step is put off at most, and whoever waits ends that (see `waiters`).
+//! The decision depends on the size of recent steps and on reader activity, and needs no clock. The delay is an upper
+//! bound: a waiting reader ends it early (see `waiters`).
 
 use std::time::Duration;
 
-/// How long a step is put off at most: a batch of hundreds costs a fraction of as many batches of one. It is what a
-/// reader who asks for nothing newer may be behind by; one who waits ends it.
+/// The delay under load. One batch of hundreds of commits costs a fraction of hundreds of single-commit batches. A
+/// reader that accepts stale data may lag by this much; a reader that waits ends the delay.
 pub(super) const LINGER: Duration = Duration::from_millis(4);
 
-/// The same while nobody reads.
+/// The delay while there are no readers.
 pub(super) const LINGER_UNREAD: Duration = Duration::from_millis(100);
 
-/// The entries of a step from which on, on the average of the last ones, commits come fast. A client alone, who
-/// waits for each commit, stays below.
+/// Delays start when the entry count, halved after each step, reaches this. A single client that waits for each commit stays
+/// below it.
 const ENTRIES_MIN: u64 = 4;
 
-/// The steps after which, if nobody had to wait for one of them, a client alone is taken for one who only writes. Its
-/// commits are then folded together as well, since each fold takes a core from it while it makes its next command;
-/// the first statement that waits ends it, so that one in so many reads begins a fold that was put off.
+/// The number of consecutive steps without a waiting reader after which even a slow writer's commits are batched. Each
+/// step would otherwise compete for a core with the client's next command. The first waiting reader resets the count,
+/// so at most one read per this many steps finds its step delayed.
 const UNASKED_MIN: u32 = 16;
 
-/// The steps after which, if nobody has read anything meanwhile, nobody is taken to read: about a quarter of a second.
+/// The number of consecutive steps without any read after which [`LINGER_UNREAD`] applies: about a quarter of a second.
 const UNREAD_MIN: u32 = 64;
 
-/// A step that folded so many events took long enough for others to gather.
+/// No delay follows a step with this many events, because new commits have accumulated while it ran.
 const LONG_EVENTS: u64 = 1 << 15;
 
-/// How fast commits came, and whether anybody looked at them.
+/// The recent commit rate and reader activity.
 #[derive(Debug, Default)]
 pub(super) struct FoldPacing {
     entries: u64,
@@ -37,8 +37,8 @@ pub(super) struct FoldPacing {
 }
 
 impl FoldPacing {
-    /// How long the step that comes next is put off after one that folded so many entries and events; `asked` is how
-    /// many statements had to wait until now, and `read` whether any has read since the last step.
+    /// Returns the delay before the next step, given the entries and events that the last step applied. `asked` is the
+    /// cumulative number of statements that had to wait. `read` is whether any statement has read since the last step.
     pub(super) fn linger_after(
         &mut self,
         (entries, events): (u64, u64),
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commits_that_come_fast_are_folded_together() {
+    fn frequent_commits_are_batched() {
         let mut pace = FoldPacing::default();
         assert_eq!(pace.linger_after((2, 2), 0, true), Duration::ZERO);
         assert_eq!(pace.linger_after((3, 3), 1, true), LINGER);
@@ -75,11 +75,11 @@ mod tests {
     }
 
     #[test]
-    fn a_client_that_only_writes_is_folded_together_until_somebody_waits() {
+    fn write_only_client_is_batched_until_a_reader_waits() {
         let mut pace = FoldPacing::default();
         let lingers =
             (0..UNASKED_MIN).filter(|_| !pace.linger_after((1, 1), 7, true).is_zero()).count();
-        // The first step has seen seven who waited.
+        // The first step saw seven new waiters, so it does not count.
         assert_eq!(lingers, 0);
         assert_eq!(pace.linger_after((1, 1), 7, true), LINGER);
         assert_eq!(pace.linger_after((1, 1), 8, true), Duration::ZERO);
@@ -87,14 +87,14 @@ mod tests {
     }
 
     #[test]
-    fn a_load_is_folded_without_a_pause() {
+    fn bulk_load_is_applied_without_delay() {
         let mut pace = FoldPacing::default();
         assert_eq!(pace.linger_after((50, 200), 7, false), LINGER);
         assert_eq!(pace.linger_after((50, LONG_EVENTS), 7, false), Duration::ZERO);
     }
 
     #[test]
-    fn more_is_folded_together_until_somebody_reads() {
+    fn delay_is_longer_without_readers() {
         let mut pace = FoldPacing::default();
         for _ in 0..UNREAD_MIN {
             assert_eq!(pace.linger_after((50, 50), 7, false), LINGER);

@@ -1,11 +1,12 @@
-//! Follows the feed: reads entries, folds them, writes what changed together with the positions. Driven step by
-//! step, so that a thread, a test or a simulation can drive it.
+//! Follows the feed: reads committed entries, folds them, and writes the row changes atomically with the new positions.
+//! The caller drives it step by step, so it runs equally in a thread, a test or the simulation.
 //!
-//! # Transactions over several entries
+//! # Transactions that span several entries
 //!
-//! Their events happen entry by entry, but a reader must see all of one or nothing of it. So their entries wait for
-//! each other ([`WaitingEntries`]) and are folded in one batch, while what has nothing to do with them goes on. One that is too
-//! large for that is folded batch by batch, and nothing is shown before it is complete ([`PartialTransactions`]).
+//! Their entries arrive one at a time, but a reader must see all of a transaction or none of it. The entries are
+//! therefore held back until all have arrived ([`WaitingEntries`]) and then applied in one batch. Independent entries
+//! continue meanwhile. A transaction too large to hold is applied over several batches, and no snapshot is published
+//! until it is complete ([`PartialTransactions`]).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -32,27 +33,28 @@ use super::snapshot::Snapshot;
 use super::store::{Store, read_newest, read_positions};
 use super::waiting_entries::WaitingEntries;
 
-/// The memory of changes after which a batch is written, though there may be more to fold. One entry can go beyond
-/// it. The legs of a bulk stand anywhere, so that each batch reads about as much of their tables, whatever its size:
-/// the fewer, the better.
+/// The estimated memory, in bytes, at which a batch is written even if more entries are available. One entry may exceed
+/// it. The legs of a bulk load are scattered over the key space, so every batch reads about as much of the tables
+/// regardless of its size. Fewer batches are therefore faster.
 const BATCH_BYTES_MAX: usize = 480 << 20;
 
-/// The changes of an event that is not folded yet take about so much memory, with the event beside its payload.
+/// The estimated memory of a decoded event and its row changes, in bytes, excluding the payload.
 const EVENT_BYTES: usize = 384;
 
-/// The events of a batch from which on they are folded together instead of one by one.
+/// The minimum number of events for which a batch uses the bulk fold.
 const TOGETHER_EVENTS_MIN: usize = 128;
 
-/// The new violations that are kept until they can be told, which is when the transaction they are of is complete.
+/// The maximum number of new violations buffered until their transaction is complete and listeners can be notified.
 const APPEARED_KEPT_MAX: usize = 10 * NEW_VIOLATIONS_MAX;
 
-/// A step that has gathered so much reads further shards ahead, with as many threads as there are cores: it is far behind.
+/// A step that has gathered this many bytes is far behind, and starts to read ahead in all shards with one thread per
+/// core.
 const AHEAD_FROM_BYTES: usize = if cfg!(test) { 1 } else { 8 << 20 };
 
-/// How many reads of one shard may be waiting.
+/// The maximum number of buffered reads per shard.
 const AHEAD_MAX: usize = 4;
 
-/// What one read of a shard gave.
+/// The result of one read from a shard's feed.
 #[derive(Debug)]
 struct Ahead {
     after: LogIndex,
@@ -68,58 +70,58 @@ impl Ahead {
     }
 }
 
-/// Shards, each with the index up to which a step reads it.
+/// The shards with unread entries, each with the log index up to which this step reads.
 type Behind = SmallVec<[(ShardId, LogIndex); 16]>;
 
-/// A store that follows the feed.
+/// Applies the feed's entries to a projection store.
 #[derive(Debug)]
 pub(crate) struct Follower {
     feed: Arc<dyn Feed>,
     fold: Fold<Batched<Store>>,
     historian: Historian,
-    // Up to where each shard was read, and up to where all of that is folded.
+    // The position read in each shard, and the position up to which every entry is applied.
     read_to: Positions,
     positions: Positions,
     newest: Timestamp,
     clock: Option<Arc<dyn Clock>>,
-    // Of the steps since what is written was whole.
+    // The oldest timestamp applied since the store last had no partial transaction.
     oldest: Timestamp,
-    // What is newer is passed over.
+    // Entries with a later timestamp are skipped.
     until: Option<Timestamp>,
     open: PartialTransactions,
     held: WaitingEntries,
-    // Read ahead, of each shard what comes next.
+    // The buffered reads of each shard, in log order.
     ahead: BTreeMap<ShardId, VecDeque<Ahead>>,
-    // Read, and to be folded with the batch.
+    // The entries to apply in the next batch.
     gathered: Vec<CommittedEntry>,
     gathered_events: usize,
     gathered_bytes: usize,
     together_min: usize,
     batch_bytes_max: usize,
-    // When the last of what was read of each shard was decided.
+    // For each shard, the decision time of the last entry read.
     decided: Vec<Timestamp>,
     behind: bool,
-    // Whether something is read and not written.
+    // Whether entries have been read since the last write.
     unwritten: bool,
     folded: Folded,
-    // Whether to look for violations that appear, and those of the last step.
+    // Whether to collect new violations, and the violations collected.
     watching: bool,
     appeared: Vec<Finding>,
 }
 
-/// What has been folded since it was opened.
+/// Counters of the work done since the projections were opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Folded {
-    /// Entries.
+    /// The number of log entries applied.
     pub entries: u64,
-    /// Events.
+    /// The number of events applied.
     pub events: u64,
-    /// Writes to the store.
+    /// The number of batches written to the store.
     pub batches: u64,
 }
 
 impl Follower {
-    /// Goes on where the store stands.
+    /// Creates a follower that resumes at the store's positions.
     pub(crate) fn open(store: Store, feed: Arc<dyn Feed>, retention: Retention) -> Result<Self> {
         let historian = Historian::open(&store, retention)?;
         let positions = read_positions(&store)?;
@@ -154,32 +156,33 @@ impl Follower {
         })
     }
 
-    /// The same for a new store, with no event that is newer than `until`: their timestamps decide, not where they
-    /// stand, because an entry may carry an older timestamp than one before it.
+    /// Creates a follower for a new store that skips all events after `until`. It filters by timestamp, not position,
+    /// because an entry may have an older timestamp than its predecessor.
     pub(crate) fn open_until(store: Store, feed: Arc<dyn Feed>, until: Timestamp) -> Result<Self> {
-        // Nobody asks a past instant for another one.
+        // Time travel never starts from a past snapshot, so it needs no retained changes.
         let retention = Retention { after: Timestamp(u64::MAX), ..Retention::default() };
         Ok(Self { until: Some(until), ..Self::open(store, feed, retention)? })
     }
 
-    /// The same, letting go of what is old by a clock, and not by the newest event: that may have come from one that was wrong.
+    /// Sets the clock that caps the current time for retention. The newest event's timestamp alone is unsafe, because
+    /// it may come from a clock that ran ahead.
     #[must_use]
     pub(crate) fn by_clock(self, clock: Option<Arc<dyn Clock>>) -> Self {
         Self { clock, ..self }
     }
 
-    /// Folds what the feed has now, or as much of it as one batch takes, and writes it. Says whether there was
-    /// anything.
+    /// Applies and writes the available entries, up to one batch. Returns whether it wrote a batch.
     pub(crate) fn step(&mut self) -> Result<bool> {
         self.step_up_to(usize::MAX)
     }
 
-    /// The same unless there are more events than that: they are read then, and folded by the next step.
+    /// Like [`Self::step`], but if more than `events_max` events were read, leaves them to the next step and returns
+    /// false.
     pub(crate) fn step_up_to(&mut self, events_max: usize) -> Result<bool> {
         if self.is_whole() && !self.unwritten {
             self.oldest = Timestamp(u64::MAX);
         }
-        // What comes meanwhile is for the next step.
+        // Entries committed from now on are left to the next step.
         let mut behind: Behind = (0..self.feed.shards())
             .map(ShardId)
             .map(|shard| (shard, self.feed.committed(shard)))
@@ -199,16 +202,16 @@ impl Follower {
         Ok(true)
     }
 
-    /// The log entries that are committed and not read.
+    /// Returns the number of committed log entries not yet read.
     pub(crate) fn entries_behind(&self) -> u64 {
         let behind =
             |shard| self.feed.committed(shard).0.saturating_sub(self.read_to.get(shard).index().0);
         (0..self.feed.shards()).map(ShardId).map(behind).sum()
     }
 
-    /// Reads what comes next in the shard whose next is the oldest, as far as that is known: what a statement did to a
-    /// leg stands in two shards, was decided at about the same time, and is best folded together; and a busy shard does
-    /// not starve the others. Says whether there was anything.
+    /// Reads from the shard whose last read entry is oldest, and returns whether there was anything to read. The two
+    /// halves of a leg's move are in different shards but decided at about the same time, and this order puts them in
+    /// one batch. It also keeps a busy shard from starving the others.
     fn read_oldest(&mut self, behind: &mut Behind) -> Result<bool> {
         loop {
             behind.retain(|(shard, committed)| self.read_to.get(*shard).index() < *committed);
@@ -227,7 +230,7 @@ impl Follower {
         }
     }
 
-    /// Reads what comes next in all shards that are behind: decoding it takes a quarter of a large fold.
+    /// Reads ahead in all lagging shards in parallel, because decoding takes a quarter of the time of a large batch.
     fn read_ahead(&mut self, behind: &Behind) -> Result<()> {
         let mut unread = Vec::new();
         for (shard, committed) in behind {
@@ -246,7 +249,7 @@ impl Follower {
         Ok(())
     }
 
-    /// What was read ahead of a shard, if that is what comes after this index.
+    /// Takes the shard's next buffered read, if it starts right after index `after`.
     fn take_ahead(&mut self, shard: ShardId, after: LogIndex) -> Option<Ahead> {
         let mut ahead = self.ahead.remove(&shard)?;
         let next = ahead.pop_front().filter(|next| next.after == after)?;
@@ -256,17 +259,17 @@ impl Follower {
         Some(next)
     }
 
-    /// Whether the next steps look for violations that appear.
+    /// Sets whether the following steps collect new violations.
     pub(crate) fn watch(&mut self, watching: bool) {
         self.watching = watching;
     }
 
-    /// The violations that the last steps brought, as far as they were looked for.
+    /// Takes the new violations collected since the last call.
     pub(super) fn take_appeared(&mut self) -> Vec<Finding> {
         std::mem::take(&mut self.appeared)
     }
 
-    /// The same; if there was nothing, waits for the feed, but not longer than `timeout`.
+    /// Runs one step. If there was nothing to apply, waits up to `timeout` for new entries.
     pub(crate) fn step_or_wait(&mut self, timeout: Duration) -> Result<()> {
         let seen = self.feed.generation();
         if !self.step()? {
@@ -275,13 +278,13 @@ impl Follower {
         Ok(())
     }
 
-    /// Whether what is written may be shown: nothing of a transaction or all of it.
+    /// Returns whether the store may be published, which requires that no transaction is partially applied.
     pub(crate) fn is_whole(&self) -> bool {
         self.open.is_empty()
     }
 
-    /// How many transactions wait for entries, and the shards that those are missing of, each with the number of
-    /// transactions that wait for it.
+    /// Returns the number of incomplete transactions, and for each shard the number of transactions that await an entry
+    /// from it.
     pub(crate) fn waiting(&self) -> (usize, BTreeMap<ShardId, u32>) {
         let (transactions, mut awaited) = self.held.waiting();
         for (shard, transactions) in self.open.awaited() {
@@ -290,41 +293,43 @@ impl Follower {
         (self.open.len() + transactions, awaited)
     }
 
-    /// How far it has read: it has folded all of that which another one would have that has read as far.
+    /// Returns the positions read. Two followers that have read equally far have applied the same entries.
     pub(crate) fn read_to(&self) -> &Positions {
         &self.read_to
     }
 
-    /// How far everything is folded; in part where some has to wait for transactions to be complete.
+    /// Returns the positions up to which every entry is applied. Some later entries may be applied too, if they
+    /// overtook held ones.
     pub(crate) fn positions(&self) -> &Positions {
         &self.positions
     }
 
-    /// The oldest timestamp of what was folded since it [was whole](Self::is_whole) before the last step.
+    /// Returns the oldest timestamp applied since the last step that started with a [publishable](Self::is_whole)
+    /// store.
     pub(crate) fn oldest(&self) -> Timestamp {
         self.oldest
     }
 
-    /// Writes smaller batches.
+    /// Overrides the batch size limit.
     #[cfg(test)]
     pub(crate) fn with_batch_bytes(self, batch_bytes_max: usize) -> Self {
         Self { batch_bytes_max, ..self }
     }
 
-    /// Folds together what has as many events.
+    /// Overrides the minimum number of events for the bulk fold.
     #[cfg(test)]
     pub(crate) fn together_from(self, together_min: usize) -> Self {
         Self { together_min, ..self }
     }
 
-    /// Holds less of transactions that are not complete.
+    /// Overrides the memory limit for held entries of incomplete transactions.
     #[cfg(test)]
     pub(crate) fn with_held_bytes(mut self, bytes_max: usize) -> Self {
         self.held.bound(bytes_max);
         self
     }
 
-    /// Whether an entry is folded.
+    /// Returns whether an entry has been applied.
     #[cfg(test)]
     pub(crate) fn has_folded(
         &self,
@@ -335,17 +340,17 @@ impl Follower {
         read || self.held.was_folded(shard, index)
     }
 
-    /// What it has done.
+    /// Returns the work counters.
     pub(crate) fn folded(&self) -> Folded {
         self.folded
     }
 
-    /// The store that it writes.
+    /// Returns the underlying store.
     pub(crate) fn store(&self) -> &Store {
         &self.fold.rows.base
     }
 
-    /// The state that was written last, to be shown only if it [is whole](Self::is_whole).
+    /// Returns a snapshot of the last write. Publish it only if [`Self::is_whole`] is true.
     pub(crate) fn snapshot(&self) -> Snapshot {
         let feed = Arc::clone(&self.feed);
         let snapshot =
@@ -353,13 +358,13 @@ impl Follower {
         self.until.map_or_else(|| snapshot.clone(), |until| snapshot.said_to_be(until))
     }
 
-    /// Whether everything is folded that the feed has now and that may be shown.
+    /// Returns whether every committed entry has been read and written, and no transaction is partially applied.
     pub(crate) fn is_caught_up(&self) -> bool {
         let folded = |shard| self.read_to.get(shard).index() >= self.feed.committed(shard);
         self.is_whole() && !self.unwritten && (0..self.feed.shards()).map(ShardId).all(folded)
     }
 
-    /// Whether the last step left something because its batch was full.
+    /// Returns whether the last step stopped reading because its batch was full.
     pub(crate) fn is_behind(&self) -> bool {
         self.behind
     }
@@ -368,8 +373,8 @@ impl Follower {
         self.gathered_bytes >= self.batch_bytes_max
     }
 
-    /// Reads what comes next in a shard, folds what may be folded at once and holds the rest. Says whether there
-    /// was anything.
+    /// Reads a shard's next entries, adds those that can be applied to the batch, and holds back the rest. Returns
+    /// whether the read position advanced.
     fn read(&mut self, shard: ShardId) -> Result<bool> {
         let after = self.read_to.get(shard).index();
         let ahead = self.take_ahead(shard, after);
@@ -377,7 +382,7 @@ impl Follower {
             ahead.map_or_else(|| Ahead::read(&*self.feed, shard, after), Ok)?;
         let mut last = after;
         for entry in entries {
-            // The order within a shard is all that the fold relies on.
+            // The fold relies on the order within a shard, and on no other order.
             if entry.shard != shard || entry.index <= last || entry.index > read_to {
                 return Err(StoreError::Corrupted(format!(
                     "the feed of shard {shard} is out of order at {}",
@@ -386,7 +391,7 @@ impl Follower {
             }
             last = entry.index;
             self.decided[usize::from(shard.0)] = entry.entry.decided;
-            // All events of a transaction have one timestamp.
+            // All events of a transaction have the same timestamp, so this never splits one.
             let too_new = self.until.is_some_and(|until| entry.entry.timestamp > until);
             if too_new || self.held.was_folded(shard, entry.index) {
                 continue;
@@ -404,7 +409,7 @@ impl Follower {
         Ok(read_to > after)
     }
 
-    /// Folds everything that is held: transactions of which not all has come are open from then on.
+    /// Adds all held entries to the batch. Their incomplete transactions become partial transactions.
     fn fold_held(&mut self) -> Result<()> {
         for entry in self.held.release_all() {
             if let Some((attempt, parts)) = entry.entry.step.committed() {
@@ -415,7 +420,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Folds an entry that is a part of an open transaction or of none that has to be completed.
+    /// Adds an entry that need not be held to the batch, and updates its partial transaction, if any.
     fn fold_entry(&mut self, committed: CommittedEntry) -> Result<()> {
         if let Some((attempt, parts)) = committed.entry.step.committed()
             && self.open.contains(attempt)
@@ -437,7 +442,7 @@ impl Follower {
         self.gathered.push(committed);
     }
 
-    /// Folds what was gathered for the batch.
+    /// Folds the gathered entries into row changes.
     fn fold_gathered(&mut self) -> Result<()> {
         let events = std::mem::take(&mut self.gathered_events);
         let entries = std::mem::take(&mut self.gathered);
@@ -454,7 +459,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Notes how far each shard is folded.
+    /// Records each shard's applied position and held entries in the batch.
     fn note_positions(&mut self) {
         for shard in (0..self.feed.shards()).map(ShardId) {
             let read_to = self.read_to.get(shard).index();

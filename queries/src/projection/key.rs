@@ -1,53 +1,54 @@
-//! Keys of the projection store: one ordered space of bytes, in which a first byte names the table.
+//! The key layout of the projection store. All tables share one ordered key space, and the first byte selects the
+//! table.
 //!
-//! Bytes sort as values do, so that a range of keys is a range of values:
+//! The encodings preserve order, so a range of keys is a range of values:
 //!
 //! | value | bytes |
 //! | --- | --- |
-//! | codes (airport 3, carrier 3, registration 10, suffix 1) | ASCII, filled up with zero bytes |
+//! | codes (airport 3, carrier 3, registration 10, suffix 1) | ASCII, padded with zero bytes |
 //! | numbers (`i32`, `i64`, dates, times) | big-endian with the sign bit flipped |
 //! | UUIDs | their 16 bytes |
-//! | names | UTF-8, `00` written as `00 FF`, closed by `00 00` |
+//! | names | UTF-8, `00` escaped as `00 FF`, terminated by `00 00` |
 //! | *designator* | carrier, flight number (`i32`), suffix, departure airport, day of origin: 15 bytes |
 //! | *owner* | `00` and carrier, flight number, suffix (flight), or `01` and UUID (rotation) |
 //!
 //! | table | key | value |
 //! | --- | --- | --- |
-//! | `01` meta | one byte: `01` version, `02` complete, `03` shards, `04` newest timestamp, `05` newest timestamp whose changes may be gone | what it says |
-//! | `02` positions | shard `u16` big-endian | log index folded, `u64` |
+//! | `01` meta | one byte: `01` version, `02` complete, `03` shards, `04` newest timestamp, `05` newest timestamp whose changes may have expired | the named value |
+//! | `02` positions | shard `u16` big-endian | applied log index, `u64` |
 //! | `03` counts | relation, one byte | number of rows, `u64` |
-//! | `04` versions | aggregate as the domain encodes it | its newest version, `u64` |
-//! | `05` open transactions | attempt | for each shard that has more of it: shard `u16`, entries to come `u32` |
-//! | `06` held entries | shard `u16` | up to where it was read, then the indexes up to there that are not folded, `u64` each |
+//! | `04` versions | aggregate id in the domain's encoding | latest version, `u64` |
+//! | `05` partial transactions | attempt | for each shard with missing entries: shard `u16`, missing entries `u32` |
+//! | `06` held entries | shard `u16` | the index read, then the unapplied indexes up to it, `u64` each |
 //! | `10` airports | code | minimum ground time, revision, time zone |
 //! | `11` airplanes | registration | aircraft type, minimum ground time, revision |
 //! | `12` airplanes of rotations | rotation, registration | minimum ground time of the airplane |
 //! | `13` rotations | id | number of legs, first departure, last arrival, name |
 //! | `14` rotations by name | name, id | — |
-//! | `15` rotations of airplanes | registration, rotation | whether an airplane before flies it, too, and of its first and last leg: departure, leg, arrival, departure and arrival airport |
-//! | `20` legs | id | owner, claim, designator, everything else of the leg |
+//! | `15` rotations of airplanes | registration, rotation | whether an airplane with a lower registration is also assigned; for the first and last leg: departure, leg, arrival, departure and arrival airport |
+//! | `20` legs | id | owner, claim, designator, remaining fields |
 //! | `21` rival claims | leg, owner | claim, leg |
 //! | `22` legs of rotations | rotation, departure, leg | arrival, departure and arrival airport |
-//! | `23` designators | designator | `01` and the one leg, or `02` and how many legs share it |
+//! | `23` designators | designator | `01` and the only leg, or `02` and the number of legs that share it |
 //! | `24` departures | departure airport, departure, leg | — |
-//! | `25` filings | flight | what was filed of its legs |
-//! | `30` continuity violations | rotation, departure, leg, registration of a step or zeros | next leg, arrival airport, next departure airport |
+//! | `25` filings | flight | the filing |
+//! | `30` continuity violations | rotation, departure, leg, registration for a step or zeros | next leg, arrival airport, next departure airport |
 //! | `31` ground time violations | rotation, departure, leg, registration or zeros, `01` for a step | next leg, airport, ground time, required, required by |
 //! | `32` designator violations | designator, leg | — |
 //! | `33` airplane violations | rotation, registration, first leg of another rotation or zeros | first leg |
-//! | `34` steps of airplanes | registration | keys of the rows in `30`, `31` and `33` that its rotations give, each behind its length |
-//! | `40` to `44` history of legs, airports, airplanes, rotations, filings | the id, timestamp, shard, position of an event | —; in rotations' histories for their legs, how many events of these follow each other, `u32` |
+//! | `34` steps of airplanes | registration | length-prefixed keys of the rows in `30`, `31` and `33` for violations between the airplane's rotations |
+//! | `40` to `44` history of legs, airports, airplanes, rotations, filings | id, timestamp, shard, event position | empty; for leg events in a rotation's history, the number of consecutive events, `u32` |
 //! | `45` former designators | designator, leg whose claim with that designator has ended | — |
 //! | `46` past assignments | rotation, registration of an airplane that was ever assigned to it | — |
-//! | `50` changes | timestamp, shard, log index of an entry | the large transaction that all of it belongs to |
-//! | `51` transactions that `50` does not tell | id | timestamp; of a large one, what it has touched, and its metadata |
-//! | `52` undone transactions | id, timestamp and id of the one that took it back | — |
+//! | `50` changes | timestamp, shard, log index of an entry | the large transaction that the whole entry belongs to |
+//! | `51` transactions that cannot be found through `50` | id | timestamp; for a large one, a summary of the affected rows and its metadata |
+//! | `52` undone transactions | id, timestamp and id of the undo | — |
 //!
-//! A rotation without a name, an airplane without a rotation and an open leg have no entry in `14`, `12` and
-//! `22`. A *step* leads from a rotation of an airplane to its next one. The members of a designator that several legs share are in `32`, that of one leg is in `23` itself:
-//! the two together are the index of legs by designator.
+//! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *step* is
+//! the connection from an airplane's rotation to its next one. Tables `23` and `32` together index legs by designator:
+//! `23` holds the leg of a unique designator, and `32` the legs of a shared one.
 //!
-//! On disk every value is followed by the CRC-32C of key and value ([`super::store`]).
+//! On disk, every value is followed by the CRC-32C of key and value ([`super::store`]).
 
 use smallvec::SmallVec;
 use uuid::Uuid;
@@ -59,7 +60,7 @@ use rotabase_engine::schedule::{
 
 use super::row::LegOwner;
 
-/// The tables that hold the rows of a relation, and those that are its indexes.
+/// Returns the tables that store a relation's rows, and the tables that store its indexes.
 pub(crate) fn tables_of(relation: &str) -> Option<(&'static [u8], &'static [u8])> {
     Some(match relation {
         "airports" => (&[table::AIRPORTS], &[]),
@@ -78,7 +79,7 @@ pub(crate) fn tables_of(relation: &str) -> Option<(&'static [u8], &'static [u8])
     })
 }
 
-/// The first byte of a key.
+/// Table prefixes: the first byte of each key.
 pub(crate) mod table {
     pub(crate) const META: u8 = 0x01;
     pub(crate) const POSITIONS: u8 = 0x02;
@@ -115,14 +116,14 @@ pub(crate) mod table {
     pub(crate) const UNDONE: u8 = 0x52;
 }
 
-/// The bytes of an encoded flight.
+/// The length of an encoded flight, in bytes.
 pub(crate) const FLIGHT_BYTES: usize = 8;
-/// The bytes of an encoded designator.
+/// The length of an encoded designator, in bytes.
 pub(crate) const DESIGNATOR_BYTES: usize = 15;
-/// The bytes of an encoded registration.
+/// The length of an encoded registration, in bytes.
 pub(crate) const REGISTRATION_BYTES: usize = 10;
 
-/// A key, or the beginning of one; mostly short enough to need no allocation.
+/// A key or key prefix. Most are short enough to be stored inline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key(SmallVec<[u8; 64]>);
 
@@ -152,22 +153,22 @@ impl From<&[u8]> for Key {
     }
 }
 
-/// Building blocks.
+/// Methods that build a key field by field.
 impl Key {
-    /// The beginning that all keys of a table share.
+    /// Returns the prefix of all keys in a table.
     pub(crate) fn table(table: u8) -> Self {
         let mut key = Self::default();
         key.0.push(table);
         key
     }
 
-    /// Followed by bytes as they are.
+    /// Appends raw bytes.
     pub(crate) fn bytes(mut self, bytes: &[u8]) -> Self {
         self.0.extend_from_slice(bytes);
         self
     }
 
-    /// Followed by a code, filled up to `width` bytes; a code is never longer.
+    /// Appends a code, zero-padded to `width` bytes. The code must not be longer.
     pub(crate) fn code(mut self, code: &str, width: usize) -> Self {
         debug_assert!(code.len() <= width, "a code fits its key");
         let end = self.0.len() + width;
@@ -176,22 +177,22 @@ impl Key {
         self
     }
 
-    /// Followed by a UUID.
+    /// Appends a UUID.
     pub(crate) fn uuid(self, id: Uuid) -> Self {
         self.bytes(id.as_bytes())
     }
 
-    /// Followed by a number.
+    /// Appends an `i32` in order-preserving encoding.
     pub(crate) fn int4(self, number: i32) -> Self {
         self.bytes(&int4_bytes(number))
     }
 
-    /// Followed by a number.
+    /// Appends an `i64` in order-preserving encoding.
     pub(crate) fn int8(self, number: i64) -> Self {
         self.bytes(&int8_bytes(number))
     }
 
-    /// Followed by a text of any length.
+    /// Appends an escaped and terminated string of any length.
     pub(crate) fn text(mut self, text: &str) -> Self {
         for byte in text.bytes() {
             self.0.push(byte);
@@ -202,17 +203,17 @@ impl Key {
         self.bytes(&[0, 0])
     }
 
-    /// Followed by a flight.
+    /// Appends a flight id.
     pub(crate) fn flight(self, flight: FlightId) -> Self {
         self.bytes(&flight_bytes(&flight))
     }
 
-    /// Followed by a designator.
+    /// Appends a designator.
     pub(crate) fn designated(self, designator: &FlightDesignator) -> Self {
         self.bytes(&designator_bytes(designator))
     }
 
-    /// Followed by the owner of a leg.
+    /// Appends the owner of a leg.
     pub(crate) fn owner(self, owner: LegOwner) -> Self {
         match owner {
             LegOwner::Flight(flight) => self.bytes(&[0]).flight(flight),
@@ -220,7 +221,7 @@ impl Key {
         }
     }
 
-    /// The first key after all keys that begin with this one; none after the last table.
+    /// Returns the smallest key greater than all keys with this prefix, or `None` if there is none.
     pub(crate) fn successor(mut self) -> Option<Self> {
         while let Some(last) = self.0.pop() {
             if last < 0xFF {
@@ -231,13 +232,13 @@ impl Key {
         None
     }
 
-    /// The first key after this one.
+    /// Returns the smallest key greater than this one.
     pub(crate) fn just_after(self) -> Self {
         self.bytes(&[0])
     }
 }
 
-/// The keys of the tables.
+/// Constructors for the keys and prefixes of each table.
 impl Key {
     pub(crate) fn newest() -> Self {
         Self::table(table::META).bytes(&[0x04])
@@ -275,7 +276,7 @@ impl Key {
         Self::flown_by(registration).uuid(rotation.0)
     }
 
-    /// What the steps of an airplane have given.
+    /// Returns the key of the row that lists the violations between an airplane's rotations.
     pub(crate) fn steps_of(registration: Registration) -> Self {
         Self::table(table::STEPS).code(registration.as_str(), REGISTRATION_BYTES)
     }
@@ -320,7 +321,7 @@ impl Key {
         Self::table(table::FILINGS).flight(flight)
     }
 
-    /// The beginning of the keys of a carrier's filings, and likewise of its designators.
+    /// Returns the prefix of a carrier's keys in the filings or designators table.
     pub(crate) fn of_carrier(table: u8, carrier: Carrier) -> Self {
         Self::table(table).code(carrier.as_str(), 3)
     }
@@ -333,7 +334,8 @@ impl Key {
         Self::table(table::DEPARTURES).code(airport.as_str(), 3)
     }
 
-    /// With a registration for a step of that airplane.
+    /// Returns the key of a continuity violation. `registration` is set for a violation between two rotations of that
+    /// airplane.
     pub(crate) fn continuity(
         rotation: RotationId,
         departure: UtcTime,
@@ -354,7 +356,8 @@ impl Key {
         key.code(registration.as_ref().map_or("", Registration::as_str), REGISTRATION_BYTES)
     }
 
-    /// The same for a step: while its leg becomes one with another behind it, there may be both.
+    /// Returns the key of a ground time violation between two rotations. It differs from [`Self::ground_time`] because
+    /// both rows can exist briefly when a leg is appended to the rotation.
     pub(crate) fn step_ground_time(
         rotation: RotationId,
         departure: UtcTime,
@@ -393,22 +396,22 @@ impl Key {
     }
 }
 
-/// Whether the key of a ground time violation is that of a step.
+/// Returns whether a ground time violation's key denotes a violation between two rotations.
 pub(crate) fn is_step(key: &[u8]) -> bool {
     key.len() > 41 + REGISTRATION_BYTES
 }
 
-/// A number as [`Key::int4`] writes it.
+/// Encodes a number as [`Key::int4`] does.
 pub(crate) fn int4_bytes(number: i32) -> [u8; 4] {
     (number.cast_unsigned() ^ 1 << 31).to_be_bytes()
 }
 
-/// A number as [`Key::int8`] writes it.
+/// Encodes a number as [`Key::int8`] does.
 pub(crate) fn int8_bytes(number: i64) -> [u8; 8] {
     (number.cast_unsigned() ^ 1 << 63).to_be_bytes()
 }
 
-/// A flight as [`Key::flight`] writes it.
+/// Encodes a flight as [`Key::flight`] does.
 pub(crate) fn flight_bytes(flight: &FlightId) -> [u8; FLIGHT_BYTES] {
     let mut bytes = [0; FLIGHT_BYTES];
     bytes[..3].copy_from_slice(&flight.carrier.stored());
@@ -417,7 +420,7 @@ pub(crate) fn flight_bytes(flight: &FlightId) -> [u8; FLIGHT_BYTES] {
     bytes
 }
 
-/// A designator as [`Key::designated`] writes it.
+/// Encodes a designator as [`Key::designated`] does.
 pub(crate) fn designator_bytes(designator: &FlightDesignator) -> [u8; DESIGNATOR_BYTES] {
     let mut bytes = [0; DESIGNATOR_BYTES];
     bytes[..FLIGHT_BYTES].copy_from_slice(&flight_bytes(&designator.flight));
@@ -426,20 +429,20 @@ pub(crate) fn designator_bytes(designator: &FlightDesignator) -> [u8; DESIGNATOR
     bytes
 }
 
-/// Numbers that sort as keys of that many bytes do, and are compared faster. The second has the last bytes, of which the
-/// first may have some already: it counts only where the first are equal.
+/// Returns two integers that sort like the key but compare faster: its first and its last 16 bytes. The two may
+/// overlap, which is harmless because the second only breaks ties.
 pub(crate) fn in_order<const N: usize>(key: &[u8; N]) -> (u128, u128) {
     const { assert!(N >= 16 && N <= 32, "two numbers hold it") };
     let number = |bytes: Option<&[u8; 16]>| bytes.map_or(0, |bytes| u128::from_be_bytes(*bytes));
     (number(key.first_chunk()), number(key.last_chunk()))
 }
 
-/// A number as [`Key::int4`] wrote it.
+/// Decodes a number written by [`Key::int4`].
 pub(crate) fn int4_at(bytes: [u8; 4]) -> i32 {
     (u32::from_be_bytes(bytes) ^ 1 << 31).cast_signed()
 }
 
-/// A number as [`Key::int8`] wrote it.
+/// Decodes a number written by [`Key::int8`].
 pub(crate) fn int8_at(bytes: [u8; 8]) -> i64 {
     (u64::from_be_bytes(bytes) ^ 1 << 63).cast_signed()
 }
@@ -460,7 +463,7 @@ mod tests {
         }
 
         #[test]
-        fn a_text_is_followed_by_its_own_keys_only(s in "[a\0]{0,4}", t in "[a\0]{0,4}", tail: i64) {
+        fn text_prefix_matches_only_keys_with_equal_text(s in "[a\0]{0,4}", t in "[a\0]{0,4}", tail: i64) {
             let prefix = Key::default().text(&s);
             let key = Key::default().text(&t).int8(tail);
             let inside = key >= prefix && prefix.clone().successor().is_none_or(|end| key < end);
@@ -468,7 +471,7 @@ mod tests {
         }
 
         #[test]
-        fn keys_are_in_order_as_numbers(
+        fn integer_sort_key_preserves_key_order(
             a in prop::collection::vec(0u8..3, 28),
             b in prop::collection::vec(0u8..3, 28),
             same in 0usize..=28,
@@ -480,7 +483,7 @@ mod tests {
         }
 
         #[test]
-        fn a_number_in_a_key_reads_back(a: i32, b: i64) {
+        fn integer_encoding_round_trips(a: i32, b: i64) {
             let key = Key::default().int4(a).int8(b);
             prop_assert_eq!(int4_at(key[..4].try_into().unwrap()), a);
             prop_assert_eq!(int8_at(key[4..].try_into().unwrap()), b);

@@ -20,7 +20,7 @@ const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 /// The number of ids that are looked up in one pass over the store.
 const LOOKUP_BATCH: usize = 1 << 14;
 
-/// The bytes of a leg's key: the table and the id.
+/// The length of a leg's key in bytes: the table prefix and the id.
 const LEG_KEY_BYTES: usize = 17;
 
 /// Returns the aggregate that represents a key lock. It never has events.

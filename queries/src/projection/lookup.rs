@@ -1,4 +1,4 @@
-//! Typed look-ups: what commands need to know of the projections, without SQL in between.
+//! Typed lookups on a snapshot, for code that builds commands without going through SQL.
 
 use std::ops::ControlFlow;
 
@@ -18,35 +18,35 @@ use super::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg, RotationR
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
-/// The rows that one of several threads looks up at a time.
+/// The number of keys per work item in a parallel lookup.
 const LOOKED_UP_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 14 };
 
 impl Snapshot {
-    /// The newest version of an aggregate that was folded; 0 if it has no events.
+    /// Returns the latest applied version of an aggregate, or 0 if it has no events.
     pub fn version(&self, aggregate: &AggregateId) -> Result<Version> {
         let mut encoded = Vec::with_capacity(32);
         Schedule::encode_id(aggregate, &mut encoded);
         Ok(Version(self.get(&Key::version(&encoded), |value| Fields(value).uint8())?.unwrap_or(0)))
     }
 
-    /// The number of rows of a relation.
+    /// Returns the number of rows in a relation.
     pub fn count(&self, count: Count) -> Result<u64> {
         count.read(self)
     }
 
-    /// An airport, if it is registered.
+    /// Returns the airport with this code, if it is registered.
     pub fn airport(&self, code: AirportCode) -> Result<Option<AirportRow>> {
         let key = Key::airport(code);
         self.get(&key, |value| AirportRow::decode(&key, value))
     }
 
-    /// An airplane, if it is registered.
+    /// Returns the airplane with this registration, if it is registered.
     pub fn airplane(&self, registration: Registration) -> Result<Option<AirplaneRow>> {
         let key = Key::airplane(registration);
         self.get(&key, |value| AirplaneRow::decode(&key, value))
     }
 
-    /// The airplanes that fly a rotation, by registration.
+    /// Returns the airplanes assigned to a rotation, ordered by registration.
     pub fn airplanes_of_rotation(&self, rotation: RotationId) -> Result<Vec<AirplaneRow>> {
         let mut registrations = Vec::new();
         self.visit(
@@ -63,19 +63,19 @@ impl Snapshot {
         registrations.into_iter().map(row).collect()
     }
 
-    /// The first airplane that flies a rotation, by registration.
+    /// Returns the lowest registration among the airplanes assigned to a rotation.
     pub(crate) fn first_airplane_of(&self, rotation: RotationId) -> Result<Option<Registration>> {
         self.first(&Range::prefix(Key::airplanes_of(rotation)), Direction::Forward, |key, _| {
             Fields(&key[17..]).code(REGISTRATION_BYTES)
         })
     }
 
-    /// The rotations that an airplane flies, by id.
+    /// Returns the rotations assigned to an airplane, ordered by id.
     pub fn rotations_of_airplane(&self, registration: Registration) -> Result<Vec<FlownRotation>> {
         flown_by(self, registration)
     }
 
-    /// A rotation that an airplane flies, if it does.
+    /// Returns the assignment of a rotation to an airplane, if it exists.
     pub fn flown_rotation(
         &self,
         registration: Registration,
@@ -85,20 +85,20 @@ impl Snapshot {
         self.get(&key, |value| FlownRotation::decode(&key, value))
     }
 
-    /// A rotation, if it exists.
+    /// Returns the rotation with this id, if it exists.
     pub fn rotation(&self, id: RotationId) -> Result<Option<RotationRow>> {
         let key = Key::rotation(id);
         self.get(&key, |value| RotationRow::decode(&key, value))
     }
 
-    /// The rotations of that name, by id, but no more than `rows_max`: several may share a name.
+    /// Returns up to `rows_max` rotations with this name, ordered by id. Names need not be unique.
     pub fn rotations_named(&self, name: &str, rows_max: usize) -> Result<Vec<RotationId>> {
         let mut range = Range::prefix(Key::rotations_named(name));
         let id_at = range.from.len();
         self.chunk(&mut range, rows_max, |key, _| Ok(RotationId(Fields(&key[id_at..]).uuid()?)))
     }
 
-    /// Hands over each rotation that has a name, with it.
+    /// Calls `visitor` with the id and name of each named rotation.
     pub fn visit_rotation_names(&self, visitor: &mut dyn FnMut(RotationId, &str)) -> Result<()> {
         let all = Range::prefix(Key::table(table::ROTATIONS));
         self.visit(&all, Direction::Forward, &mut |key, value| {
@@ -110,13 +110,14 @@ impl Snapshot {
         })
     }
 
-    /// A leg, if it exists.
+    /// Returns the leg with this id, if it exists.
     pub fn leg(&self, id: LegId) -> Result<Option<LegRow>> {
         let key = Key::leg(id);
         self.get(&key, |value| LegRow::decode(&key, value))
     }
 
-    /// Legs by their ids, in the order in which these are given: rows that stand side by side are read together.
+    /// Returns the leg for each id, in input order. The keys are sorted first, so that neighbouring rows are read
+    /// together.
     pub fn legs(&self, ids: &[LegId]) -> Result<Vec<Option<LegRow>>> {
         let keys = (0..).zip(ids).map(|(at, id)| (fixed::<17>(&Key::leg(*id)), at));
         let mut keys: Vec<([u8; 17], usize)> = keys.collect();
@@ -132,17 +133,17 @@ impl Snapshot {
         Ok(legs)
     }
 
-    /// The legs of a rotation in departure order.
+    /// Returns the legs of a rotation in departure order.
     pub fn legs_of_rotation(&self, rotation: RotationId) -> Result<Vec<LegRow>> {
         self.rotation_legs(rotation)?.into_iter().map(|leg| self.indexed_leg(leg.id)).collect()
     }
 
-    /// What the legs of a rotation show each other, in departure order.
+    /// Returns the times and airports of a rotation's legs in departure order, from the index alone.
     pub fn rotation_legs(&self, rotation: RotationId) -> Result<Vec<RotationLeg>> {
         rotation_legs(self, rotation)
     }
 
-    /// The legs of a designator, by id: mostly one, and several while that is a violation.
+    /// Returns the legs with a designator, ordered by id. More than one leg means a designator violation.
     pub fn legs_by_designator(&self, designator: &FlightDesignator) -> Result<Vec<LegRow>> {
         let ids = match self.get(&Key::designator(designator), Sharing::decode)? {
             None => Vec::new(),
@@ -152,7 +153,7 @@ impl Snapshot {
         ids.into_iter().map(|id| self.indexed_leg(id)).collect()
     }
 
-    /// The legs that share a designator.
+    /// Returns the ids of the legs that share a designator. The result is empty if the designator is unique.
     pub(super) fn ids_sharing(&self, designator: &FlightDesignator) -> Result<Vec<LegId>> {
         let mut ids = Vec::new();
         let legs = Range::prefix(Key::designator_violations(designator));
@@ -163,7 +164,7 @@ impl Snapshot {
         Ok(ids)
     }
 
-    /// The same for many designators at a time, in their order: each row is met once, in the order of the store.
+    /// Looks up many designators and returns the results in input order. Reads each row once, in key order.
     pub fn legs_by_designators(
         &self,
         designators: &[FlightDesignator],
@@ -188,7 +189,8 @@ impl Snapshot {
         Ok(found.into_inner())
     }
 
-    /// The legs of designators that one leg has, each with the place that asks for it; the others are found.
+    /// Looks up sorted designator keys, each paired with its index in `found`. Returns the leg key and the index for
+    /// each unique designator, and records shared designators in `found`.
     fn legs_of_keys(
         &self,
         keys: &[([u8; DESIGNATOR_BYTES + 1], usize)],
@@ -212,7 +214,7 @@ impl Snapshot {
         Ok(legs)
     }
 
-    /// Finds the rows of legs.
+    /// Reads the rows for sorted leg keys and stores each at its index in `found`.
     fn rows_of_legs(
         &self,
         legs: &[([u8; 17], usize)],
@@ -240,25 +242,25 @@ impl Snapshot {
     }
 }
 
-/// A key of a table whose keys are all as long.
+/// Copies a key of known length into an array.
 fn fixed<const N: usize>(key: &Key) -> [u8; N] {
     let mut bytes = [0; N];
     bytes.copy_from_slice(key);
     bytes
 }
 
-/// The legs of a designator.
+/// The result of looking up a designator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DesignatorLegs {
-    /// No leg has it.
+    /// No leg has the designator.
     None,
-    /// One leg has it.
+    /// Exactly one leg has the designator.
     One(LegRow),
-    /// So many legs share it.
+    /// The number of legs that share the designator, at least two.
     Many(u64),
 }
 
-/// What the legs of a rotation show each other, in departure order.
+/// Returns the times and airports of a rotation's legs in departure order, from the index alone.
 pub(crate) fn rotation_legs(
     rows: &impl ReadRows,
     rotation: RotationId,

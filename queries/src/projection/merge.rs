@@ -1,22 +1,21 @@
-//! Changes from several places, each in order, as one: so that a large batch is written without being put together in
-//! memory first.
+//! Merges sorted streams of row changes, so that a large batch can be written without first being assembled in memory.
 
 use super::batch::Changed;
 use super::sorted_changes::SortedChanges;
 
-/// Changes in ascending order of their keys, of which one is looked at at a time; no value is a removal.
+/// A cursor over row changes in ascending key order.
 pub(crate) trait Source: std::fmt::Debug {
-    /// The key of the change that is looked at; none after the last.
+    /// Returns the current key, or `None` at the end.
     fn key(&self) -> Option<&[u8]>;
 
-    /// Its value. Asked only while there is a key.
+    /// Returns the current value, or `None` for a deletion. Only called while there is a current key.
     fn value(&self) -> Option<&[u8]>;
 
-    /// Goes on to the next change.
+    /// Moves to the next change.
     fn advance(&mut self);
 }
 
-/// The changes of a run from the first on.
+/// A cursor over [`SortedChanges`].
 #[derive(Debug)]
 pub(crate) struct SortedSource<'a> {
     run: &'a SortedChanges,
@@ -57,13 +56,13 @@ impl Source for std::slice::Iter<'_, Changed<'_>> {
     }
 }
 
-/// Where changes come from.
+/// The inputs of a merge.
 pub(crate) type Sources<'a> = Vec<Box<dyn Source + Send + 'a>>;
 
-/// What is called for each change: its key, and the value if there is one.
+/// A callback that receives the key and value of each change. The value is `None` for a deletion.
 pub(crate) type Visit<'a, E> = dyn FnMut(&[u8], Option<&[u8]>) -> Result<(), E> + 'a;
 
-/// Visits the changes of all sources in order of their keys. Where several change one row, the last source counts.
+/// Visits the changes of all sources in key order. If several sources change the same row, the last source wins.
 pub(crate) fn merge<E>(mut sources: Sources<'_>, visit: &mut Visit<'_, E>) -> Result<(), E> {
     loop {
         sources.retain(|source| source.key().is_some());
@@ -76,7 +75,7 @@ pub(crate) fn merge<E>(mut sources: Sources<'_>, visit: &mut Visit<'_, E>) -> Re
         let others = || before.iter().chain(after.iter());
         let until = others().filter_map(|other| other.key()).min().map(<[u8]>::to_vec);
         let mut alone = false;
-        // Mostly a table to its end, as the sources are of different tables.
+        // This usually drains a whole table, because most sources cover different tables.
         while let Some(key) = source.key()
             && until.as_deref().is_none_or(|until| key < until)
         {
@@ -106,7 +105,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_last_source_that_changes_a_row_counts(
+        fn last_source_wins_for_duplicate_keys(
             sources in prop::collection::vec(
                 prop::collection::btree_map(
                     prop::collection::vec(0u8..4, 0..3),

@@ -1,28 +1,28 @@
-//! Projections: tables folded from the feed, their violations, and the store that keeps them.
+//! Projections: the tables that queries read, derived from the committed events of the feed. This module applies events
+//! to rows, maintains violations and histories, and stores the result in RocksDB. It is independent of SQL, sessions
+//! and replication.
 //!
-//! # The life of a row
+//! *Folding* means applying events, in order, to the projection rows. The *feed* delivers each shard's committed log
+//! entries in order.
+//!
+//! # From event to query
 //!
 //! 1. The follower ([`Projections`]) reads committed entries from the feed, shard by shard.
-//! 2. The [`fold`] turns each event into changes of rows. It is pure and generic over [`rows`]; within a batch
-//!    it sees its own changes through an [`overlay`].
-//!    A batch of many events is folded as a whole, which gives the same rows (`fold/bulk/`).
-//! 3. The batch goes to the [`store`] in one write: rows, violations, counts, and the position vector that says
-//!    what they were folded from. Each event counts exactly once, however often it is delivered.
-//! 4. A [`Snapshot`] of the new state is published once no transaction is folded in part ([`partial_transactions`]), and whoever
-//!    waited for its positions is told.
-//! 5. A snapshot of a past instant is replayed from the feed where it has to be ([`past`]).
-//! 6. Statements read snapshots: through SQL's relations ([`tables`](crate::tables)) or by typed look-ups ([`lookup`]).
+//! 2. The [`fold`] turns each event into row changes. It is pure and generic over [`rows`], and reads its own unwritten
+//!    changes through an [`overlay`]. Large batches take a faster path that produces the same rows (`fold/bulk/`).
+//! 3. The [`store`] writes the batch atomically: rows, violations, counts and the log position of each shard. Each
+//!    event therefore takes effect exactly once, even if it is delivered again.
+//! 4. When no transaction is partially applied ([`partial_transactions`]), a new [`Snapshot`] is published and the
+//!    readers waiting for its positions are woken.
+//! 5. Statements read snapshots through the SQL relations ([`tables`](crate::tables)) or typed lookups ([`lookup`]).
+//!    Time-travel queries read a reconstructed snapshot ([`past`]).
 //!
 //! # Invariants
 //!
-//! - The rows are a function of the entries that are folded, which the position vector and what is [waiting](waiting_entries) say:
-//!   whatever the interleaving of shards, whatever crashed. Deleting a store and folding again gives the same bytes.
-//! - What is published holds all of a transaction or nothing of it.
-//! - Maintained violations equal recomputed ones ([`recompute`](mod@recompute)) after every event.
-//!
-//! # What this module must never know
-//!
-//! SQL text and plans, sessions, and how the feed comes about.
+//! - The rows depend only on the set of applied entries, which the positions and the [waiting entries](waiting_entries)
+//!   identify. Crashes and the interleaving of shards have no effect. Rebuilding a store produces the same bytes.
+//! - A published snapshot contains all of a transaction or none of it.
+//! - After every event, the maintained violations equal those [recomputed](mod@recompute) from scratch.
 
 pub(crate) mod apply;
 mod batch;

@@ -1,7 +1,7 @@
-//! Violations that appear: what a batch of the fold brings that was not there before it, for whoever listens.
+//! Detects the violations that a batch adds, and notifies a listener of them.
 //!
-//! A violation that a batch keeps is not new, though its row may be another: what it is about counts, not where
-//! its row stands. One that comes and goes within a batch was never to be seen.
+//! Violations are compared by subject, so one whose storage key merely changes is not new. A violation that appears and
+//! is resolved within one batch is never visible and is not reported.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,20 +13,21 @@ use super::finding::Finding;
 use super::rows::{ReadRows, Result};
 use super::snapshot::Snapshot;
 
-/// The violations of one batch that listeners are told of; the others are counted.
+/// The maximum number of violations per notification. Further ones are only counted.
 pub const NEW_VIOLATIONS_MAX: usize = 10_000;
 
-/// Who is told of violations that appear.
+/// A receiver of notifications about new violations.
 pub trait ViolationListener: fmt::Debug + Send + Sync {
-    /// Whether it wants to know. Asked once for each batch.
+    /// Returns whether notifications are currently wanted. Called for each batch.
     fn is_listening(&self) -> bool;
 
-    /// New violations, each as the JSON of its row in `schedule_violations`, once a snapshot shows them;
-    /// `left_out` more were too many. It should do no more than pass the news on.
+    /// Receives new violations once a published snapshot contains them, each as its `schedule_violations` row in JSON.
+    /// `left_out` is the number omitted. Implementations should only forward the notification, because it delays the
+    /// projections.
     fn appeared(&self, violations: Vec<String>, left_out: usize);
 }
 
-/// The violations that a batch brings which `base` does not have.
+/// Returns the violations that `batch` adds to `base`.
 pub(super) fn new_violations<B: ReadRows>(base: &B, batch: &Batch) -> Result<Vec<Finding>> {
     let (mut before, mut after) = (BTreeSet::new(), Vec::new());
     batch.violations(&mut |key, value| {
@@ -42,10 +43,10 @@ pub(super) fn new_violations<B: ReadRows>(base: &B, batch: &Batch) -> Result<Vec
     Ok(after)
 }
 
-/// Tells a listener of violations that `snapshot` shows.
+/// Notifies a listener of new violations, using `snapshot` to render them.
 pub(super) fn tell(listener: &dyn ViolationListener, found: &[Finding], snapshot: &Snapshot) {
     let shown = &found[..found.len().min(NEW_VIOLATIONS_MAX)];
-    // While one shard is ahead of another, a violation may name a leg that is not there yet: it cannot be told.
+    // While one shard is ahead of another, a violation may refer to a leg that is missing. It counts as omitted.
     let told: Vec<String> = shown.iter().filter_map(|it| it.json(snapshot).ok()).collect();
     let left_out = found.len() - told.len();
     if !found.is_empty() {
@@ -84,7 +85,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
         #[test]
-        fn what_appears_is_what_was_not_there_before(
+        fn new_violations_are_those_absent_before_the_batch(
             actions in actions(20..90),
             batch in 1usize..6,
             together in prop_oneof![Just(1), Just(usize::MAX)],

@@ -1,5 +1,4 @@
-//! Changes that are not written yet, above rows that are: what an open
-//! transaction sees of its own.
+//! Unwritten row changes layered over stored rows. An open transaction uses them to see its own writes.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -7,10 +6,10 @@ use std::ops::ControlFlow;
 use super::key::Key;
 use super::rows::{Direction, Range, ReadRows, Result, Rows, Visitor};
 
-/// Where a value is among the values.
+/// The location of a value in the value buffer.
 type Span = std::ops::Range<usize>;
 
-/// Changes by key. Values stand one after the other in one buffer, so a change costs no allocation of its own.
+/// Row changes, sorted by key. All values share one buffer, so a value needs no allocation of its own.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pending {
     changes: BTreeMap<Key, Option<Span>>, // None: the row is removed.
@@ -18,13 +17,13 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
-    /// Roughly the memory it takes.
+    /// Returns the approximate memory use in bytes.
     pub(crate) fn bytes(&self) -> usize {
         const CHANGE_BYTES: usize = 128;
         self.values.len() + self.changes.len() * CHANGE_BYTES
     }
 
-    /// The number of changes.
+    /// Returns the number of changes.
     pub(crate) fn len(&self) -> usize {
         self.changes.len()
     }
@@ -38,12 +37,12 @@ impl Pending {
         self.values.clear();
     }
 
-    /// The changes in key order; no value is a removal.
+    /// Returns the changes in key order. A `None` value is a deletion.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
         self.changes.iter().map(|(key, span)| (key, self.value(span.as_ref())))
     }
 
-    /// The changes within a range in key order; no value is a removal.
+    /// Returns the changes within a range, in key order. A `None` value is a deletion.
     pub(crate) fn range(&self, range: &Range) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
         let changes = self.changes.range::<[u8], _>(range.bounds());
         changes.map(|(key, span)| (key, self.value(span.as_ref())))
@@ -51,7 +50,7 @@ impl Pending {
 
     pub(crate) fn put(&mut self, key: Key, value: &[u8]) {
         match self.changes.get(&key) {
-            // Counters and versions are written over and over: in place.
+            // Counters and versions are updated repeatedly, so overwrite the value in place.
             Some(Some(span)) if span.len() == value.len() => {
                 self.values[span.clone()].copy_from_slice(value);
             }
@@ -71,7 +70,7 @@ impl Pending {
         span.map(|span| &self.values[span.clone()])
     }
 
-    /// Visits the range as `base` shows it with the changes made.
+    /// Visits a range of `base` with these changes applied.
     pub(crate) fn visit_above<B: ReadRows>(
         &self,
         base: &B,
@@ -91,7 +90,7 @@ impl Pending {
         let mut changes = changes.peekable();
         let mut stopped = false;
         base.visit(range, direction, &mut |key, value| {
-            // The changes that come before this row of the base, and the one of this very row.
+            // Emit the changes up to and including this base row's key.
             while let Some((changed, span)) = changes.next_if(|(changed, _)| {
                 if direction == Direction::Forward {
                     ***changed <= *key
@@ -127,7 +126,7 @@ impl Pending {
         Ok(())
     }
 
-    /// Reads a row as `base` shows it with the changes made.
+    /// Reads a row of `base` with these changes applied.
     pub(crate) fn get_above<B: ReadRows, T>(
         &self,
         base: &B,
@@ -141,12 +140,12 @@ impl Pending {
     }
 }
 
-/// Rows with pending changes above them.
+/// A view of stored rows with pending changes applied on top.
 #[derive(Debug)]
 pub(crate) struct Overlay<B> {
-    /// What is below; it does not change.
+    /// The underlying rows, which are never modified.
     pub(crate) base: B,
-    /// The changes.
+    /// The unwritten changes.
     pub(crate) pending: Pending,
 }
 
@@ -208,7 +207,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn changes_read_as_if_they_were_written(
+        fn reads_through_an_overlay_match_the_written_rows(
             base in prop::collection::vec((0u8..24, 0u8..4), 0..20),
             changes in prop::collection::vec((0u8..24, prop::option::of(prop::collection::vec(any::<u8>(), 0..2))), 0..20),
             from in 0u8..24,

@@ -1,17 +1,17 @@
-//! How the work of a large fold is shared among threads: what is small is not, and what is large is cut where nothing
-//! belongs together.
+//! Helpers that spread large folds and lookups over threads. Small inputs stay on the calling thread.
 
 use rotabase_engine::parallel::Parallelism;
 
-/// What is smaller than so many events or keys is done by the thread that asks: it takes no longer than beginning others.
+/// The minimum number of events or keys for parallel work. Below it, starting threads takes as long as the work.
 const SHARED_FROM: usize = if cfg!(test) { 4 } else { 1 << 15 };
 
-/// The threads that share work on so many events or keys.
+/// Returns the parallelism to use for `size` events or keys.
 pub(crate) fn threads_for(size: usize) -> Parallelism {
     if size < SHARED_FROM { Parallelism::single() } else { Parallelism::all_cores() }
 }
 
-/// Cuts what is in order into pieces of about so many, of which none ends between two that belong together.
+/// Splits a sorted slice into pieces of about `size` items, without separating neighbours for which `belong_together`
+/// is true.
 pub(crate) fn pieces<T>(
     all: &[T],
     size: usize,
@@ -29,7 +29,7 @@ pub(crate) fn pieces<T>(
     pieces
 }
 
-/// Sorts by a key that tells all of them apart.
+/// Sorts a slice, in parallel if it is large. The keys must be unique, because the sort is unstable.
 pub(crate) fn sort_shared<T: Send, K: Ord>(all: &mut [T], key: impl Fn(&T) -> K + Sync) {
     let crew = threads_for(all.len());
     let part = all.len().div_ceil(crew.threads()).max(1);
@@ -37,7 +37,7 @@ pub(crate) fn sort_shared<T: Send, K: Ord>(all: &mut [T], key: impl Fn(&T) -> K 
     let several = parts.len() > 1;
     crew.each(parts, |part| part.sort_unstable_by_key(&key));
     if several {
-        // It takes what is in order already as it is.
+        // The stable sort detects the sorted runs and only merges them.
         all.sort_by_key(key);
     }
 }
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pieces_end_where_something_new_begins() {
+    fn pieces_do_not_split_groups() {
         let all = [1, 1, 1, 2, 3, 3, 4];
         let same = |a: &i32, b: &i32| a == b;
         let cut = |size| pieces(&all, size, same).iter().map(|it| it.len()).collect::<Vec<_>>();
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sorted_in_parts_is_in_order() {
+    fn parallel_sort_matches_sequential_sort() {
         let mut all: Vec<u64> = (0..40_000).map(|it| it * 7919 % 65_537).collect();
         let mut expected = all.clone();
         expected.sort_unstable();

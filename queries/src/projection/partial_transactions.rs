@@ -1,8 +1,7 @@
-//! The transactions that are folded in part: what a reader must not see yet.
+//! Tracks partially applied transactions, whose rows readers must not see yet.
 //!
-//! A transaction over several entries that is too large to be folded as a whole is *open* from the first of its
-//! entries that is folded until all of them are. The set of open transactions is stored in the batch that holds their
-//! rows, so that a crash in the middle of one is known for what it is.
+//! A transaction that is too large for one batch is *open* from its first applied entry until its last. The set of open
+//! transactions is written in the same batch as their rows, so a partial transaction is still recognised after a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -15,20 +14,20 @@ use super::key::{Key, table};
 use super::row::{Fields, corrupted};
 use super::rows::{Direction, Range, ReadRows, Result, Rows};
 
-/// The open transactions, and which shards hold their missing entries. There are never more than the shards had
-/// in flight at a time: each waits for the outcome of one.
+/// The partially applied transactions and their missing entries. Their number is bounded by the transactions that the
+/// shards had in flight at one time.
 #[derive(Debug, Default)]
 pub(crate) struct PartialTransactions {
-    // By attempt: the entries that are still to come, by shard; none is zero.
+    // For each attempt, the number of missing entries per shard. Counts are never zero.
     missing: BTreeMap<Attempt, BTreeMap<ShardId, u32>>,
-    // The number of transactions that miss entries of a shard; none is zero.
+    // For each shard, the number of transactions with missing entries in it. Counts are never zero.
     awaiting: BTreeMap<ShardId, u32>,
-    // Those that the store knows as open.
+    // The attempts that have a row in the store.
     stored: BTreeSet<Attempt>,
 }
 
 impl PartialTransactions {
-    /// Those that are stored.
+    /// Loads the partial transactions from the store.
     pub(crate) fn read(rows: &impl ReadRows) -> Result<Self> {
         let mut open = Self::default();
         let range = Range::prefix(Key::table(table::OPEN));
@@ -51,7 +50,8 @@ impl PartialTransactions {
         Ok(open)
     }
 
-    /// Notes that an entry of `shard` was folded with which events of a transaction happen, in `parts` altogether.
+    /// Records that one entry of a transaction was applied from `shard`. `parts` gives the transaction's total number
+    /// of entries per shard.
     pub(crate) fn fold(&mut self, shard: ShardId, attempt: Attempt, parts: &Parts) -> Result<()> {
         let awaiting = &mut self.awaiting;
         let missing = self.missing.entry(attempt).or_insert_with(|| {
@@ -82,27 +82,27 @@ impl PartialTransactions {
         Ok(())
     }
 
-    /// Whether a transaction is folded in part.
+    /// Returns whether a transaction is partially applied.
     pub(crate) fn contains(&self, attempt: Attempt) -> bool {
         self.missing.contains_key(&attempt)
     }
 
-    /// Whether every transaction is folded as a whole or not at all.
+    /// Returns whether no transaction is partially applied.
     pub(crate) fn is_empty(&self) -> bool {
         self.missing.is_empty()
     }
 
-    /// Their number.
+    /// Returns the number of partially applied transactions.
     pub(crate) fn len(&self) -> usize {
         self.missing.len()
     }
 
-    /// The shards that entries are missing of, each with the number of transactions that wait for it.
+    /// Returns the shards with missing entries, each with the number of transactions that wait for it.
     pub(crate) fn awaited(&self) -> impl Iterator<Item = (ShardId, u32)> + '_ {
         self.awaiting.iter().map(|(shard, transactions)| (*shard, *transactions))
     }
 
-    /// Writes what has changed since it was stored.
+    /// Writes the current set to `rows`, and deletes the rows of completed transactions.
     pub(crate) fn store(&mut self, rows: &mut impl Rows) {
         let closed: Vec<Attempt> =
             self.stored.iter().filter(|it| !self.missing.contains_key(it)).copied().collect();
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_is_stored_until_it_has_come() {
+    fn missing_entries_are_persisted_until_applied() {
         let (one, two) = (Attempt(Uuid::from_u128(1)), Attempt(Uuid::from_u128(2)));
         let parts = Parts(vec![(ShardId(0), 2), (ShardId(3), 1)]);
         let mut rows = MemoryRows::new();
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_of_one_entry_is_never_open() {
+    fn single_entry_transaction_is_never_partial() {
         let mut open = PartialTransactions::default();
         let parts = Parts(vec![(ShardId(1), 1)]);
         open.fold(ShardId(1), Attempt(Uuid::from_u128(1)), &parts).unwrap();

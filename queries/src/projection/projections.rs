@@ -1,9 +1,10 @@
-//! The projections of one machine: their store, the thread that keeps it up with the feed, and who waits for it.
+//! The projections of one node: the store, the thread that applies the feed to it, and the readers that wait for
+//! positions.
 //!
-//! A set of projections is a directory `<version>.<generation>`. On opening, the newest generation of this
-//! program's version serves; it is *complete* once it has caught up with the feed for the first time. Rows of
-//! another version stay until ours are complete, and are then removed. [`Projections::rebuild`] folds a new
-//! generation beside the one that serves, and swaps them when the new one has come as far.
+//! Each store is a directory named `<version>.<generation>`. A store is *complete* once it has caught up with the feed
+//! for the first time. At startup, the newest complete generation of the current format version serves reads, or else
+//! the newest one. Stores of other versions are removed once the current one is complete. [`Projections::rebuild`]
+//! builds a new generation in the background, and switches to it when it has caught up.
 
 mod here;
 
@@ -32,28 +33,28 @@ use super::snapshot::Snapshot;
 use super::store::{PROJECTION_VERSION, Store, directories, directory};
 use super::waiters::{Ready, TooManyWaiters, WaitGuard, Waiters};
 
-/// How long the thread sleeps at most before it looks whether it shall stop.
+/// The longest time that an idle thread waits before it checks for shutdown.
 const IDLE_WAIT: Duration = Duration::from_millis(100);
 
-/// The steps without anything to fold after which memory is written out: about a second.
+/// The number of consecutive idle steps after which the memtable may be flushed: about a second.
 const RESTED_STEPS: u32 = 10;
 
-/// What is told of a failure.
+/// A callback for projection failures.
 pub type OnFailure = Box<dyn Fn(&StoreError) + Send + Sync>;
 
-/// How projections are opened.
+/// Options for [`Projections::open`].
 pub struct ProjectionOptions {
-    /// The memory of the store.
+    /// The RocksDB options of the store.
     pub db: DbOptions,
-    /// For how long an instant can be shown without a replay.
+    /// How long time travel can reach back without replaying the log.
     pub retention: Retention,
-    /// The bytes on disk that past instants may take together.
+    /// The total disk space for replayed time-travel stores, in bytes.
     pub past_bytes_max: u64,
-    /// Called once if the projections fail and stay where they are.
+    /// Called if an error stops the projections or aborts a rebuild.
     pub on_failure: Option<OnFailure>,
-    /// Who is told of violations that appear.
+    /// The listener to notify of new violations.
     pub violations: Option<Arc<dyn ViolationListener>>,
-    /// The wall clock: what is ahead of it does not count for the retention.
+    /// The wall clock. Event timestamps that are ahead of it do not advance the retention window.
     pub clock: Option<Arc<dyn Clock>>,
 }
 
@@ -76,67 +77,67 @@ impl fmt::Debug for ProjectionOptions {
     }
 }
 
-/// How far the projections are.
+/// The progress, size and health of the projections.
 #[derive(Clone, Debug)]
 pub struct ProjectionStatus {
-    /// The version of the rows.
+    /// The format version of the store.
     pub version: u32,
-    /// How far the feed was folded.
+    /// The feed positions of the published snapshot.
     pub positions: Positions,
-    /// By shard: how far it was folded, and how far it is committed.
+    /// Each shard with its applied and its committed log index.
     pub shards: Vec<(ShardId, LogIndex, LogIndex)>,
-    /// Whether they have caught up once, and so may be served.
+    /// Whether the projections have caught up at least once, and so may serve reads.
     pub complete: bool,
-    /// The transactions that wait for entries; what is served holds nothing of them.
+    /// The number of transactions with missing entries. The published snapshot contains no part of them.
     pub open_transactions: usize,
-    /// The shards that entries of them are missing of, each with the number of transactions that wait for it.
+    /// The shards with missing entries, each with the number of transactions that wait for it.
     pub awaited: Vec<(ShardId, u32)>,
-    /// What was folded since they were opened; rates follow from it.
+    /// Cumulative work counters since the projections were opened.
     pub folded: Folded,
-    /// The bytes they take on disk.
+    /// The size on disk, in bytes.
     pub bytes: u64,
-    /// The bytes of them that are in memory because they were read.
+    /// The size of the block cache and the row cache, in bytes.
     pub cache_bytes: u64,
-    /// The bytes that columns of them take in memory.
+    /// The size of the column cache, in bytes.
     pub columns_bytes: u64,
-    /// Whether another generation is being built.
+    /// Whether a rebuild is in progress.
     pub rebuilding: bool,
-    /// Why they stay where they are, if they do.
+    /// The error that stopped the projections, if any.
     pub failure: Option<StoreError>,
-    /// What of them is damaged on disk, as far as a read has met it.
+    /// A description of the on-disk corruption that a read has detected, if any.
     pub damage: Option<String>,
 }
 
 impl ProjectionStatus {
-    /// The log entries that are committed and not folded yet.
+    /// Returns the number of committed log entries that are not yet applied.
     pub fn lag_entries(&self) -> u64 {
         self.shards.iter().map(|(_, folded, committed)| committed.0.saturating_sub(folded.0)).sum()
     }
 }
 
-/// The projections of one machine.
+/// The projections of one node. Follows the feed and provides snapshots to readers.
 #[derive(Debug)]
 pub struct Projections {
     shared: Arc<Shared>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
-/// Projections without a thread.
+/// Projections without a background thread, which the caller advances with [`Stepped::step`].
 #[derive(Debug)]
 pub struct Stepped {
-    /// What is read.
+    /// The handle for reading.
     pub projections: Arc<Projections>,
     follower: Follower,
 }
 
 impl Stepped {
-    /// Folds what the feed has now, or as much of it as one batch takes; whether there was anything.
+    /// Applies the available entries, up to one batch. Returns whether there were any.
     pub fn step(&mut self) -> Result<bool> {
         self.projections.shared.step(&mut self.follower, usize::MAX)
     }
 }
 
-/// What the handle and the threads share.
+/// The state shared by the [`Projections`] handle and its threads.
 struct Shared {
     root: PathBuf,
     options: ProjectionOptions,
@@ -145,26 +146,26 @@ struct Shared {
     past: Past,
     estimates: Arc<Estimates>,
     waiters: Arc<Waiters>,
-    // What follows the feed, for whoever folds; none where that is stepped from outside, and once it has ended.
+    // The follower, locked by the thread that runs a step. `None` in [`Stepped`] mode and after the thread ends.
     following: Mutex<Option<Follower>>,
     failure: RwLock<Option<StoreError>>,
-    // A generation that is to take over.
+    // A rebuilt generation that replaces the current one at the next step.
     replacement: Mutex<Option<Follower>>,
     rebuilding: AtomicBool,
-    // Whether anybody has read since the last step.
+    // Whether a statement has read since the last step.
     read: AtomicBool,
     stop: AtomicBool,
 }
 
-/// What came of a step of the thread that folds.
+/// The result of one step of the projection thread.
 struct Stepping {
-    // Since the projections were opened, by whomever.
+    // Cumulative since opening, including steps that readers ran.
     folded: Folded,
     is_behind: bool,
     store: Store,
 }
 
-/// What is served.
+/// The published snapshot and its status.
 #[derive(Clone, Debug)]
 struct Current {
     snapshot: Snapshot,
@@ -176,8 +177,8 @@ struct Current {
 }
 
 impl Current {
-    /// What is served when a store is opened: nothing if a crash has left a transaction in part, and that is not
-    /// complete yet.
+    /// Returns the initial state for a store. If a crash left a transaction partially applied, the snapshot is empty
+    /// and the state is not complete.
     fn open(follower: &Follower, complete: bool) -> Self {
         let (open_transactions, awaited) = follower.waiting();
         Self {
@@ -201,7 +202,7 @@ impl fmt::Debug for Shared {
 }
 
 impl Projections {
-    /// Opens or creates the projections below `root` and begins to follow the feed.
+    /// Opens or creates the projections under `root` and starts a thread that follows the feed.
     pub fn open(root: &Path, feed: Arc<dyn Feed>, options: ProjectionOptions) -> Result<Arc<Self>> {
         let Stepped { projections, follower } = Self::stepped(root, feed, options)?;
         let shared = Arc::clone(&projections.shared);
@@ -210,7 +211,7 @@ impl Projections {
         Ok(projections)
     }
 
-    /// The same, but they follow the feed only when they are stepped: for simulations.
+    /// Like [`Self::open`], but without a thread: the caller runs each step. Used by the simulation.
     pub fn stepped(
         root: &Path,
         feed: Arc<dyn Feed>,
@@ -219,12 +220,12 @@ impl Projections {
         let store = open_newest(root, feed.shards(), &options.db)?;
         let complete = store.is_complete()?;
         if complete {
-            // What a crash left of a swap.
+            // Remove the stores left by a crash during a switch of generations.
             remove_others(root, store.path())?;
         }
         let mut follower = Follower::open(store, Arc::clone(&feed), options.retention)?
             .by_clock(options.clock.clone());
-        // What a crash left of a transaction; mostly the rest of it is there.
+        // Finish any transaction that a crash left partially applied. Its other entries are usually available.
         while !follower.is_whole() && follower.step()? {}
         let waiters = Arc::new(Waiters::new(feed.shards(), follower.is_whole()));
         if follower.is_whole() {
@@ -253,26 +254,27 @@ impl Projections {
         Ok(Stepped { projections, follower })
     }
 
-    /// The newest state. It covers at least the positions that were reached before the call.
+    /// Returns the latest snapshot. It covers at least the positions reached before the call.
     pub fn snapshot(&self) -> Snapshot {
         self.shared.current.read().snapshot.clone()
     }
 
-    /// Says that somebody reads, and the fold should not stay far behind. Cheap.
+    /// Records that a statement is reading, which shortens the delay between batches. This is cheap.
     pub fn note_reader(&self) {
         if !self.shared.read.load(Ordering::Relaxed) {
             self.shared.read.store(true, Ordering::Relaxed);
         }
     }
 
-    /// The state as of an instant: the fold of all events that are not newer than `at` and were folded before the
-    /// call. An instant to come is now. It may have to be replayed from the feed, which holds up the thread; once
-    /// `stopped` says so it ends.
+    /// Returns the state at a point in time: the result of all events up to `at` that were applied before the call. A
+    /// future timestamp gives the current state. This may block while the feed is replayed, and is cancelled when
+    /// `stopped` returns true.
     pub fn as_of(&self, at: Timestamp, stopped: &dyn Fn() -> bool) -> Result<Snapshot, PastError> {
         self.shared.past.as_of(at, || self.snapshot(), stopped)
     }
 
-    /// The same for an instant since which little has changed; none if it is too much for that.
+    /// Like [`Self::as_of`], but never replays the feed. Returns `None` if the changes since `at` are too many or too
+    /// old to revert.
     pub fn as_of_lately(
         &self,
         at: Timestamp,
@@ -281,17 +283,18 @@ impl Projections {
         self.shared.past.recent(at, || self.snapshot(), stopped)
     }
 
-    /// How far the feed was folded.
+    /// Returns the positions up to which the feed is applied and published.
     pub fn positions(&self) -> Positions {
         self.shared.waiters.positions()
     }
 
-    /// Whether `positions` are reached: a snapshot taken from now on covers them. Cheap.
+    /// Returns whether every snapshot taken from now on covers `positions`. This is cheap.
     pub fn reached(&self, positions: &Positions) -> bool {
         planted::has(Bug::ReadOlder) || self.shared.waiters.reached(positions)
     }
 
-    /// The same for positions that many threads raise; folds what is missing if that takes no time.
+    /// Like [`Self::reached`], for positions that other threads advance. If only a few events are missing, first
+    /// applies them on the calling thread.
     pub fn catch_up_with(&self, positions: &SharedPositions) -> bool {
         let reached = || self.shared.waiters.reached_all(positions.iter());
         if planted::has(Bug::ReadOlder) || reached() {
@@ -301,8 +304,8 @@ impl Projections {
         reached()
     }
 
-    /// Calls `ready` once `positions` are reached, at once if they are already, otherwise from the thread that
-    /// folds: it should do no more than pass the news on. Dropping the guard gives up waiting.
+    /// Calls `ready` when `positions` are reached: immediately if they already are, otherwise on the thread that
+    /// applies them. The callback should therefore only wake the waiter. Dropping the guard cancels the wait.
     pub fn wait_for(
         &self,
         positions: &Positions,
@@ -314,12 +317,12 @@ impl Projections {
         self.shared.waiters.wait_for(positions, ready)
     }
 
-    /// How many rows there are, about.
+    /// Returns the approximate row counts.
     pub fn estimates(&self) -> &Arc<Estimates> {
         &self.shared.estimates
     }
 
-    /// How far they are.
+    /// Returns the current progress, size and health.
     pub fn status(&self) -> ProjectionStatus {
         let current = self.shared.current.read().clone();
         let feed = &self.shared.feed;
@@ -342,15 +345,15 @@ impl Projections {
         }
     }
 
-    /// Roughly the bytes on disk of a relation and of its indexes, by its name.
+    /// Returns the approximate disk sizes of a relation and of its indexes, in bytes.
     pub fn relation_bytes(&self, relation: &str) -> Option<(u64, u64)> {
         let (rows, indexes) = super::key::tables_of(relation)?;
         let store = self.shared.current.read().store.clone();
         Some((store.table_bytes(rows), store.table_bytes(indexes)))
     }
 
-    /// Folds everything anew beside what serves, and swaps when it has come as far. Returns at once; false if
-    /// it is being done already.
+    /// Starts to rebuild the projections in the background. The current generation serves reads until the new one has
+    /// caught up. Returns false if a rebuild is already running.
     pub fn rebuild(&self) -> Result<bool> {
         if self.shared.rebuilding.swap(true, Ordering::AcqRel) {
             return Ok(false);
@@ -360,12 +363,12 @@ impl Projections {
         Ok(true)
     }
 
-    /// Stops following the feed and makes what was folded survive a crash.
+    /// Stops following the feed and flushes the applied rows to disk.
     pub fn shutdown(&self) {
         self.shared.stop.store(true, Ordering::Release);
         self.shared.waiters.hurry();
         for thread in std::mem::take(&mut *self.threads.lock()) {
-            // A thread that has panicked has nothing more to say.
+            // Ignore a panic of the thread: it has ended either way.
             let _ = thread.join();
         }
         self.shared.waiters.end(&StoreError::Io("the projections are closed".to_owned()));
@@ -388,11 +391,11 @@ impl Drop for Projections {
     }
 }
 
-/// What the threads do.
+/// The work of the projection and rebuild threads.
 impl Shared {
     fn follow(&self) {
         let followed = self.follow_until_stopped();
-        // Whoever folds has done so.
+        // Taking the lock waits for any reader that is running a step.
         let follower = self.following.lock().take();
         let flushed = || follower.map_or(Ok(()), |follower| follower.store().flush());
         if let Err(error) = followed.and_then(|()| flushed()) {
@@ -432,8 +435,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Folds what there is, or a batch of it, and shows it; whether there was anything. More events than so many are
-    /// left to the next step.
+    /// Applies and publishes up to one batch, and returns whether it did. If more than `events_max` events are pending,
+    /// leaves them to the next step.
     fn step(&self, follower: &mut Follower, events_max: usize) -> Result<bool> {
         let replacement = self.replacement.lock().take();
         if let Some(replacement) = replacement {
@@ -453,7 +456,7 @@ impl Shared {
         Ok(any)
     }
 
-    /// Shows what was folded, unless it holds a transaction in part: then readers see what they saw before.
+    /// Publishes a new snapshot, unless a transaction is partially applied. In that case readers keep the previous one.
     fn publish(&self, follower: &Follower) -> Result<()> {
         let snapshot = follower.is_whole().then(|| follower.snapshot());
         let whole = snapshot.is_some();
@@ -470,7 +473,8 @@ impl Shared {
         if !whole {
             return Ok(());
         }
-        // Whoever waits for what was folded must not be shown an instant without it.
+        // Invalidate outdated past snapshots before waking waiters, so that none of them gets one that lacks these
+        // events.
         self.past.folded(follower.oldest());
         self.estimate()?;
         self.waiters.advance(follower.positions());
@@ -485,14 +489,14 @@ impl Shared {
         Ok(())
     }
 
-    /// The first time that everything is folded: remembers it and removes what was there before.
+    /// Marks the store complete when it first catches up, and removes older stores.
     fn complete(&self, follower: &Follower) -> Result<()> {
         if self.current.read().complete || !follower.is_caught_up() {
             return Ok(());
         }
         follower.store().complete()?;
         self.current.write().complete = true;
-        // Not a newer generation: that is being built.
+        // Keep newer generations: a rebuild is writing them.
         let own = follower.store().path();
         let directories = directories(&self.root)?;
         let newest =
@@ -534,7 +538,7 @@ impl Shared {
         }
     }
 
-    /// Folds a new generation until it has caught up; none if it was stopped before.
+    /// Builds a new generation until it has caught up. Returns `None` if shutdown interrupts it.
     fn build(&self) -> Result<Option<Follower>> {
         let generations = directories(&self.root)?
             .into_iter()
@@ -545,7 +549,7 @@ impl Shared {
         let mut follower = Follower::open(store, Arc::clone(&self.feed), self.options.retention)?
             .by_clock(self.options.clock.clone());
         while !self.stop.load(Ordering::Acquire) {
-            // What is committed after that is for later: there may always be a little more.
+            // Aim at the current positions, because continuous writes could otherwise keep this loop from ending.
             let committed = self.feed.committed_positions();
             follower.step_or_wait(IDLE_WAIT)?;
             if follower.is_whole() && follower.read_to().covers(&committed) {
@@ -570,7 +574,8 @@ impl Shared {
     }
 }
 
-/// Opens what is to serve: the newest complete generation of our version, else the newest one, else a new one.
+/// Opens the store that will serve reads: the newest complete generation of the current version, or else the newest
+/// one, or else a new one.
 fn open_newest(root: &Path, shards: u16, options: &DbOptions) -> Result<Store> {
     let mut newest = None;
     for (version, _, path) in directories(root)?.into_iter().rev() {
@@ -580,7 +585,7 @@ fn open_newest(root: &Path, shards: u16, options: &DbOptions) -> Result<Store> {
         match Store::open(&path, shards, options) {
             Ok(store) if store.is_complete()? => return Ok(store),
             Ok(store) => newest = newest.or(Some(store)),
-            // Of a database with another number of shards: nothing of it can be used.
+            // The store belongs to a database with a different shard count and is unusable.
             Err(StoreError::Incompatible(_)) => remove(&path)?,
             Err(error) => return Err(error),
         }
@@ -588,7 +593,7 @@ fn open_newest(root: &Path, shards: u16, options: &DbOptions) -> Result<Store> {
     newest.map_or_else(|| Store::open(&directory(root, 1), shards, options), Ok)
 }
 
-/// Removes all stores below `root` but one.
+/// Removes all stores under `root` except `kept`.
 fn remove_others(root: &Path, kept: &Path) -> Result<()> {
     for (_, _, path) in directories(root)? {
         if path != kept {
@@ -598,13 +603,13 @@ fn remove_others(root: &Path, kept: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Removes all stores below `root`, which nobody may have open: they are folded anew when they are opened.
+/// Removes all stores under `root`, which must not be open. The next open rebuilds them from the log.
 pub fn delete_projections(root: &Path) -> Result<()> {
     past::delete(&past_directory(root))?;
     remove_others(root, Path::new(""))
 }
 
-/// Where past instants are, within the directory of projections.
+/// Returns the directory of the time-travel stores under `root`.
 pub fn past_directory(root: &Path) -> PathBuf {
     root.join("past")
 }

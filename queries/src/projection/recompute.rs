@@ -1,5 +1,5 @@
-//! Validation as a planner would do it by hand: plain loops over all rows. Slow, and the measure of what is
-//! maintained: both always give the same violations.
+//! Computes all violations from scratch with plain loops. This slow reference implementation verifies the incrementally
+//! maintained violations, which must always equal its result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -17,36 +17,36 @@ use super::violation::{
     check_continuity, check_ground_time,
 };
 
-/// All violations of a schedule, in the order of the views: by rotation and time, and by designator.
+/// All violations of a schedule, sorted like the views: by rotation and time, or by designator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Violations {
-    /// Legs that arrive elsewhere than the next departs.
+    /// Legs whose arrival airport differs from the next leg's departure airport.
     pub continuity: Vec<ContinuityViolation>,
-    /// Legs followed too soon by the next.
+    /// Legs whose ground time before the next leg is below the minimum.
     pub ground_time: Vec<GroundTimeViolation>,
     /// Legs that share a designator.
     pub designator: Vec<DesignatorViolation>,
-    /// Rotations that their airplanes cannot fly.
+    /// Rotations that overlap on one airplane, or that are assigned to several airplanes.
     pub airplane: Vec<AirplaneViolation>,
 }
 
-/// What a violation of two legs is ordered by: the first leg's place, and the airplane.
+/// The sort key of a violation between two legs: the first leg's rotation, departure and id, then the airplane.
 type Place = (RotationId, UtcTime, LegId, Option<Registration>);
 
-/// The violations of legs that follow each other, as they are found.
+/// The violations between consecutive legs found so far.
 #[derive(Debug, Default)]
 struct Found {
     continuity: BTreeMap<Place, ContinuityViolation>,
     ground_time: BTreeMap<Place, GroundTimeViolation>,
 }
 
-/// What there is to check against.
+/// The minimum ground times of all airports and airplanes.
 struct Minimums {
     airports: BTreeMap<AirportCode, MinimumGroundTime>,
     airplanes: BTreeMap<Registration, MinimumGroundTime>,
 }
 
-/// Computes all violations from the airports, the airplanes with the rotations that each flies, and the legs alone.
+/// Computes all violations from the airports, airplanes, rotation assignments (`flown`) and legs.
 pub fn recompute(
     airports: &[AirportRow],
     airplanes: &[AirplaneRow],
@@ -109,7 +109,7 @@ pub fn recompute(
 }
 
 impl Found {
-    /// Checks continuity; with an airplane, of a step between two of its rotations.
+    /// Checks continuity between two legs. `registration` is set if they are in consecutive rotations of that airplane.
     fn check_continuity(
         &mut self,
         leg: &RotationLeg,
@@ -137,8 +137,8 @@ impl Found {
     }
 }
 
-/// Checks the rotations of an airplane, given by their first and last legs and by whether an airplane before it flies them,
-/// too: each with each, and each with the next.
+/// Checks an airplane's rotations: every pair for overlap, and consecutive ones for continuity and ground time. Each
+/// item of `own` holds a rotation's first leg, its last leg, and whether it is also assigned to a lower registration.
 fn check_airplane(
     registration: Registration,
     mut own: Vec<(RotationLeg, RotationLeg, bool)>,
@@ -170,7 +170,7 @@ fn check_airplane(
     }
 }
 
-/// Computes all violations from the rows of airports, airplanes and legs.
+/// Computes all violations from the stored airports, airplanes, assignments and legs.
 pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     let airports = all(rows, table::AIRPORTS, AirportRow::decode)?;
     let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?;
@@ -180,7 +180,7 @@ pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     Ok(recompute(&airports, &airplanes, &flown, &legs))
 }
 
-/// Reads all violations as they are maintained.
+/// Reads all stored, incrementally maintained violations.
 pub(crate) fn maintained(rows: &impl ReadRows) -> Result<Violations> {
     Ok(Violations {
         continuity: all(rows, table::CONTINUITY, ContinuityViolation::decode)?,
@@ -190,7 +190,7 @@ pub(crate) fn maintained(rows: &impl ReadRows) -> Result<Violations> {
     })
 }
 
-/// All rows of a table.
+/// Reads and decodes all rows of a table.
 pub(crate) fn all<T>(
     rows: &impl ReadRows,
     table: u8,

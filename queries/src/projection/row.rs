@@ -1,5 +1,5 @@
-//! The rows of the tables and their bytes. Fields have fixed places, so that a scan reads the columns it is
-//! asked for and nothing else; the checksum of a row is the store's business.
+//! The row types of the projections and their binary encodings. Fields have fixed offsets, so a scan decodes only the
+//! columns that it needs. The store adds the checksums.
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::DecodeError;
@@ -19,60 +19,60 @@ use super::key::{
 };
 use super::rows::Result;
 
-/// An airport as the projections know it.
+/// A row of `airports`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AirportRow {
-    /// Its code.
+    /// The airport code.
     pub code: AirportCode,
-    /// The least time an airplane must stand there.
+    /// The minimum ground time at this airport.
     pub minimum_ground_time: MinimumGroundTime,
-    /// The time zone that it is in, if that is known.
+    /// The airport's time zone, if set.
     pub time_zone: Option<TimeZoneName>,
-    /// Counts its changes.
+    /// The change counter, for optimistic locking.
     pub revision: i64,
 }
 
-/// An airplane as the projections know it.
+/// A row of `airplanes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AirplaneRow {
-    /// Its registration.
+    /// The registration, which identifies the airplane.
     pub registration: Registration,
-    /// Its type.
+    /// The aircraft type, if set.
     pub aircraft_type: Option<AircraftType>,
-    /// The least time it must stand between two legs.
+    /// The airplane's minimum ground time between two legs.
     pub minimum_ground_time: MinimumGroundTime,
-    /// Counts its changes.
+    /// The change counter, for optimistic locking.
     pub revision: i64,
 }
 
-/// A rotation as the projections know it.
+/// A row of `rotations`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RotationRow {
-    /// Its id.
+    /// The rotation's id.
     pub id: RotationId,
-    /// Its name.
+    /// The name, which need not be unique.
     pub name: Option<String>,
-    /// Counts the changes of its name.
+    /// The change counter, for optimistic locking. Only renames increase it.
     pub revision: i64,
-    /// The number of its legs.
+    /// The number of legs.
     pub legs: u64,
-    /// When its first leg departs.
+    /// The departure time of the first leg.
     pub first_departure: Option<UtcTime>,
-    /// When its last leg arrives.
+    /// The arrival time of the last leg.
     pub last_arrival: Option<UtcTime>,
 }
 
-/// The aggregate that a leg lives in.
+/// The aggregate that holds a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LegOwner {
-    /// The open legs of a flight.
+    /// The flight, for an open leg.
     Flight(FlightId),
-    /// A rotation.
+    /// The rotation that the leg is in.
     Rotation(RotationId),
 }
 
 impl LegOwner {
-    /// The aggregate.
+    /// Returns the owner's aggregate id.
     pub fn aggregate(self) -> AggregateId {
         match self {
             Self::Flight(flight) => AggregateId::Flight(flight),
@@ -80,7 +80,7 @@ impl LegOwner {
         }
     }
 
-    /// The rotation; none for an open leg.
+    /// Returns the rotation, or `None` for an open leg.
     pub fn rotation(self) -> Option<RotationId> {
         match self {
             Self::Flight(_) => None,
@@ -89,41 +89,42 @@ impl LegOwner {
     }
 }
 
-/// A leg as the projections know it.
+/// A row of `legs`.
 ///
-/// A leg moves by two events in two shards, which are seen in any order; for a while both aggregates, or none,
-/// seem to hold it. Each that holds it has a *claim*; the newest claim is the row, the others are its rivals.
+/// Moving a leg takes two events, which may be in different shards and be applied in either order. In between, both
+/// aggregates or neither appear to hold the leg. Each aggregate that holds it has a *claim*. The newest claim is the
+/// visible row, and the others are its *rivals*.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LegRow {
-    /// The leg.
+    /// The leg's fields.
     pub leg: Leg,
-    /// The aggregate that holds it.
+    /// The aggregate that holds the leg.
     pub owner: LegOwner,
-    /// When it came to hold it.
+    /// The timestamp at which the owner acquired the leg.
     pub claimed: Timestamp,
-    /// How many other aggregates seem to hold it too.
+    /// The number of other aggregates with a claim on the leg.
     pub rivals: u32,
 }
 
-/// A leg in the order of its rotation, with all that its neighbours are checked against.
+/// An entry in the index of legs by rotation. It has the fields needed to check a leg against its neighbours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RotationLeg {
-    /// Its rotation.
+    /// The rotation that holds the leg.
     pub rotation: RotationId,
-    /// Its id.
+    /// The leg's id.
     pub id: LegId,
-    /// When it departs.
+    /// The departure time.
     pub departure: UtcTime,
-    /// When it arrives.
+    /// The arrival time.
     pub arrival: UtcTime,
-    /// Where it departs.
+    /// The departure airport.
     pub departure_airport: AirportCode,
-    /// Where it arrives.
+    /// The arrival airport.
     pub arrival_airport: AirportCode,
 }
 
 impl RotationLeg {
-    /// What the neighbours of `leg` in `rotation` see of it.
+    /// Returns the index entry for `leg` in `rotation`.
     pub(crate) fn of(rotation: RotationId, leg: &Leg) -> Self {
         Self {
             rotation,
@@ -160,13 +161,13 @@ impl RotationLeg {
     }
 }
 
-/// Bytes being read, field by field. What does not fit is corrupted.
+/// A cursor that decodes bytes field by field. Truncated or invalid input is reported as corruption.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
-/// A code as keys and rows have it, filled up with zero bytes.
+/// A code that keys and rows store zero-padded to a fixed width.
 pub(crate) trait Code: Sized {
-    /// Reads it; none if it is no such code.
+    /// Decodes a padded code, or returns `None` if it is invalid.
     fn from_filled(bytes: &[u8]) -> Option<Self>;
 }
 
@@ -188,19 +189,19 @@ impl Code for Suffix {
     }
 }
 
-/// A row whose bytes make no sense although their checksum is right.
+/// Returns the corruption error for a row that is invalid although its checksum is correct.
 pub(crate) fn corrupted(what: &str) -> StoreError {
     StoreError::Corrupted(format!("projection row: {what}"))
 }
 
-/// What is in the log and cannot be decoded.
+/// Returns the corruption error for a log entry with an undecodable event.
 pub(crate) fn undecoded(committed: &CommittedEntry, error: &DecodeError) -> StoreError {
     let LogIndex(index) = committed.index;
     StoreError::Corrupted(format!("entry {index} of shard {}: {error}", committed.shard))
 }
 
 impl<'a> Fields<'a> {
-    /// The fields from a place on.
+    /// Returns a cursor that starts at byte offset `place`.
     pub(crate) fn at(bytes: &'a [u8], place: usize) -> Self {
         Self(bytes.get(place..).unwrap_or_default())
     }
@@ -236,14 +237,14 @@ impl<'a> Fields<'a> {
         Ok(Uuid::from_bytes(self.array()?))
     }
 
-    /// The text of a code that was filled up to `width` bytes; empty for none.
+    /// Reads a code padded to `width` bytes as a string. An absent code is empty.
     pub(crate) fn code_text(&mut self, width: usize) -> Result<&'a str> {
         let bytes = self.bytes(width)?;
         let length = bytes.iter().position(|byte| *byte == 0).unwrap_or(width);
         std::str::from_utf8(&bytes[..length]).map_err(|_| corrupted("not a code"))
     }
 
-    /// The text of all that is left.
+    /// Reads all remaining bytes as a padded code.
     pub(crate) fn code_text_to_end(mut self) -> Result<&'a str> {
         self.code_text(self.0.len())
     }
@@ -289,7 +290,7 @@ impl<'a> Fields<'a> {
             .ok_or_else(|| corrupted("not a minimum ground time"))
     }
 
-    /// A value behind a byte that says whether there is one; its place is taken either way.
+    /// Reads a presence byte and a value of `width` bytes. An absent value occupies the same space.
     pub(crate) fn optional<T>(
         &mut self,
         width: usize,
@@ -304,7 +305,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Parts of values, beside those that keys have too.
+/// Encoders for fields that occur only in row values.
 impl Key {
     pub(crate) fn minimum(self, minimum: MinimumGroundTime) -> Self {
         let (months, days, microseconds) = minimum.parts();
@@ -321,12 +322,12 @@ impl Key {
 }
 
 impl AirportRow {
-    /// An airport as it is registered.
+    /// Returns the row of a newly registered airport.
     pub(crate) fn registered(code: AirportCode, minimum_ground_time: MinimumGroundTime) -> Self {
         Self { code, minimum_ground_time, time_zone: None, revision: 1 }
     }
 
-    /// Applies an event of a registered airport.
+    /// Applies an event to the row of an existing airport.
     pub(crate) fn change(&mut self, event: &Event) {
         match event {
             Event::AirportMinimumGroundTimeChanged { minimum_ground_time } => {
@@ -356,7 +357,7 @@ impl AirportRow {
     }
 }
 
-/// The time zone at the end of an airport's row.
+/// Decodes the time zone, which is the last field of an airport row.
 fn airport_time_zone(fields: Fields<'_>) -> Result<Option<TimeZoneName>> {
     match fields.0 {
         [] => Ok(None),
@@ -366,14 +367,14 @@ fn airport_time_zone(fields: Fields<'_>) -> Result<Option<TimeZoneName>> {
     }
 }
 
-/// Where the fields of an airport's row are.
+/// Byte offsets of the fields in an airport row.
 pub(crate) mod airport {
     pub(crate) const MINIMUM: usize = 0;
     pub(crate) const REVISION: usize = 16;
     pub(crate) const TIME_ZONE: usize = 24;
 }
 
-/// Where the fields of an airplane's row are.
+/// Byte offsets of the fields in an airplane row.
 pub(crate) mod airplane {
     pub(crate) const TYPE: usize = 0;
     pub(crate) const MINIMUM: usize = 4;
@@ -381,7 +382,7 @@ pub(crate) mod airplane {
 }
 
 impl AirplaneRow {
-    /// Applies an event of a registered airplane.
+    /// Applies an event to the row of an existing airplane.
     pub(crate) fn change(&mut self, event: &Event) {
         match event {
             Event::AirplaneChanged { aircraft_type, minimum_ground_time } => {
@@ -412,7 +413,7 @@ impl AirplaneRow {
     }
 }
 
-/// Where the fields of a rotation's row are.
+/// Byte offsets of the fields in a rotation row.
 pub(crate) mod rotation {
     pub(crate) const LEGS: usize = 0;
     pub(crate) const FIRST_DEPARTURE: usize = 8;
@@ -445,7 +446,7 @@ impl RotationRow {
     }
 }
 
-/// The name at the end of a rotation's row.
+/// Decodes the name, which is the last field of a rotation row.
 pub(crate) fn rotation_name(mut fields: Fields<'_>) -> Result<Option<&str>> {
     match fields.byte()? {
         0 => Ok(None),
@@ -453,7 +454,7 @@ pub(crate) fn rotation_name(mut fields: Fields<'_>) -> Result<Option<&str>> {
     }
 }
 
-/// Where the fields of a leg's row are.
+/// Byte offsets of the fields in a leg row.
 pub(crate) mod leg {
     pub(crate) const OWNER: usize = 0;
     pub(crate) const CLAIMED: usize = 17;
@@ -478,18 +479,18 @@ pub(crate) mod leg {
     pub(crate) const BYTES: usize = 95;
 }
 
-/// Puts a field of a row in its place.
+/// Copies `field` into `row` at offset `at`.
 fn put(row: &mut [u8], at: usize, field: &[u8]) {
     row[at..at + field.len()].copy_from_slice(field);
 }
 
 impl LegRow {
-    /// The rotation that holds it; none for an open leg.
+    /// Returns the leg's rotation, or `None` for an open leg.
     pub fn rotation(&self) -> Option<RotationId> {
         self.owner.rotation()
     }
 
-    /// Appends the row's value.
+    /// Appends the encoded row value to `out`.
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let row = &mut [0; leg::BYTES];
         match self.owner {

@@ -1,15 +1,12 @@
-//! Rows that were read by their key of late, as they are: the next look-up neither searches files nor checks sums.
+//! A cache of rows recently read by key. A hit avoids both the RocksDB lookup and the checksum verification. The cache
+//! treats keys and values as opaque bytes.
 //!
-//! # How they stay true
+//! # Consistency
 //!
-//! Writes are numbered, as for [`Columns`](super::columns::Columns). Whoever writes says before it does which rows it is
-//! about to change ([`RowCache::begin`]), and they are forgotten. A row is remembered only if no write has begun since
-//! the snapshot that it was read from was taken, and with the last write that this one shows. So for a snapshot that shows
-//! at least as much, a row that is still there is what the store says. Who reads with an older snapshot reads the store.
-//!
-//! # What it must never know
-//!
-//! What rows mean: they are keys and values.
+//! Writes are numbered, as for [`Columns`](super::columns::Columns). Before each write, [`RowCache::begin`] invalidates
+//! the rows that it will change. A row is cached only if no write has started since its snapshot was taken, and is
+//! tagged with that snapshot's last write. A cached row is therefore valid for every snapshot that is at least as new.
+//! An older snapshot reads the store instead.
 
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
@@ -20,54 +17,54 @@ use rustc_hash::FxBuildHasher;
 
 use super::key::table;
 
-/// The buckets that are locked by themselves.
+/// The number of independently locked buckets.
 const BUCKETS: usize = 64;
 
-/// The places of a bucket; one stands in the same set as three others, of which the oldest gives way.
+/// The number of slots per bucket.
 const PLACES: usize = 2048;
 
-/// The places that a row may stand in.
+/// The associativity: the number of slots that a row may occupy. A full set evicts its oldest row.
 const SET: usize = 4;
 
-/// Longer rows are not remembered: with [`BUCKETS`] and [`PLACES`] it bounds all of them to 33 MiB, and mostly they take half
-/// of it.
+/// The maximum size of a cached key and value. With [`BUCKETS`] and [`PLACES`], it bounds the cache to 33 MiB. Typical
+/// use is half of that.
 const ROW_BYTES_MAX: usize = 208;
 
-/// Writes that change more rows have everything forgotten instead.
+/// A write that changes more rows than this invalidates the whole cache instead of individual rows.
 const FORGOTTEN_SINGLY_MAX: usize = 1 << 14;
 
-/// The tables whose rows are asked for by their key.
+/// The tables whose rows are cached.
 pub(super) const TABLES: [u8; 4] =
     [table::AIRPORTS, table::AIRPLANES, table::ROTATIONS, table::LEGS];
 
-/// Rows by their key.
+/// A set-associative cache of rows by key.
 #[derive(Debug)]
 pub(super) struct RowCache {
     buckets: Box<[Mutex<Bucket>]>,
-    /// Whether there may be any: until somebody has read, writes have nothing to say.
+    /// Whether a row has ever been cached. Until then, writes skip invalidation.
     any: AtomicBool,
-    /// The last write that has begun.
+    /// The number of the last write that has started.
     begun: AtomicU64,
-    /// What was remembered before this write is forgotten.
+    /// Rows cached before this write are invalid.
     since: AtomicU64,
 }
 
-/// Empty until a row is put into it.
+/// The slots of one bucket, allocated on the first insertion.
 #[derive(Debug, Default)]
 struct Bucket(Vec<Option<Row>>);
 
 #[derive(Clone, Debug)]
 struct Row {
     hash: u64,
-    /// The last write that the snapshot shows which it was read from.
+    /// The last write contained in the snapshot that the row was read from.
     shows: u64,
     found: Found,
 }
 
-/// A row that was remembered.
+/// A cached key and value.
 #[derive(Clone, Debug)]
 pub(super) struct Found {
-    /// The key, and the value behind it.
+    /// The key, followed by the value.
     bytes: Arc<[u8]>,
     key_bytes: usize,
 }
@@ -77,7 +74,7 @@ impl Found {
         &self.bytes[..self.key_bytes]
     }
 
-    /// Its value.
+    /// Returns the row's value.
     pub(super) fn value(&self) -> &[u8] {
         &self.bytes[self.key_bytes..]
     }
@@ -95,7 +92,7 @@ impl Default for RowCache {
 }
 
 impl RowCache {
-    /// The row with this key, for a snapshot that shows all writes up to `shows`.
+    /// Returns the cached row, if it is valid for a snapshot that contains all writes up to `shows`.
     pub(super) fn get(&self, key: &[u8], shows: u64) -> Option<Found> {
         if !self.any.load(Ordering::Relaxed) {
             return None;
@@ -107,7 +104,7 @@ impl RowCache {
         is_true.then(|| row.found.clone())
     }
 
-    /// Remembers a row as it was read from a snapshot that shows all writes up to `shows`, if that is all there is.
+    /// Caches a row read from a snapshot that contains all writes up to `shows`, unless a later write has started.
     pub(super) fn put(&self, key: &[u8], value: &[u8], shows: u64) {
         let is_asked_for = key.first().is_some_and(|table| TABLES.contains(table));
         if !is_asked_for || key.len() + value.len() > ROW_BYTES_MAX {
@@ -117,13 +114,13 @@ impl RowCache {
         let hash = hash(key);
         let found = Found { bytes: [key, value].concat().into(), key_bytes: key.len() };
         let mut part = self.part(hash).lock();
-        // Looked at while the part is locked: a write that begins afterwards will find the row there and forget it.
+        // Check while the bucket is locked, so that a write that starts later finds the row and invalidates it.
         if self.begun.load(Ordering::SeqCst) == shows {
             part.put(Row { hash, shows, found });
         }
     }
 
-    /// Forgets the rows that the write with this number is about to change; `rows` is how many, about.
+    /// Invalidates the rows that write `number` is about to change. `rows` is their approximate count.
     pub(super) fn begin<'k>(&self, number: u64, rows: usize, keys: impl Iterator<Item = &'k [u8]>) {
         self.begun.store(number, Ordering::SeqCst);
         if !self.any.load(Ordering::SeqCst) {
@@ -143,7 +140,7 @@ impl RowCache {
         }
     }
 
-    /// The bytes of the rows.
+    /// Returns the total size of the cached keys and values, in bytes.
     pub(super) fn bytes(&self) -> usize {
         let of_part = |part: &Mutex<Bucket>| -> usize {
             part.lock().0.iter().flatten().map(|row| row.found.bytes.len()).sum()
@@ -157,7 +154,7 @@ impl RowCache {
 }
 
 impl Bucket {
-    /// The places in which a row with this hash may stand; none as long as there is no row at all.
+    /// Returns the slots that a row with this hash may occupy, or `None` if the bucket is not yet allocated.
     fn set(&mut self, hash: u64) -> Option<&mut [Option<Row>]> {
         let first = bits(hash, 32) % (PLACES / SET) * SET;
         self.0.get_mut(first..first + SET)
@@ -171,7 +168,7 @@ impl Bucket {
         let same = set
             .iter()
             .position(|it| it.as_ref().is_none_or(|other| other.is(row.hash, row.found.key())));
-        // The newest stands first.
+        // Keep the set ordered from newest to oldest.
         set[..=same.unwrap_or(SET - 1)].rotate_right(1);
         set[0] = Some(row);
     }
@@ -187,7 +184,7 @@ fn hash(key: &[u8]) -> u64 {
     FxBuildHasher.hash_one(key)
 }
 
-/// The 32 bits of a hash from `first` on.
+/// Returns 32 bits of a hash, starting at bit `first`.
 fn bits(hash: u64, first: u32) -> usize {
     usize::try_from(hash >> first & u64::from(u32::MAX)).expect("usize has 32 bits or more")
 }
@@ -205,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_forgotten_when_they_are_about_to_change() {
+    fn writes_invalidate_cached_rows() {
         let rows = RowCache::default();
         rows.put(&key(1), b"one", 0);
         rows.put(&key(2), b"two", 0);
@@ -214,7 +211,7 @@ mod tests {
         rows.begin(1, 1, [&key(1)[..]].into_iter());
         assert!(rows.get(&key(1), 0).is_none());
         assert_eq!(rows.get(&key(2), 1).unwrap().value(), b"two");
-        // What is read while it is written may be the old row or the new one.
+        // A read during the write may see either version of the row, so it must not be cached.
         rows.put(&key(1), b"one", 0);
         assert!(rows.get(&key(1), 1).is_none());
         rows.put(&key(1), b"uno", 1);
@@ -225,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_or_is_not_asked_for_is_not_remembered() {
+    fn oversized_rows_and_other_tables_are_not_cached() {
         let rows = RowCache::default();
         rows.put(&key(1), &[0; ROW_BYTES_MAX], 0);
         rows.put(&[table::VERSIONS, 1], b"1", 0);
@@ -256,7 +253,7 @@ mod tests {
     }
 
     proptest! {
-        /// A snapshot knows the last write that had ended before it was taken, and may show the one after it.
+        /// A snapshot records the last write that finished before it was taken, but may also contain the next one.
         #[test]
         fn each_snapshot_reads_its_own_rows(steps in prop::collection::vec(step(), 1..60)) {
             let rows = RowCache::default();

@@ -1,7 +1,7 @@
-//! The seam between folding and storing: rows as an ordered map from key to value.
+//! The storage interface of the projections: an ordered map from key to value.
 //!
-//! The fold and the look-ups are generic over it, so they run alike on the store, on a snapshot of it, on
-//! pending changes above either, and on a plain map in tests.
+//! The fold and the lookups are generic over it. The same code therefore runs on the store, on a snapshot, on pending
+//! changes above either, and on an in-memory map.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
@@ -10,35 +10,35 @@ use rotabase_engine::db::StoreError;
 
 use super::key::Key;
 
-/// What reading rows gives.
+/// The result of a storage operation.
 pub(crate) type Result<T, E = StoreError> = std::result::Result<T, E>;
 
-/// Which keys, from one that may be included to one that is not.
+/// A half-open key range.
 #[derive(Clone, Debug)]
 pub(crate) struct Range {
-    /// The first key.
+    /// The inclusive lower bound.
     pub(crate) from: Key,
-    /// The first key that does not belong any more; none is the end of everything.
+    /// The exclusive upper bound, or `None` if unbounded.
     pub(crate) to: Option<Key>,
 }
 
 impl Range {
-    /// All keys that begin with `prefix`.
+    /// Returns the range of all keys that start with `prefix`.
     pub(crate) fn prefix(prefix: Key) -> Self {
         Self { from: prefix.clone(), to: prefix.successor() }
     }
 
-    /// Whether no key can be in it.
+    /// Returns whether the range can contain no key.
     pub(crate) fn is_empty(&self) -> bool {
         self.to.as_ref().is_some_and(|to| *to <= self.from)
     }
 
-    /// The bounds as an ordered map takes them.
+    /// Returns the bounds in the form that `BTreeMap::range` takes.
     pub(crate) fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         (Bound::Included(&self.from), self.to.as_deref().map_or(Bound::Unbounded, Bound::Excluded))
     }
 
-    /// What is left after the row at `key` has been read.
+    /// Narrows the range to the keys that follow `key` in the scan direction.
     pub(crate) fn shrink(&mut self, key: &[u8], direction: Direction) {
         match direction {
             Direction::Forward => self.from = Key::from(key).just_after(),
@@ -47,28 +47,28 @@ impl Range {
     }
 }
 
-/// In which order rows are read.
+/// The order of a scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Direction {
-    /// By ascending key.
+    /// Ascending key order.
     Forward,
-    /// By descending key.
+    /// Descending key order.
     Backward,
 }
 
-/// What is called for each row; it says whether to go on.
+/// A callback that receives each key and value of a scan, and returns whether to continue.
 pub(crate) type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>> + 'a;
 
-/// What is called for each key that is looked up, with the value if there is one.
+/// A callback that receives each requested key, and its value if the row exists.
 pub(crate) type Finder<'a> = dyn FnMut(&Key, Option<&[u8]>) -> Result<()> + 'a;
 
-/// What is called for each key that is there, with its number and its value.
+/// A callback that receives the index and value of each requested key that exists.
 pub(crate) type Walker<'a> = dyn FnMut(usize, &[u8]) -> Result<()> + 'a;
 
-/// What is called for each row whose key begins with a prefix, with the number of the prefix.
+/// A callback that receives the index of the matching prefix, and the key and value of each row.
 pub(crate) type PrefixWalker<'a> = dyn FnMut(usize, &[u8], &[u8]) -> Result<()> + 'a;
 
-/// Rows that can be read.
+/// Read access to an ordered map of rows.
 pub(crate) trait ReadRows {
     /// Reads the value at `key`, if there is one.
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>>;
@@ -76,7 +76,7 @@ pub(crate) trait ReadRows {
     /// Visits the rows of a range in order, until the visitor breaks.
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()>;
 
-    /// Reads the values at `keys`, which ascend.
+    /// Looks up `keys`, which must be in ascending order, and calls `read` for each.
     fn get_all(&self, keys: &[Key], read: &mut Finder<'_>) -> Result<()> {
         for key in keys {
             if self.get(key, |value| read(key, Some(value)))?.is_none() {
@@ -86,8 +86,8 @@ pub(crate) trait ReadRows {
         Ok(())
     }
 
-    /// Reads those of the rows at `keys`, which ascend, that exist, and says which they are: for many keys that stand
-    /// close together.
+    /// Looks up `keys`, which must be in ascending order, and calls `read` for those that exist. Suited to many keys
+    /// that are close together.
     fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
         for (at, key) in keys.iter().enumerate() {
             self.get(key.as_ref(), |value| read(at, value))?;
@@ -95,8 +95,8 @@ pub(crate) trait ReadRows {
         Ok(())
     }
 
-    /// Reads the rows whose keys begin with one of the prefixes, which ascend, and says with which: for many prefixes that
-    /// stand close together.
+    /// Visits the rows under each of `prefixes`, which must be in ascending order. Suited to many prefixes that are
+    /// close together.
     fn walk_prefixes<K: AsRef<[u8]>>(
         &self,
         prefixes: &[K],
@@ -111,7 +111,7 @@ pub(crate) trait ReadRows {
         Ok(())
     }
 
-    /// The first row of a range, in the given order.
+    /// Reads the first row of a range in the given direction.
     fn first<T>(
         &self,
         range: &Range,
@@ -126,7 +126,7 @@ pub(crate) trait ReadRows {
         Ok(found)
     }
 
-    /// Up to `rows_max` rows from the start of a range, which shrinks to what is left.
+    /// Reads up to `rows_max` rows from the start of a range, and narrows the range to the unread remainder.
     fn chunk<T>(
         &self,
         range: &mut Range,
@@ -152,7 +152,7 @@ pub(crate) trait ReadRows {
     }
 }
 
-/// Rows that can be changed.
+/// Write access to an ordered map of rows.
 pub(crate) trait Rows: ReadRows {
     /// Sets the value at `key`.
     fn put(&mut self, key: Key, value: &[u8]);
@@ -160,13 +160,13 @@ pub(crate) trait Rows: ReadRows {
     /// Removes the row at `key`, if there is one.
     fn delete(&mut self, key: Key);
 
-    /// Makes ready to read the rows at `keys`, where that is faster than reading them one by one.
+    /// Prefetches the rows at `keys`, if the implementation can do so faster than individual reads.
     fn read_ahead(&mut self, _keys: Vec<Key>) -> Result<()> {
         Ok(())
     }
 }
 
-/// Rows in memory.
+/// An in-memory map of rows.
 pub(crate) type MemoryRows = BTreeMap<Key, Vec<u8>>;
 
 impl ReadRows for MemoryRows {

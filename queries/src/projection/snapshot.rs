@@ -1,4 +1,4 @@
-//! What a statement reads.
+//! Snapshots: the consistent views of the projections that statements read.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,25 +17,25 @@ use super::past::{PastError, restore};
 use super::rows::{Direction, Range, ReadRows, Result, Visitor, Walker};
 use super::store::StoreSnapshot;
 
-/// One consistent state of all projections: every relation read through it shows the same position vector.
-/// Cheap to clone; holding it pins old row versions, so it lives as long as its statement.
+/// A consistent state of all projections: every relation reflects the same feed positions. Cloning is cheap. A snapshot
+/// pins old row versions, so it should not outlive its statement.
 #[derive(Clone)]
 pub struct Snapshot(Arc<Shown>);
 
 #[derive(Clone)]
 struct Shown {
     base: Base,
-    // Above the base: what an open transaction has done, or everything if there is no base.
+    // Changes on top of `base`: an open transaction's writes, or the reversals for a past state.
     pending: Pending,
     positions: Positions,
-    // The newest timestamp that was folded.
+    // The newest timestamp applied.
     newest: Timestamp,
-    // The instant that it shows, if that is not now.
+    // The point in time of a past snapshot.
     as_of: Option<Timestamp>,
     feed: Option<Arc<dyn Feed>>,
 }
 
-/// What is stored; nothing for rows that are in memory only.
+/// The stored rows beneath a snapshot's pending changes. `Nothing` means that all rows are in memory.
 #[derive(Clone)]
 pub(crate) enum Base {
     Nothing,
@@ -49,7 +49,7 @@ impl fmt::Debug for Snapshot {
 }
 
 impl Snapshot {
-    /// The state of an empty database, with no events to read.
+    /// Returns a snapshot of an empty database, without a feed.
     pub fn empty() -> Self {
         let positions = Positions::default();
         Self(Arc::new(Shown {
@@ -62,7 +62,7 @@ impl Snapshot {
         }))
     }
 
-    /// The state of a store that was folded up to `positions`, where `newest` is the newest timestamp.
+    /// Creates a snapshot of a store that is applied up to `positions`. `newest` is the newest applied timestamp.
     pub(crate) fn new(
         rows: StoreSnapshot,
         positions: Positions,
@@ -79,7 +79,7 @@ impl Snapshot {
         }))
     }
 
-    /// This state without the uncommitted events of an open transaction.
+    /// Returns this snapshot without the uncommitted events of an open transaction.
     pub(crate) fn committed(&self) -> Self {
         // Above a past state, the pending rows undo later changes.
         if self.0.pending.is_empty() || self.0.as_of.is_some() {
@@ -96,8 +96,8 @@ impl Snapshot {
         }))
     }
 
-    /// This state with events on top of it that are not in the feed yet, as a transaction sees what it has done
-    /// so far. The relation `events` does not show them.
+    /// Returns this snapshot with uncommitted events applied on top, so that a transaction sees its own writes. The
+    /// `events` relation does not include them.
     pub fn with(
         &self,
         timestamp: Timestamp,
@@ -106,7 +106,8 @@ impl Snapshot {
         self.clone().with_more(timestamp, events)
     }
 
-    /// The same, at the cost of the further events alone where nobody else holds this state.
+    /// Like [`Self::with`], but avoids copying the earlier uncommitted changes if this is the only handle to the
+    /// snapshot.
     pub fn with_more(
         self,
         timestamp: Timestamp,
@@ -127,7 +128,7 @@ impl Snapshot {
         Ok(Self(Arc::new(state)))
     }
 
-    /// What is stored, if anything is.
+    /// Returns the underlying store snapshot, if there is one.
     pub(crate) fn stored(&self) -> Option<&StoreSnapshot> {
         match &self.0.base {
             Base::Nothing => None,
@@ -135,12 +136,12 @@ impl Snapshot {
         }
     }
 
-    /// The changes of a range that are on top of what is stored, by key; no value is a removal.
+    /// Returns the in-memory changes within a range, in key order. A `None` value is a deletion.
     pub(crate) fn own(&self, range: &Range) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
         self.0.pending.range(range)
     }
 
-    /// It with rows on top of it, or without them.
+    /// Returns this snapshot with rows overwritten, or deleted where the value is `None`.
     #[cfg(test)]
     pub(crate) fn with_rows(&self, rows: impl Iterator<Item = (Key, Option<Key>)>) -> Self {
         let mut state = Shown::clone(&self.0);
@@ -153,12 +154,12 @@ impl Snapshot {
         Self(Arc::new(state))
     }
 
-    /// Roughly the bytes of memory that events on top of what is stored take.
+    /// Returns the approximate size of the in-memory changes, in bytes.
     pub fn own_bytes(&self) -> usize {
         self.0.pending.bytes()
     }
 
-    /// This state with what has changed after an instant put back; none if that is not known, or too much.
+    /// Returns this snapshot with all changes after `at` reverted, or `None` if they have expired or are too many.
     pub(crate) fn restored(
         &self,
         at: Timestamp,
@@ -173,32 +174,32 @@ impl Snapshot {
         Ok(Some(Self(Arc::new(state))))
     }
 
-    /// The same rows, said to be those of an instant: for rows that are.
+    /// Labels this snapshot as the state at `as_of`. The caller must ensure that its rows are that state.
     pub(crate) fn said_to_be(&self, as_of: Timestamp) -> Self {
         Self(Arc::new(Shown { as_of: Some(as_of), ..(*self.0).clone() }))
     }
 
-    /// The last timestamp of what it shows, if that is a past instant.
+    /// Returns the point in time of a past snapshot, or `None` for a current one.
     pub fn as_of(&self) -> Option<Timestamp> {
         self.0.as_of
     }
 
-    /// The newest timestamp of what was folded.
+    /// Returns the newest applied timestamp.
     pub fn newest(&self) -> Timestamp {
         self.0.newest
     }
 
-    /// Whether it is the same state, and no other that looks alike.
+    /// Returns whether both handles refer to the same snapshot. This compares identity, not contents.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// Up to where all of the feed is folded into what it shows; some of what is behind may be, too.
+    /// Returns the positions up to which the snapshot contains every entry. It may also contain some later entries.
     pub fn positions(&self) -> &Positions {
         &self.0.positions
     }
 
-    /// The feed that it was folded from.
+    /// Returns the feed that the snapshot was built from.
     pub(crate) fn feed(&self) -> Option<&Arc<dyn Feed>> {
         self.0.feed.as_ref()
     }

@@ -1,14 +1,14 @@
-//! Changes of rows in the order of their keys, as a fold of many events makes them: written once, never read back.
+//! A compact, append-only list of row changes in key order. The bulk fold produces it, and never looks rows up in it.
 
-/// Changes in ascending order of their keys, each key once; no value is a removal. Far less than 4 GB.
+/// Row changes with unique keys, in ascending key order. The total size must stay below 4 GB.
 #[derive(Debug, Default)]
 pub(crate) struct SortedChanges {
     changes: Vec<Change>,
-    /// Keys and values, one after the other in the order of the changes.
+    /// The concatenated keys and values, in the order of `changes`.
     bytes: Vec<u8>,
 }
 
-/// Where a change begins and how long its key is; its value goes on to the next change.
+/// The offset and key length of a change. Its value extends to the start of the next change.
 #[derive(Clone, Copy, Debug)]
 struct Change {
     start: u32,
@@ -17,23 +17,23 @@ struct Change {
 }
 
 impl SortedChanges {
-    /// No changes yet, with room for so many, whose keys and values take so many bytes together.
+    /// Creates an empty list with capacity for `changes` changes and `bytes` bytes of keys and values.
     pub(crate) fn with_room(changes: usize, bytes: usize) -> Self {
         Self { changes: Vec::with_capacity(changes), bytes: Vec::with_capacity(bytes) }
     }
 
-    /// Sets the value at `key`, which comes after all before.
+    /// Sets the value at `key`, which must be greater than all previous keys.
     pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) {
         self.put_with(key, |out| out.extend_from_slice(value));
     }
 
-    /// The same, with a value that `write` appends.
+    /// Like [`Self::put`], but `write` appends the value to the buffer.
     pub(crate) fn put_with(&mut self, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         self.push(key, false);
         write(&mut self.bytes);
     }
 
-    /// Removes the row at `key`, which comes after all before.
+    /// Deletes the row at `key`, which must be greater than all previous keys.
     pub(crate) fn delete(&mut self, key: &[u8]) {
         self.push(key, true);
     }
@@ -45,17 +45,15 @@ impl SortedChanges {
         self.changes.push(Change { start, key: length, is_removal });
     }
 
-    /// Whether it changes nothing.
     pub(crate) fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
 
-    /// The number of changes.
     pub(crate) fn len(&self) -> usize {
         self.changes.len()
     }
 
-    /// The change of that number: the key, and the value if there is one.
+    /// Returns the key and value of the change at an index. The value is `None` for a deletion.
     pub(crate) fn get(&self, number: usize) -> Option<(&[u8], Option<&[u8]>)> {
         let change = self.changes.get(number)?;
         let start = usize_of(change.start);
@@ -65,7 +63,7 @@ impl SortedChanges {
         Some((key, (!change.is_removal).then_some(value)))
     }
 
-    /// The changes in order.
+    /// Returns the changes in key order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> + Clone {
         (0..self.len()).map_while(|number| self.get(number))
     }
@@ -80,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_are_given_back_in_order() {
+    fn changes_are_returned_in_order() {
         let mut run = SortedChanges::default();
         assert!(run.is_empty() && run.iter().next().is_none());
         run.put(b"a", b"1");

@@ -1,10 +1,10 @@
-//! The store of one set of projections: a directory `<data>/projections/<version>.<generation>/` of its own.
+//! The RocksDB store of one generation of projections, in `<data>/projections/<version>.<generation>/`.
 //!
-//! All tables are in one family, because rows are written without write-ahead log: what a crash leaves of one
-//! family is a prefix of the batches that were written to it, so rows and the positions they were folded up to
-//! stay together; over several families they would not. What is lost is folded again from the feed.
+//! Rows are written without a write-ahead log, so all tables share one column family. A crash then preserves a prefix
+//! of the write batches, which keeps the rows consistent with their stored positions. Several column families would not
+//! guarantee that. Lost batches are applied again from the feed.
 //!
-//! Each value is followed by the CRC-32C of key and value, verified whenever it is read.
+//! Each value is followed by the CRC-32C of key and value, which is verified on every read.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -27,31 +27,31 @@ use super::row_cache::{self, RowCache};
 use super::rows::{Direction, Finder, PrefixWalker, Range, ReadRows, Result, Visitor, Walker};
 use super::zone_table::{ZoneTable, Zones, read_zones};
 
-/// The version of the rows: what the fold makes of events, and their bytes. Rows of another version are not
-/// read; they are folded anew beside them.
+/// The format version of the projections. It covers both the rows that events produce and their encoding. A store of
+/// another version is not read; a new store is built next to it.
 pub const PROJECTION_VERSION: u32 = 9;
 
 const FAMILY: &str = "rows";
 
-/// Batches of so many changes are written past memory, as files of their own.
+/// The minimum number of changes for which a batch is ingested as SST files, bypassing the memtable.
 const INGESTED_FROM: usize = 1 << 16;
 
-/// The rows that folding may have read and written since memory was last written out. A crash has all of that done
-/// again, a million rows in about a second.
+/// The number of rows that the fold may read and write before the memtable is flushed. Recovery from a crash repeats
+/// that work, at about a million rows per second.
 const UNFLUSHED_ROWS_MAX: u64 = 1 << 19;
 
-/// The same from which on memory is written out when nothing else is to be done.
+/// The lower flush threshold that applies while the projections are idle.
 const RESTED_ROWS_MIN: u64 = 1 << 14;
 
-/// What table `META` says.
+/// The keys of the `META` table.
 mod meta {
     pub(super) const VERSION: u8 = 0x01;
     pub(super) const COMPLETE: u8 = 0x02;
     pub(super) const SHARDS: u8 = 0x03;
-    // 0x04 is the newest timestamp (`Key::newest`), 0x05 of which changes are kept (`super::history`).
+    // 0x04 is the newest timestamp (`Key::newest`), and 0x05 the retention boundary (`super::history`).
 }
 
-/// An open store.
+/// A cloneable handle to an open projection store.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
     home: Arc<Home>,
@@ -59,7 +59,7 @@ pub(crate) struct Store {
     ingested_from: usize,
 }
 
-/// An open directory; removed when nobody reads it any more, if it was given up.
+/// The open database and its caches. If the store was discarded, dropping this removes its directory.
 #[derive(Debug)]
 struct Home {
     db: Option<Arc<Db>>, // None only while it is dropped.
@@ -68,23 +68,23 @@ struct Home {
     legs: Columns,
     remembered: RowCache,
     time_zones: ZoneTable,
-    // The rows that the one who writes has read and written since memory was written out.
+    // The number of rows that the fold has read and written since the last flush.
     unflushed: AtomicU64,
 }
 
 impl Drop for Home {
     fn drop(&mut self) {
-        // Closes the database: snapshots hold this home longer than their own share of it.
+        // This closes the database, because snapshots drop their own database reference before this struct.
         self.db = None;
         if self.given_up.load(Ordering::Acquire) {
-            // If it fails, the next start tries again.
+            // If the removal fails, the next startup retries it.
             let _ = std::fs::remove_dir_all(&self.path);
         }
     }
 }
 
 impl Store {
-    /// Opens or creates the store in `path` for a feed of that many shards.
+    /// Opens or creates the store at `path` for a feed with `shards` shards.
     pub(crate) fn open(path: &Path, shards: u16, options: &DbOptions) -> Result<Self> {
         std::fs::create_dir_all(path)
             .map_err(|error| StoreError::Io(format!("\"{}\": {error}", path.display())))?;
@@ -122,7 +122,7 @@ impl Store {
         Ok(store)
     }
 
-    /// Writes changes, all or none of them. They survive a crash only once they are flushed.
+    /// Writes changes atomically. They are durable only after a flush.
     pub(crate) fn write<'a>(
         &self,
         changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone,
@@ -144,7 +144,7 @@ impl Store {
         self.db().write(batch, Durability::NoWal)
     }
 
-    /// Writes a batch, all or nothing of it; a large one past memory.
+    /// Writes a batch atomically. A large batch is ingested as SST files.
     pub(crate) fn write_batch(&self, batch: &mut Batch) -> Result<()> {
         let is_large = batch.changes() >= self.ingested_from;
         let ingestion = if is_large { self.db().ingestion(self.family)? } else { None };
@@ -169,20 +169,20 @@ impl Store {
                 Some(value) => file.put(key, seal(key, value, &mut sealed)),
                 None => file.delete(key),
             })?;
-            // While the other half is still being written.
+            // Finish this file here, while the other half is still being written.
             file.complete()
         });
         self.home.unflushed.store(0, Ordering::Relaxed);
         ingestion.finish(files.into_iter().collect::<Result<_>>()?)
     }
 
-    /// Notes rows that were read or written to fold.
+    /// Counts rows read or written by the fold toward the flush threshold.
     fn note(&self, rows: usize) {
         self.home.unflushed.fetch_add(u64::try_from(rows).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    /// Begins to write memory out if a crash would have much to be folded again, and does not wait for it. While
-    /// nothing else is to be done less is much.
+    /// Starts a background flush if a crash would repeat too much work. The threshold is lower when `is_resting` is
+    /// true.
     pub(crate) fn begin_flush(&self, is_resting: bool) -> Result<()> {
         let much = if is_resting { RESTED_ROWS_MIN } else { UNFLUSHED_ROWS_MAX };
         if self.home.unflushed.load(Ordering::Relaxed) < much {
@@ -192,7 +192,7 @@ impl Store {
         self.db().begin_flush(&[self.family], 0)
     }
 
-    /// Says which of so many rows are about to be written, to those who keep columns of them or the rows themselves.
+    /// Announces a write of about `rows` rows to the column, row and time zone caches, so that they invalidate `keys`.
     fn begin<'a>(&self, rows: usize, keys: impl Iterator<Item = &'a [u8]> + Clone) -> Writing<'_> {
         let writing = self.home.legs.begin(keys.clone().filter_map(leg_number));
         if keys.clone().any(|key| key.first() == Some(&table::AIRPORTS)) {
@@ -202,15 +202,15 @@ impl Store {
         writing
     }
 
-    /// Makes everything written so far survive a crash.
+    /// Makes all previous writes durable.
     pub(crate) fn flush(&self) -> Result<()> {
         self.db().flush(&[self.family])
     }
 
-    /// One state of it, for as long as it is held.
+    /// Returns a consistent snapshot of the store.
     pub(crate) fn snapshot(&self) -> StoreSnapshot {
         StoreSnapshot {
-            // Asked before the snapshot is taken: it shows at least so much.
+            // Read this before taking the snapshot, so that the snapshot contains at least this write.
             shows: self.home.legs.ended(),
             snapshot: self.db().snapshot(),
             family: self.family,
@@ -218,55 +218,55 @@ impl Store {
         }
     }
 
-    /// Whether it has once caught up with the feed, and so may be served.
+    /// Returns whether the store has caught up with the feed at least once, and so may serve reads.
     pub(crate) fn is_complete(&self) -> Result<bool> {
         Ok(self.meta(meta::COMPLETE)?.is_some())
     }
 
-    /// Remembers, across crashes, that it has caught up.
+    /// Durably marks the store as having caught up.
     pub(crate) fn complete(&self) -> Result<()> {
         self.write_meta(&[(meta::COMPLETE, 1_u64.to_be_bytes())])?;
         self.flush()
     }
 
-    /// Removes its directory as soon as nobody reads it any more.
+    /// Marks the store for deletion. Its directory is removed when the last handle or snapshot is dropped.
     pub(crate) fn give_up(&self) {
         self.home.given_up.store(true, Ordering::Release);
     }
 
-    /// The directory.
+    /// Returns the store's directory.
     pub(crate) fn path(&self) -> &Path {
         &self.home.path
     }
 
-    /// What of it is damaged, as far as a read has met it.
+    /// Returns a description of the corruption that a read has detected, if any.
     pub(crate) fn damage(&self) -> Option<String> {
         self.db().damage().map(str::to_owned)
     }
 
-    /// Roughly how many bytes it takes.
+    /// Returns the approximate size of the store, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.db().family_bytes(self.family)
     }
 
-    /// The bytes of it that are in memory because they were read.
+    /// Returns the size of the block cache and the row cache, in bytes.
     pub(crate) fn cache_bytes(&self) -> u64 {
         let remembered = self.home.remembered.bytes();
         self.db().block_cache_bytes().0 + u64::try_from(remembered).unwrap_or(u64::MAX)
     }
 
-    /// The bytes that columns take in memory.
+    /// Returns the size of the column cache, in bytes.
     pub(crate) fn columns_bytes(&self) -> u64 {
         u64::try_from(self.home.legs.bytes()).unwrap_or(u64::MAX)
     }
 
-    /// Roughly the bytes on disk of what keys begin with one of these bytes.
+    /// Returns the approximate disk size of the given tables, in bytes.
     pub(crate) fn table_bytes(&self, tables: &[u8]) -> u64 {
         let range = |table: &u8| KeyRange::prefix(self.family, vec![*table]);
         tables.iter().map(|table| self.db().range_bytes(&range(table))).sum()
     }
 
-    /// Keeps columns within other limits.
+    /// Overrides the limits of the column cache.
     #[cfg(test)]
     pub(crate) fn keeping_columns(mut self, limits: Limits) -> Self {
         let home = Arc::get_mut(&mut self.home).expect("nobody reads it yet");
@@ -274,7 +274,7 @@ impl Store {
         self
     }
 
-    /// Writes smaller batches past memory, too.
+    /// Overrides the minimum batch size for SST ingestion.
     #[cfg(test)]
     pub(crate) fn ingesting_from(self, changes: usize) -> Self {
         Self { ingested_from: changes, ..self }
@@ -298,7 +298,7 @@ fn meta_key(what: u8) -> Key {
     Key::table(table::META).bytes(&[what])
 }
 
-/// Reads the newest rows: for the one who writes them.
+/// Reads the latest rows without a snapshot. Only the writer uses this.
 impl ReadRows for Store {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         let read = |value: &[u8]| read(unseal(key, value)?);
@@ -356,35 +356,35 @@ impl ReadRows for Store {
     }
 }
 
-/// One state of a store.
+/// A consistent snapshot of a store.
 #[derive(Clone, Debug)]
 pub(crate) struct StoreSnapshot {
-    /// The last write that it is sure to show.
+    /// The last write that the snapshot is guaranteed to contain.
     shows: u64,
     snapshot: DbSnapshot,
     family: Family,
-    // Dropped last: keeps the directory while its rows are read.
+    // Declared last so that it is dropped last. It keeps the directory alive while the snapshot exists.
     home: Arc<Home>,
 }
 
 impl StoreSnapshot {
-    /// The columns of the legs.
+    /// Returns the column cache of `legs`.
     pub(crate) fn leg_columns(&self) -> &Columns {
         &self.home.legs
     }
 
-    /// The last write that it is sure to show.
+    /// Returns the number of the last write that the snapshot is guaranteed to contain.
     pub(crate) fn shows(&self) -> u64 {
         self.shows
     }
 
-    /// The time zones of the airports.
+    /// Returns the time zones of all airports, from the cache if possible.
     pub(super) fn time_zones(&self) -> Result<Arc<Zones>> {
         self.home.time_zones.of(self.shows, || read_zones(self))
     }
 }
 
-/// The id of a leg, if the key is that of its row.
+/// Returns the leg id as an integer if `key` belongs to the legs table.
 fn leg_number(key: &[u8]) -> Option<u128> {
     let (table, id) = key.split_first()?;
     if *table != table::LEGS {
@@ -479,7 +479,7 @@ fn scan_direction(direction: Direction) -> db::Direction {
     }
 }
 
-/// How far rows were folded: for each shard the index of the last log entry.
+/// Reads the applied log position of each shard.
 pub(crate) fn read_positions(rows: &impl ReadRows) -> Result<Positions> {
     let mut positions = Positions::default();
     rows.visit(
@@ -495,13 +495,13 @@ pub(crate) fn read_positions(rows: &impl ReadRows) -> Result<Positions> {
     Ok(positions)
 }
 
-/// The newest timestamp that was folded.
+/// Reads the newest applied timestamp.
 pub(crate) fn read_newest(rows: &impl ReadRows) -> Result<Timestamp> {
     let newest = rows.get(&Key::newest(), |value| Fields(value).uint8())?;
     Ok(Timestamp(newest.unwrap_or_default()))
 }
 
-/// The directories of stores below `root`, with version and generation.
+/// Returns the version, generation and path of each store under `root`, in ascending order.
 pub(crate) fn directories(root: &Path) -> Result<Vec<(u32, u32, PathBuf)>> {
     let failed = |error: std::io::Error| StoreError::Io(format!("\"{}\": {error}", root.display()));
     let mut found = Vec::new();
@@ -522,7 +522,7 @@ pub(crate) fn directories(root: &Path) -> Result<Vec<(u32, u32, PathBuf)>> {
     Ok(found)
 }
 
-/// The directory of a generation of the current version.
+/// Returns the directory for a generation of the current format version.
 pub(crate) fn directory(root: &Path, generation: u32) -> PathBuf {
     root.join(format!("{PROJECTION_VERSION}.{generation}"))
 }

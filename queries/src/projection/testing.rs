@@ -1,4 +1,4 @@
-//! A schedule to test with: statements that are decided as a node decides them, and a feed of what they gave.
+//! Test support: a model that turns random actions into events with the real domain rules, and an in-memory feed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use rotabase_engine::schedule::{
 };
 use uuid::Uuid;
 
-/// Microseconds.
+/// One minute in microseconds.
 pub(crate) const MINUTE: i64 = 60_000_000;
 
-/// An event and where it comes from.
+/// An event with its aggregate, version and timestamp.
 #[derive(Clone, Debug)]
 pub(crate) struct Happened {
     pub(crate) aggregate: AggregateId,
@@ -31,7 +31,7 @@ pub(crate) struct Happened {
     pub(crate) event: Event,
 }
 
-/// What a planner might do. Small numbers name things, so that they meet often.
+/// A planner's action. Entities are identified by small numbers, so that random actions often affect the same ones.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Action {
     RegisterAirport(u8, u8),
@@ -42,7 +42,7 @@ pub(crate) enum Action {
     ChangeAirplane(u8, u8),
     RemoveAirplane(u8),
     Assign(u8, u8),
-    // Beside others.
+    // Assigns a rotation and keeps the airplane's other rotations.
     Add(u8, u8),
     Unassign(u8),
     CreateRotation(u8, u8),
@@ -50,7 +50,7 @@ pub(crate) enum Action {
     RemoveRotation(u8),
     Schedule { leg: u8, flight: u8, day: u8, from: u8, to: u8, departure: u8, minutes: u8 },
     Reschedule { leg: u8, to: u8, departure: u8, minutes: u8 },
-    // Through several rotations in one statement; none is the open pool.
+    // Moves a leg twice in one statement. `None` makes it an open leg.
     Move(u8, [Option<u8>; 2]),
     Delete(u8),
 }
@@ -105,7 +105,7 @@ pub(crate) fn minimum(number: u8) -> MinimumGroundTime {
     MinimumGroundTime::new(0, 0, minutes * MINUTE).unwrap()
 }
 
-/// Aggregates as a node has them, and what has happened to them.
+/// The state of all aggregates, and the events that they have emitted.
 #[derive(Debug, Default)]
 pub(crate) struct Model {
     aggregates: BTreeMap<AggregateId, (State, Version)>,
@@ -114,7 +114,7 @@ pub(crate) struct Model {
 }
 
 impl Model {
-    /// Does what is possible of the actions.
+    /// Creates a model by running the actions. Refused actions are skipped.
     pub(crate) fn of(actions: &[Action]) -> Self {
         let mut model = Self::default();
         for action in actions {
@@ -123,7 +123,7 @@ impl Model {
         model
     }
 
-    /// Does an action, if it is possible.
+    /// Runs an action, unless it is refused.
     pub(crate) fn act(&mut self, action: Action) {
         let commands = self.commands(action);
         self.execute(&commands);
@@ -134,7 +134,7 @@ impl Model {
         let mut changed = BTreeMap::new();
         let mut happened = Vec::new();
         self.statements += 1;
-        // Several statements within one microsecond differ in the logical part alone.
+        // All statements share one microsecond and differ only in the timestamp's logical counter.
         let timestamp = Timestamp((10 << 11) + self.statements);
         for (id, command) in commands {
             let stored = || {
@@ -156,7 +156,7 @@ impl Model {
         true
     }
 
-    /// Where a leg is, and what it is.
+    /// Returns a leg and the aggregate that holds it.
     fn find(&self, id: LegId) -> Option<(AggregateId, Leg)> {
         self.aggregates.iter().find_map(|(aggregate, (state, _))| {
             let leg = match state {
@@ -290,7 +290,7 @@ pub(crate) fn block(departure: u8, minutes: u8) -> BlockTime {
     BlockTime::new(UtcTime(departure), UtcTime(departure + i64::from(minutes) * MINUTE)).unwrap()
 }
 
-/// A leg of flight LH400 or LH401.
+/// Returns a leg of flight LH400 or LH401.
 pub(crate) fn leg_of(
     leg: u8,
     flight: u8,
@@ -322,13 +322,13 @@ pub(crate) fn leg_of(
     }
 }
 
-/// A feed in memory, in which an aggregate always has the same shard.
+/// An in-memory feed that maps each aggregate to a fixed shard.
 #[derive(Debug)]
 pub(crate) struct MemoryFeed {
     shards: u16,
-    // The entries that one read gives at most.
+    // The maximum number of entries per read.
     read_max: usize,
-    // Whether events name their transaction, by which it is found.
+    // Whether events carry a transaction id.
     transactions: bool,
     logs: Mutex<Logs>,
     grown: Condvar,
@@ -347,7 +347,7 @@ impl MemoryFeed {
         Arc::new(Self { shards, read_max, transactions, logs, grown })
     }
 
-    /// The same, where each event names the transaction that it belongs to.
+    /// Like [`Self::new`], but each event carries its transaction's id.
     pub(crate) fn with_transactions(shards: u16, read_max: usize) -> Arc<Self> {
         let (transactions, logs, grown) = (true, Mutex::default(), Condvar::new());
         Arc::new(Self { shards, read_max, transactions, logs, grown })
@@ -364,7 +364,7 @@ impl MemoryFeed {
         ShardId(sum % self.shards)
     }
 
-    /// Appends events, as many as follow each other in one shard at one time to an entry.
+    /// Appends events. Consecutive events with the same shard and timestamp share an entry.
     pub(crate) fn append(&self, happened: &[Happened]) {
         let same_entry = |a: &Happened, b: &Happened| {
             a.timestamp == b.timestamp && self.shard_of(&a.aggregate) == self.shard_of(&b.aggregate)
@@ -378,7 +378,7 @@ impl MemoryFeed {
         self.grown.notify_all();
     }
 
-    /// Appends one entry of a shard, as a part of a transaction or alone.
+    /// Appends one entry to a shard. `step` determines whether it is part of a multi-entry transaction.
     pub(crate) fn append_entry(&self, shard: ShardId, happened: &[Happened], step: Step) {
         let mut logs = self.logs.lock();
         logs.push(shard, happened, step, self.transactions);
@@ -390,7 +390,7 @@ impl MemoryFeed {
 impl Logs {
     fn push(&mut self, shard: ShardId, happened: &[Happened], step: Step, named: bool) {
         let last = self.last.entry(shard).or_default();
-        // Now and then an entry without events comes between.
+        // Skip some indexes, as entries without events do in a real log.
         *last += 1 + u64::from(last.is_multiple_of(3));
         let index = LogIndex(*last);
         let metadata = Metadata {
@@ -416,7 +416,7 @@ impl Logs {
     }
 }
 
-/// The id of the statement that has stored something at a time; it says when it was made, as those of nodes do.
+/// Returns the transaction id for a timestamp. Like a real id, it is a version 7 UUID that contains its creation time.
 pub(crate) fn transaction_of(timestamp: Timestamp) -> Uuid {
     const UNIX_TO_2000_MILLISECONDS: i64 = 946_684_800_000;
     let made = UNIX_TO_2000_MILLISECONDS + timestamp.microseconds() / 1000;
@@ -424,7 +424,7 @@ pub(crate) fn transaction_of(timestamp: Timestamp) -> Uuid {
     Uuid::from_u128(made << 80 | 7 << 76 | 2 << 62 | u128::from(timestamp.0 & 0xffff_ffff))
 }
 
-/// An event as it is stored: its aggregate's id, its payload and its kind.
+/// Returns the encoded aggregate id, payload and kind of an event.
 fn encoded(happened: &Happened) -> (Vec<u8>, Vec<u8>, EventKind) {
     let (mut aggregate, mut payload) = (Vec::new(), Vec::new());
     Schedule::encode_id(&happened.aggregate, &mut aggregate);

@@ -1,4 +1,4 @@
-//! The projections as a whole: store, follower, thread, snapshots.
+//! Tests of the store, follower, projection thread and snapshots working together.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -34,7 +34,7 @@ fn catch_up(follower: &mut Follower) {
     assert!(follower.is_caught_up());
 }
 
-/// All keys and values of a store but what is said of the store itself.
+/// Returns all keys and values of a store, except the `META` table.
 pub(super) fn contents(rows: &impl ReadRows) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut contents = Vec::new();
     let all = Range { from: Key::table(table::POSITIONS), to: None };
@@ -84,7 +84,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
 
     #[test]
-    fn rows_folded_anew_equal_rows_kept_up_to_date(
+    fn rebuilt_rows_equal_incrementally_maintained_rows(
         actions in actions(20..120),
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..6),
         read_max in 1usize..5,
@@ -113,7 +113,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn events_folded_together_give_the_rows_of_events_folded_one_by_one(
+    fn bulk_fold_matches_event_by_event_fold(
         actions in actions(20..200),
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..4),
         alternate: bool,
@@ -146,7 +146,7 @@ proptest! {
 }
 
 #[test]
-fn a_rotation_that_is_made_again_within_a_batch_counts_the_legs_that_came_back() {
+fn rotation_recreated_within_a_batch_counts_its_readded_legs() {
     let planned = planned(4);
     let legs = [Action::Move(0, [None; 2]), Action::Move(2, [None; 2])];
     let again = [Action::RemoveRotation(0), Action::CreateRotation(0, 1)];
@@ -169,20 +169,20 @@ fn a_rotation_that_is_made_again_within_a_batch_counts_the_legs_that_came_back()
 }
 
 #[test]
-fn what_was_decided_first_is_read_first() {
+fn shard_with_the_oldest_entries_is_read_first() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(2, 1);
     let rotations: Vec<Action> =
         (0..8).map(|rotation| Action::CreateRotation(rotation, 1)).collect();
     let happened = Model::of(&rotations).happened;
-    // What came to the first shard late and to the second early.
+    // Shard 1 gets the older events, and shard 0 the newer ones.
     for (shard, half) in [(1, &happened[..4]), (0, &happened[4..])] {
         for event in half {
             feed.append_entry(ShardId(shard), std::slice::from_ref(event), Step::Events);
         }
     }
     let mut follower = follower(&directory.path().join("rows"), &feed).with_batch_bytes(1);
-    // Nothing is known of the first shard before one of it is read.
+    // One of the five steps goes to shard 0, whose decision time is unknown until an entry is read.
     for _ in 0..5 {
         assert!(follower.step().unwrap());
     }
@@ -203,7 +203,7 @@ fn a_crash_loses_rows_and_positions_together() {
     kept.store().flush().unwrap();
     feed.append(&happened[happened.len() / 2..]);
     catch_up(&mut kept);
-    // What is on disk now is all that a crash leaves.
+    // Copying the files without a flush simulates a crash.
     copy_files(&directory.path().join("kept"), &directory.path().join("crashed"));
     let mut crashed = follower(&directory.path().join("crashed"), &feed);
     assert!(!crashed.positions().covers(kept.positions()), "the last rows were not on disk");
@@ -212,7 +212,7 @@ fn a_crash_loses_rows_and_positions_together() {
 }
 
 #[test]
-fn a_damaged_row_is_not_served() {
+fn corrupt_row_is_not_served() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(1, 100);
     feed.append(&planned(4));
@@ -234,7 +234,7 @@ fn a_damaged_row_is_not_served() {
         let mut batch = db.batch();
         batch.put(family, &key, &value);
         db.write(batch, Durability::NoWal).unwrap();
-        // And the right bytes at a wrong place.
+        // The database itself is still readable.
         assert!(
             db.first(&KeyRange::all(family), rotabase_engine::db::Direction::Forward)
                 .unwrap()
@@ -250,7 +250,7 @@ fn a_damaged_row_is_not_served() {
 }
 
 #[test]
-fn look_ups_find_what_commands_need() {
+fn typed_lookups_return_the_stored_rows() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(3, 100);
     feed.append(&planned(4));
@@ -280,7 +280,7 @@ fn look_ups_find_what_commands_need() {
 }
 
 #[test]
-fn a_transaction_sees_its_own_events_and_nobody_else_does() {
+fn uncommitted_events_are_visible_only_to_their_transaction() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(3, 100);
     let happened = planned(4);
@@ -298,7 +298,7 @@ fn a_transaction_sees_its_own_events_and_nobody_else_does() {
     catch_up(&mut follower);
     let rows = |snapshot: &Snapshot| {
         let mut contents = contents(snapshot);
-        // What is not stored has no history yet.
+        // Uncommitted events have no history rows.
         contents.retain(|(key, _)| key[0] != table::POSITIONS && key[0] < table::LEG_HISTORY);
         contents
     };
@@ -325,7 +325,7 @@ fn committed(feed: &MemoryFeed) -> Positions {
 }
 
 #[test]
-fn the_thread_follows_and_tells_who_waits() {
+fn projection_thread_follows_the_feed_and_wakes_waiters() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(3, 2);
     let projections =
@@ -351,11 +351,11 @@ fn the_thread_follows_and_tells_who_waits() {
 }
 
 #[test]
-fn a_rebuilt_generation_takes_over_and_the_old_one_goes() {
+fn rebuild_replaces_and_removes_the_old_generation() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(3, 2);
     feed.append(&planned(10));
-    // Of a version that is not ours, and of a crash.
+    // Simulate a leftover store of another format version.
     std::fs::create_dir_all(directory.path().join("0.3")).unwrap();
     let projections =
         Projections::open(directory.path(), feed.as_feed(), ProjectionOptions::default()).unwrap();
@@ -369,7 +369,7 @@ fn a_rebuilt_generation_takes_over_and_the_old_one_goes() {
         seen = feed.wait(seen, Duration::from_millis(10));
     }
     assert_eq!(contents(&projections.snapshot()), before);
-    assert_eq!(contents(&old), before, "who reads the old generation goes on reading it");
+    assert_eq!(contents(&old), before, "a snapshot of the old generation stays readable");
     let generations = || {
         directories(directory.path())
             .unwrap()
@@ -385,13 +385,13 @@ fn a_rebuilt_generation_takes_over_and_the_old_one_goes() {
 }
 
 #[test]
-fn an_undecodable_event_stops_the_projections_and_tells_why() {
+fn undecodable_event_stops_the_projections_with_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(1, 10);
     let projections =
         Projections::open(directory.path(), feed.as_feed(), ProjectionOptions::default()).unwrap();
     let mut happened = planned(1);
-    // An airplane's event in the log of a rotation.
+    // Attribute an airplane's event to a rotation.
     happened[1].aggregate = happened[0].aggregate;
     feed.append(&happened);
     let (sender, receiver) = mpsc::channel();
