@@ -1,4 +1,4 @@
-//! Transactions over several entries: a reader sees all of one or nothing of it.
+//! Tests that readers see a multi-entry transaction completely or not at all.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -25,7 +25,7 @@ use crate::tables::{EventsRelation, Projected as _};
 
 const SHARDS: u16 = 3;
 
-/// One entry, before it has its place.
+/// A log entry that has not been appended yet.
 #[derive(Clone, Debug)]
 struct Part {
     shard: ShardId,
@@ -33,8 +33,8 @@ struct Part {
     step: Step,
 }
 
-/// What each statement wrote: one entry, or a transaction over several. `split` says how many events an entry
-/// of a transaction holds.
+/// Turns each statement's events into one entry or into a multi-entry transaction, with at most `split` events per
+/// entry.
 fn parts_of(feed: &MemoryFeed, happened: &[Happened], split: usize) -> Vec<Part> {
     let mut all = Vec::new();
     for (number, statement) in happened.chunk_by(|a, b| a.timestamp == b.timestamp).enumerate() {
@@ -69,8 +69,8 @@ fn aggregates(part: &Part) -> BTreeSet<AggregateId> {
     part.happened.iter().map(|it| it.aggregate).collect()
 }
 
-/// The entries with some that stand side by side in a shard changing places, unless they have an aggregate in
-/// common: outcomes come in any order.
+/// Swaps adjacent entries of a shard that have no aggregate in common, because transaction outcomes can be logged in
+/// any order.
 fn shuffled(mut parts: Vec<Part>, swaps: &[prop::sample::Index]) -> Vec<Part> {
     for swap in swaps {
         if parts.len() < 2 {
@@ -88,7 +88,7 @@ fn shuffled(mut parts: Vec<Part>, swaps: &[prop::sample::Index]) -> Vec<Part> {
     parts
 }
 
-/// The parts that are folded, of all that were appended.
+/// Returns the appended entries that the follower has applied.
 fn folded_parts<'a>(appended: &'a [(Part, LogIndex)], follower: &Follower) -> Vec<&'a Part> {
     let folded = |part: &Part, index| follower.has_folded(part.shard, index);
     appended.iter().filter(|(part, index)| folded(part, *index)).map(|(part, _)| part).collect()
@@ -115,7 +115,7 @@ fn open(path: &Path, feed: &Arc<MemoryFeed>, batch_bytes: usize, held_bytes: usi
         .with_held_bytes(held_bytes)
 }
 
-/// The rows that entries give in another process, from the beginning.
+/// Returns the rows that a fresh follower produces from these entries.
 fn folded(path: &Path, parts: &[&Part]) -> Vec<(Vec<u8>, Vec<u8>)> {
     let feed = MemoryFeed::new(SHARDS, 100);
     for part in parts {
@@ -126,7 +126,7 @@ fn folded(path: &Path, parts: &[&Part]) -> Vec<(Vec<u8>, Vec<u8>)> {
     contents(&follower.snapshot())
 }
 
-/// Moves between aggregates, which mostly live in different shards.
+/// Generates actions on existing legs and rotations, so that many of them move a leg between shards.
 fn moving(count: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Action>> {
     actions(count).prop_map(|mut actions| {
         let rotations = (0..3).map(|rotation| Action::CreateRotation(rotation, 1));
@@ -148,7 +148,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 10, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_shown_holds_all_of_a_transaction_or_nothing(
+    fn published_snapshots_never_contain_a_partial_transaction(
         actions in moving(20..80),
         swaps in prop::collection::vec(any::<prop::sample::Index>(), 0..60),
         split in 1usize..4,
@@ -192,7 +192,7 @@ proptest! {
                     let counted = snapshot.count(super::Count::Events).unwrap();
                     prop_assert_eq!(u64::try_from(events(&kept)).unwrap(), counted);
                     let rows = folded(&directory.path().join(format!("f{turn}")), &seen);
-                    // Histories say where in the log an event stands, which here is elsewhere.
+                    // Exclude history rows: they contain log positions, which differ between the two feeds.
                     let state = |rows: Vec<(Vec<u8>, Vec<u8>)>| {
                         let is_state = |table| {
                             (table::COUNTS..table::LEG_HISTORY).contains(&table) && table != table::HELD
@@ -204,9 +204,9 @@ proptest! {
                 shown = contents(&snapshot);
             }
             match event {
-                // It comes to an end.
+                // Stop injecting faults, so that the loop ends.
                 _ if turn > order.len() => {}
-                // All that was written is on disk, and a crash leaves that.
+                // Restart cleanly, and save a copy of the files as the state that a later crash leaves.
                 0 => {
                     let path = kept.store().path().to_owned();
                     drop(kept);
@@ -214,7 +214,7 @@ proptest! {
                     copy_files(&path, &directory.path().join(format!("saved{saved}")));
                     kept = open(&path, &feed, batch_bytes, held_bytes);
                 }
-                // The crash.
+                // Simulate a crash by reopening the saved copy.
                 1 => {
                     drop(kept);
                     kept = open(&directory.path().join(format!("saved{saved}")), &feed, batch_bytes, held_bytes);
@@ -226,16 +226,16 @@ proptest! {
         let all: Vec<&Part> = appended.iter().map(|(part, _)| part).collect();
         assert_all_or_nothing(&all);
         prop_assert_eq!(kept.waiting().0, 0, "nothing waits once everything has come");
-        prop_assert_eq!(shown, contents(&kept.snapshot()), "what was shown last");
+        prop_assert_eq!(shown, contents(&kept.snapshot()), "the last published state is final");
         let mut anew = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
             .together_from(usize::MAX);
         while anew.step().unwrap() {}
         prop_assert!(anew.is_caught_up());
-        prop_assert_eq!(contents(kept.store()), contents(anew.store()), "as folded anew");
+        prop_assert_eq!(contents(kept.store()), contents(anew.store()), "a rebuild gives the same rows");
     }
 }
 
-/// Transactions that create a rotation in shard 0 and one in shard 1 each.
+/// Returns `count` transactions, each of which creates one rotation in shard 0 and one in shard 1.
 fn transactions(feed: &MemoryFeed, count: usize) -> Vec<[Part; 2]> {
     let created = (0..).map(|rotation| Action::CreateRotation(rotation, 1)).take(count * 12);
     let created = Model::of(&created.collect::<Vec<_>>()).happened;
@@ -266,7 +266,7 @@ fn rotations(follower: &mut Follower) -> u64 {
     follower.snapshot().count(super::Count::Rotations).unwrap()
 }
 
-/// The rows of `events`.
+/// Returns the number of rows in the `events` relation.
 fn events(follower: &Follower) -> usize {
     let relation = EventsRelation::of(&Arc::default());
     let mut scan = relation.scan(&follower.snapshot(), &Access::Full, &[0]).unwrap();
@@ -276,7 +276,7 @@ fn events(follower: &Follower) -> usize {
 }
 
 #[test]
-fn each_of_two_transactions_in_opposite_order_is_shown_when_it_is_complete() {
+fn transactions_in_opposite_shard_order_become_visible_when_complete() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(SHARDS, 10);
     let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
@@ -293,7 +293,7 @@ fn each_of_two_transactions_in_opposite_order_is_shown_when_it_is_complete() {
 }
 
 #[test]
-fn transactions_that_overlap_without_end_hold_nothing_up() {
+fn continuously_overlapping_transactions_do_not_stall_the_projections() {
     const COUNT: usize = 20;
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(SHARDS, 10);
@@ -301,8 +301,8 @@ fn transactions_that_overlap_without_end_hold_nothing_up() {
     let transactions = transactions(&feed, COUNT);
     let mut positions = follower.positions().clone();
     for number in 0..COUNT {
-        // They are decided in one shard or the other in turn, and end in the other one a little later: at no time
-        // is there none under way, and no state of the shards has all of each or nothing.
+        // The deciding shard alternates, and the other shard logs the outcome a little later. So one transaction is
+        // always in flight, and every pair of log prefixes splits some transaction.
         append(&feed, &transactions[number][number % 2]);
         if let Some(before) = number.checked_sub(1) {
             append(&feed, &transactions[before][number % 2]);
@@ -310,14 +310,14 @@ fn transactions_that_overlap_without_end_hold_nothing_up() {
         assert_eq!(rotations(&mut follower), 2 * u64::try_from(number).unwrap());
         assert_eq!(follower.waiting().0, 1);
         if number >= 2 {
-            assert!(!positions.covers(follower.positions()), "it goes on");
+            assert!(!positions.covers(follower.positions()), "the positions advance");
         }
         positions = follower.positions().clone();
     }
 }
 
 #[test]
-fn only_what_depends_on_a_transaction_waits_for_it() {
+fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(SHARDS, 10);
     let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
@@ -329,11 +329,11 @@ fn only_what_depends_on_a_transaction_waits_for_it() {
     renamed[0].version = renamed[0].version.next();
     feed.append_entry(ShardId(0), &renamed, Step::Events);
     feed.append_entry(ShardId(0), &transactions[1][0].happened, Step::Events);
-    assert_eq!(rotations(&mut follower), 1, "what has nothing to do with it");
+    assert_eq!(rotations(&mut follower), 1, "the independent entry is applied");
     let counted = follower.snapshot().count(super::Count::Events).unwrap();
     assert_eq!((counted, events(&follower)), (1, 1), "the log is shown as far as it is folded");
     let before = follower.positions().clone();
-    // So it stays when the process ends.
+    // The state survives a restart.
     follower.store().flush().unwrap();
     drop(follower);
     let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
@@ -348,13 +348,13 @@ fn only_what_depends_on_a_transaction_waits_for_it() {
 }
 
 #[test]
-fn nothing_is_shown_after_a_crash_until_the_transaction_is_complete() {
+fn no_snapshot_is_published_after_a_crash_until_the_partial_transaction_completes() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(SHARDS, 10);
     let one = transactions(&feed, 1).remove(0);
     append(&feed, &one[0]);
     let path = super::store::directory(directory.path(), 1);
-    // Too large to wait in memory.
+    // With a limit of zero, the entry cannot be held and the transaction is applied in part.
     let mut follower = open(&path, &feed, usize::MAX, 0);
     while follower.step().unwrap() {}
     follower.store().flush().unwrap();

@@ -1,4 +1,4 @@
-//! The time zones of airports, at hand for every leg that is written.
+//! Fast lookup of airport time zones, which every write of a leg needs.
 
 use std::sync::Arc;
 
@@ -11,21 +11,21 @@ use super::snapshot::Snapshot;
 use super::zone_table::{Zones, zone_of};
 use crate::types::datetime::{MINUTE, SECOND, zone};
 
-/// The time zones of airports in one state of the schedule.
+/// The time zones of the airports in one snapshot.
 #[derive(Clone, Debug)]
 pub struct TimeZones {
     stored: Arc<Zones>,
-    /// The state, where a transaction has changed airports.
+    /// The snapshot to read instead of `stored`, if it has in-memory changes to airports.
     own: Option<Snapshot>,
 }
 
 impl TimeZones {
-    /// Whether no airport has one.
+    /// Returns true if it is certain that no airport has a time zone.
     pub fn are_none(&self) -> bool {
         self.own.is_none() && self.stored.is_empty()
     }
 
-    /// The minutes that local time at an airport is ahead of UTC; none if its time zone is not known.
+    /// Returns an airport's UTC offset at a point in time, in minutes, or `None` if its time zone is unknown.
     pub fn offset(&self, airport: AirportCode, at: UtcTime) -> Result<Option<i32>> {
         let minutes = |zone: &TimeZone| {
             let seconds = zone::offset_at(zone, at.0);
@@ -38,7 +38,7 @@ impl TimeZones {
 }
 
 impl Snapshot {
-    /// The time zones of its airports.
+    /// Returns the time zones of the airports in this snapshot.
     pub fn time_zones(&self) -> Result<TimeZones> {
         let airports = Range::prefix(Key::table(table::AIRPORTS));
         let own = self.own(&airports).next().is_some().then(|| self.clone());

@@ -1,4 +1,4 @@
-//! Whether what is stored is what it should be: an offline check of every row.
+//! An offline consistency check of every projection row.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -19,22 +19,22 @@ use super::row::{AirplaneRow, LegRow, RotationLeg, RotationRow};
 use super::rows::{Direction, MemoryRows, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
-/// The findings that are listed; more are only counted.
+/// The maximum number of problems listed in a report. Further ones are only counted.
 const FINDINGS_MAX: usize = 100;
 
-/// What a check of the projections found.
+/// The result of verifying the projections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// The rows read, each with a right checksum.
+    /// The number of rows read, all with valid checksums.
     pub rows: u64,
-    /// What is not as it should be, as far as it is listed.
+    /// Descriptions of the first problems found.
     pub findings: Vec<String>,
-    /// The number of findings.
+    /// The total number of problems, including those not listed.
     pub findings_count: u64,
 }
 
 impl Report {
-    /// Whether everything is as it should be.
+    /// Returns whether no problem was found.
     pub fn is_clean(&self) -> bool {
         self.findings_count == 0
     }
@@ -66,8 +66,9 @@ impl Report {
     }
 }
 
-/// Reads every row, which verifies its checksum, and compares all that follows from others (indexes, counts,
-/// violations) with what follows, and what histories say with what there is. Holds the schedule in memory. A row whose checksum is wrong is an error.
+/// Verifies the checksum of every row, recomputes the indexes, counts and violations, and compares the histories with
+/// the current rows. Holds the whole schedule in memory. Inconsistencies go into the report, but a checksum mismatch is
+/// an error.
 pub fn verify(snapshot: &Snapshot) -> Result<Report> {
     let mut report = check(snapshot)?;
     let at = snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
@@ -77,7 +78,7 @@ pub fn verify(snapshot: &Snapshot) -> Result<Report> {
     Ok(report)
 }
 
-/// [`verify`] for any rows, without their histories.
+/// Like [`verify`], but accepts any rows and skips the histories.
 pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
     let mut report = Report::default();
     let everything = Range { from: Key::default(), to: None };
@@ -121,7 +122,7 @@ fn check_indexes(source: &impl ReadRows, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// The entries of all indexes, as they follow from the rows.
+/// Recomputes the entries of all indexes from the base rows.
 fn indexes(source: &impl ReadRows) -> Result<MemoryRows> {
     let mut expected = MemoryRows::new();
     expect_flown_rotations(source, &mut expected)?;
@@ -153,13 +154,13 @@ fn indexes(source: &impl ReadRows) -> Result<MemoryRows> {
     Ok(expected)
 }
 
-/// What follows from which airplanes fly which rotations.
+/// Recomputes the derived fields of rotation assignments, and the index of airplanes by rotation.
 fn expect_flown_rotations(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
     let airplanes = all(source, table::AIRPLANES, AirplaneRow::decode)?.into_iter();
     let minimums: BTreeMap<_, _> =
         airplanes.map(|row| (row.registration, row.minimum_ground_time)).collect();
     let mut taken = BTreeSet::new();
-    // By registration.
+    // Rows are ordered by registration, so a rotation's lowest registration comes first.
     for flown in all(source, table::FLOWN_ROTATIONS, FlownRotation::decode)? {
         let FlownRotation { registration, rotation, .. } = flown;
         let legs = rotation_legs(source, rotation)?;
@@ -176,7 +177,7 @@ fn expect_flown_rotations(source: &impl ReadRows, expected: &mut MemoryRows) -> 
     Ok(())
 }
 
-/// Which violations are said to be between the rotations of an airplane.
+/// Recomputes each airplane's list of the violations between its rotations.
 fn expect_steps(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
     let mut steps: BTreeMap<Registration, BTreeSet<Key>> = BTreeMap::new();
     let mut note = |key: &[u8], registration: Option<Registration>| {

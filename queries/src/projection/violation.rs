@@ -1,4 +1,4 @@
-//! The checks of validation, as pure functions, and the findings they give.
+//! The violation types, their encodings, and the pure functions that check two consecutive legs.
 
 use std::fmt;
 
@@ -10,50 +10,50 @@ use super::key::{Key, REGISTRATION_BYTES};
 use super::row::{Fields, RotationLeg, corrupted};
 use super::rows::Result;
 
-/// A leg arrives elsewhere than the next leg departs.
+/// A leg whose arrival airport differs from the next leg's departure airport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ContinuityViolation {
-    /// The rotation.
+    /// The rotation that holds `leg`.
     pub rotation: RotationId,
-    /// The airplane, where the next leg is the first of its next rotation.
+    /// The airplane, if `next_leg` is the first leg of that airplane's next rotation.
     pub registration: Option<Registration>,
-    /// The leg.
+    /// The earlier leg.
     pub leg: LegId,
-    /// The next leg.
+    /// The leg that follows `leg`.
     pub next_leg: LegId,
-    /// Where the leg arrives.
+    /// The arrival airport of `leg`.
     pub arrival_airport: AirportCode,
-    /// Where the next leg departs.
+    /// The departure airport of `next_leg`.
     pub next_departure_airport: AirportCode,
 }
 
-/// An airplane stands too short a time between two legs.
+/// A ground time between two legs that is below the minimum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroundTimeViolation {
-    /// The rotation.
+    /// The rotation that holds `leg`.
     pub rotation: RotationId,
-    /// The airplane; none if the rotation has none.
+    /// The airplane, or `None` if the rotation is unassigned.
     pub registration: Option<Registration>,
-    /// The leg.
+    /// The earlier leg.
     pub leg: LegId,
-    /// The next leg.
+    /// The leg that follows `leg`.
     pub next_leg: LegId,
-    /// Where the leg arrives.
+    /// The arrival airport of `leg`.
     pub airport: AirportCode,
-    /// From its arrival to the next departure, in microseconds.
+    /// The time from the arrival of `leg` to the departure of `next_leg`, in microseconds.
     pub ground_time_microseconds: i64,
-    /// The larger of the two minimums, as it was written.
+    /// The larger of the airport's and the airplane's minimum, in the units in which it was entered.
     pub required: MinimumGroundTime,
-    /// Whose minimum it is.
+    /// The source of `required`.
     pub required_by: RequiredBy,
 }
 
-/// Whose minimum ground time counts.
+/// The source of the minimum ground time that applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequiredBy {
-    /// The airport's, also when both are the same.
+    /// The airport's minimum, which also applies if both are equal.
     Airport,
-    /// The airplane's.
+    /// The airplane's minimum.
     Airplane,
 }
 
@@ -66,29 +66,31 @@ impl fmt::Display for RequiredBy {
     }
 }
 
-/// A leg shares its designator with another.
+/// A leg that shares its designator with another leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DesignatorViolation {
-    /// The designator.
+    /// The shared designator.
     pub designator: FlightDesignator,
-    /// The leg.
+    /// One of the legs with that designator.
     pub leg: LegId,
 }
 
-/// An airplane cannot fly a rotation as planned: at that time it flies another one, or another airplane flies it.
+/// An assignment conflict: a rotation overlaps another rotation of the same airplane, or is assigned to several
+/// airplanes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AirplaneViolation {
-    /// The rotation; of two that overlap, the one that begins first.
+    /// The rotation. For an overlap, this is the one that starts first.
     pub rotation: RotationId,
     /// The airplane.
     pub registration: Registration,
     /// The first leg of the rotation.
     pub leg: LegId,
-    /// The first leg of the rotation that overlaps it; none where an airplane that comes before this one flies it, too.
+    /// The first leg of the overlapping rotation. `None` means that the rotation is also assigned to an airplane with a
+    /// lower registration.
     pub other_leg: Option<LegId>,
 }
 
-/// Checks that `next` departs where `leg` arrives.
+/// Returns a violation unless `next` departs from the airport where `leg` arrives.
 pub fn check_continuity(leg: &RotationLeg, next: &RotationLeg) -> Option<ContinuityViolation> {
     (leg.arrival_airport != next.departure_airport).then_some(ContinuityViolation {
         rotation: leg.rotation,
@@ -100,8 +102,8 @@ pub fn check_continuity(leg: &RotationLeg, next: &RotationLeg) -> Option<Continu
     })
 }
 
-/// Checks that the time between `leg` and `next` is enough for the airport, if it is registered, and for the
-/// airplane, if there is one.
+/// Returns a violation if the time between `leg` and `next` is below the minimum of the airport or of the airplane.
+/// Pass `None` for an unregistered airport or an unassigned rotation.
 pub fn check_ground_time(
     leg: &RotationLeg,
     next: &RotationLeg,
@@ -207,7 +209,7 @@ impl DesignatorViolation {
     }
 }
 
-/// A difference of two times as days of 24 hours and the rest.
+/// Splits a duration in microseconds into 24-hour days and the remaining microseconds.
 pub(crate) fn days_and_rest(microseconds: i64) -> (i32, i64) {
     const DAY: i64 = 86_400_000_000;
     let days =

@@ -1,4 +1,4 @@
-//! Those who wait until the projections have come as far as they have written.
+//! Lets readers wait until the projections reach given feed positions, for example to read their own writes.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,25 +10,25 @@ use parking_lot::{Condvar, Mutex};
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::{ENTRY_EVENTS_MAX, LogIndex, Position, Positions, ShardId};
 
-/// The most that wait at a time.
+/// The maximum number of concurrent waiters.
 const WAITERS_MAX: usize = 1 << 16;
 
-/// What is called when the positions are reached, or when they never will be.
+/// A waiter's callback. It receives `Ok` when the positions are reached, or an error if the projections stop first.
 pub type Ready = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
-/// Too many wait already.
+/// The error returned when the limit on concurrent waiters is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("too many statements wait for the projections")]
 pub struct TooManyWaiters;
 
-/// How far the projections have come, and who waits for more.
+/// The published feed positions, and the readers waiting for later ones.
 pub(crate) struct Waiters {
-    // By shard. Only grow.
+    // The published position of each shard. These only increase.
     reached: Box<[AtomicU64]>,
-    // Whether anything is shown yet; until then nothing is reached, not even the start.
+    // Whether a snapshot has been published. Until then, not even the start position counts as reached.
     shown: AtomicBool,
     waiting: Mutex<Waiting>,
-    // Told when somebody begins to wait, and when nobody shall linger any more.
+    // Notified when a reader starts to wait and at shutdown, to end `linger`.
     asked: Condvar,
 }
 
@@ -46,7 +46,7 @@ impl fmt::Debug for Waiters {
     }
 }
 
-/// Somebody's place among those who wait; given up when it is dropped.
+/// A waiter's registration. Dropping it cancels the wait.
 #[derive(Debug)]
 #[must_use = "dropping it gives the place up"]
 pub struct WaitGuard {
@@ -57,16 +57,16 @@ pub struct WaitGuard {
 impl Drop for WaitGuard {
     fn drop(&mut self) {
         if let Some(number) = self.number {
-            // Dropped outside the lock: it is foreign code.
+            // The callback is dropped after the lock is released, because its destructor may run arbitrary code.
             let _ready = self.waiters.waiting.lock().by_number.remove(&number);
         }
     }
 }
 
 impl Waiters {
-    /// For that many shards; unless something is `shown` already, all wait until it is.
+    /// Creates the state for `shards` shards. If `shown` is false, every reader waits for the first [`Self::advance`].
     pub(crate) fn new(shards: u16, shown: bool) -> Self {
-        // A feed cannot be asked for what is before index 1, so there is nothing to wait for.
+        // The feed starts at index 1, so all positions within index 0 count as reached.
         let start = Position::new(LogIndex(0), ENTRY_EVENTS_MAX - 1).to_i64().cast_unsigned();
         Self {
             reached: (0..shards).map(|_| AtomicU64::new(start)).collect(),
@@ -76,32 +76,32 @@ impl Waiters {
         }
     }
 
-    /// How many had to wait until now.
+    /// Returns the cumulative number of readers that have had to wait.
     pub(crate) fn asked(&self) -> u64 {
         self.waiting.lock().next
     }
 
-    /// Blocks for `time`, but not longer than until somebody waits.
+    /// Blocks for `time`, or until a reader is waiting.
     pub(crate) fn linger(&self, time: Duration) {
         let mut waiting = self.waiting.lock();
         if waiting.by_number.is_empty() && !waiting.hurried {
-            // Woken without a reason, it is over a little early.
+            // A spurious wakeup only shortens the delay.
             let _timed_out = self.asked.wait_for(&mut waiting, time);
         }
     }
 
-    /// Ends [`Waiters::linger`], now and from now on.
+    /// Makes current and future calls to [`Waiters::linger`] return immediately.
     pub(crate) fn hurry(&self) {
         self.waiting.lock().hurried = true;
         self.asked.notify_all();
     }
 
-    /// Whether `positions` are reached.
+    /// Returns whether `positions` are reached.
     pub(crate) fn reached(&self, positions: &Positions) -> bool {
         self.reached_all(positions.iter())
     }
 
-    /// The same for watermarks one by one.
+    /// Like [`Self::reached`], but takes an iterator of shard positions.
     pub(crate) fn reached_all(
         &self,
         mut positions: impl Iterator<Item = (ShardId, Position)>,
@@ -116,7 +116,7 @@ impl Waiters {
             })
     }
 
-    /// How far they have come.
+    /// Returns the published positions.
     pub(crate) fn positions(&self) -> Positions {
         let mut positions = Positions::default();
         for (shard, reached) in (0..).zip(&self.reached) {
@@ -126,7 +126,7 @@ impl Waiters {
         positions
     }
 
-    /// Calls `ready` once `positions` are reached: now, or from the thread that reaches them.
+    /// Calls `ready` when `positions` are reached: immediately, or later on the thread that publishes them.
     pub(crate) fn wait_for(
         self: &Arc<Self>,
         positions: &Positions,
@@ -140,7 +140,7 @@ impl Waiters {
         let mut waiting = self.waiting.lock();
         let answer = match &waiting.over {
             Some(over) => Err(over.clone()),
-            // It may have been reached before the lock was taken; then nobody would call.
+            // Check again under the lock. An `advance` since the first check would have missed this waiter.
             None if self.reached(positions) => Ok(()),
             None if waiting.by_number.len() >= WAITERS_MAX => return Err(TooManyWaiters),
             None => {
@@ -157,7 +157,7 @@ impl Waiters {
         Ok(guard(None))
     }
 
-    /// Raises what is reached and calls those who waited for it.
+    /// Raises the published positions and calls the waiters that they satisfy.
     pub(crate) fn advance(&self, positions: &Positions) {
         for (shard, position) in positions.iter() {
             if let Some(reached) = self.reached.get(usize::from(shard.0)) {
@@ -174,7 +174,7 @@ impl Waiters {
         }
     }
 
-    /// Tells all who wait, now or later, that nothing more will be reached.
+    /// Fails all current and future waits for unreached positions with `reason`.
     pub(crate) fn end(&self, reason: &StoreError) {
         let waiting = {
             let mut waiting = self.waiting.lock();
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_is_called_once_what_it_waits_for_is_reached() {
+    fn waiter_is_called_once_when_its_positions_are_reached() {
         let waiters = Arc::new(Waiters::new(2, true));
         let calls = Arc::new(AtomicU32::new(0));
         let _now = waiters.wait_for(&Positions::start(2), counting(&calls)).unwrap();
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_of_before_the_first_entry_are_reached() {
+    fn positions_before_the_first_entry_count_as_reached() {
         let waiters = Waiters::new(2, true);
         let token: Positions = "1:1048575".parse().unwrap();
         assert_eq!(token.get(ShardId(1)).index(), LogIndex(0));
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_reached_before_anything_is_shown() {
+    fn no_position_is_reached_before_the_first_snapshot() {
         let waiters = Arc::new(Waiters::new(2, false));
         let calls = Arc::new(AtomicU32::new(0));
         let _later = waiters.wait_for(&Positions::default(), counting(&calls)).unwrap();
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_lingers_while_somebody_waits() {
+    fn waiting_reader_ends_the_delay() {
         const EVER: Duration = Duration::from_secs(3600);
         let waiters = Arc::new(Waiters::new(2, true));
         let before = waiters.wait_for(&at(5), Box::new(|_| ())).unwrap();
@@ -255,14 +255,14 @@ mod tests {
     }
 
     #[test]
-    fn nobody_lingers_once_it_is_to_end() {
+    fn shutdown_disables_the_delay() {
         let waiters = Waiters::new(2, true);
         waiters.hurry();
         waiters.linger(Duration::from_secs(3600));
     }
 
     #[test]
-    fn who_gives_up_is_not_called() {
+    fn cancelled_waiter_is_not_called() {
         let waiters = Arc::new(Waiters::new(2, true));
         let calls = Arc::new(AtomicU32::new(0));
         drop(waiters.wait_for(&at(5), counting(&calls)).unwrap());
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_told_to_all_who_wait_now_or_later() {
+    fn failure_reaches_current_and_future_waiters() {
         let waiters = Arc::new(Waiters::new(2, true));
         let calls = Arc::new(AtomicU32::new(0));
         let _before = waiters.wait_for(&at(5), counting(&calls)).unwrap();

@@ -1,16 +1,15 @@
-//! Entries that were read from the feed and may not be folded yet: parts of transactions whose other parts have not
-//! come, and what depends on them.
+//! Holds back entries that cannot be applied yet: the entries of incomplete transactions, and the entries that depend
+//! on them.
 //!
-//! The events of a transaction over several entries happen entry by entry, but a reader must see all of it or
-//! nothing. So its entries wait here for each other. What comes after them in their shards does not wait, unless it
-//! is about the same aggregates: within a shard only the order of each aggregate's events matters to the fold. No two
-//! transactions wait for each other, because each holds its aggregates from its first prepare to its last outcome.
+//! The entries of a transaction arrive one at a time, but a reader must see all of it or none. They therefore wait here
+//! until the last one arrives. A later entry of the same shard waits only if it has an aggregate in common with a held
+//! one, because the fold needs only each aggregate's events in order. Transactions cannot deadlock here, because each
+//! reserves its aggregates from its first prepare to its last outcome.
 //!
-//! A transaction that is too large to wait in memory ([`WAITING_BYTES_MAX`]) is *opened*
-//! ([`PartialTransactions`]): folded part by part, with nothing shown before it is complete.
+//! A transaction that is too large to hold ([`WAITING_BYTES_MAX`]) is *opened* ([`PartialTransactions`]). It is then
+//! applied entry by entry, and no snapshot is published until it is complete.
 //!
-//! What of a shard was folded beyond entries that are held is stored with the rows, so that after a crash nothing is
-//! folded twice.
+//! The store records which entries were applied ahead of held ones, so that none is applied twice after a crash.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
@@ -24,35 +23,35 @@ use super::partial_transactions::PartialTransactions;
 use super::row::Fields;
 use super::rows::{Direction, Range, ReadRows, Result, Rows};
 
-/// The memory that held entries may take together; beyond it the transactions that they wait for are opened.
+/// The memory limit for all held entries, in bytes. Beyond it, their transactions are applied in parts.
 const WAITING_BYTES_MAX: usize = 16 << 20;
 
-/// What an event in memory takes beside its payload.
+/// The estimated memory of a held event in bytes, excluding its payload.
 const EVENT_BYTES: usize = 96;
 
-/// The entries that are held, by shard.
+/// The held entries of each shard.
 #[derive(Debug)]
 pub(crate) struct WaitingEntries {
-    // None is empty; in order.
+    // Each queue is in log order and is never empty.
     queues: BTreeMap<ShardId, VecDeque<CommittedEntry>>,
-    // The shards whose entries are stored as held.
+    // The shards that have a row in the `HELD` table.
     stored: BTreeSet<ShardId>,
-    // What another process has folded beyond its position; until it is read again.
+    // The entries applied out of order before the last restart. Kept until the shard has been reread that far.
     before: BTreeMap<ShardId, PartlyFolded>,
     bytes: usize,
     bytes_max: usize,
-    // Whether something came since it was last asked what may be folded.
+    // Whether an entry has been added since the last release.
     came: bool,
 }
 
-/// What of a shard is folded where some of it is held: everything up to `read_to` but that.
+/// The progress of a shard with held entries: all entries up to `read_to` are applied, except those in `held`.
 #[derive(Debug)]
 pub(crate) struct PartlyFolded {
     pub(crate) read_to: LogIndex,
     pub(crate) held: BTreeSet<LogIndex>,
 }
 
-/// What is folded of the shards that something is held of, as it is stored with the rows.
+/// Reads the stored progress of each shard that has held entries.
 pub(crate) fn partly_folded(rows: &impl ReadRows) -> Result<BTreeMap<ShardId, PartlyFolded>> {
     let mut all = BTreeMap::new();
     let range = Range::prefix(Key::table(table::HELD));
@@ -71,7 +70,7 @@ pub(crate) fn partly_folded(rows: &impl ReadRows) -> Result<BTreeMap<ShardId, Pa
 }
 
 impl WaitingEntries {
-    /// What is stored.
+    /// Loads the progress recorded in the store.
     pub(crate) fn read(rows: &impl ReadRows) -> Result<Self> {
         let before = partly_folded(rows)?;
         Ok(Self {
@@ -84,13 +83,14 @@ impl WaitingEntries {
         })
     }
 
-    /// Whether an entry that is read was folded before, by another process.
+    /// Returns whether an entry was already applied, out of order, before the last restart.
     pub(crate) fn was_folded(&self, shard: ShardId, index: LogIndex) -> bool {
         let before = self.before.get(&shard);
         before.is_some_and(|it| index <= it.read_to && !it.held.contains(&index))
     }
 
-    /// Whether an entry has to be held, to be [released](Self::release) at once if that turns out to be needless.
+    /// Returns whether an entry must be held. The check is conservative: the next [release](Self::release) frees an
+    /// entry that was held needlessly.
     pub(crate) fn holds(&self, entry: &CommittedEntry, open: &PartialTransactions) -> bool {
         if planted::has(Bug::HalfShown) {
             return false;
@@ -99,19 +99,20 @@ impl WaitingEntries {
             || part_of(entry).is_some_and(|(attempt, _)| !open.contains(attempt))
     }
 
-    /// Holds an entry; it comes after all others of its shard.
+    /// Holds an entry, which must follow all held entries of its shard.
     pub(crate) fn hold(&mut self, entry: CommittedEntry) {
         self.bytes += bytes_of(&entry);
         self.came = true;
         self.queues.entry(entry.shard).or_default().push_back(entry);
     }
 
-    /// Whether more is held than should be.
+    /// Returns whether the held entries exceed the memory limit.
     pub(crate) fn is_full(&self) -> bool {
         self.bytes > self.bytes_max
     }
 
-    /// Gives what may be folded now, in order, each transaction as a whole or as a part of an open one.
+    /// Removes and returns the entries that can be applied now, in a valid order. A transaction is released only as a
+    /// whole, unless it is already partially applied.
     pub(crate) fn release(&mut self, open: &PartialTransactions) -> Vec<CommittedEntry> {
         let mut released = Vec::new();
         if std::mem::take(&mut self.came) {
@@ -120,14 +121,15 @@ impl WaitingEntries {
         released
     }
 
-    /// Gives everything, in order: transactions that are not complete have to be opened.
+    /// Removes and returns all entries, in log order per shard. The caller must track the incomplete transactions as
+    /// partial.
     pub(crate) fn release_all(&mut self) -> Vec<CommittedEntry> {
         (self.came, self.bytes) = (false, 0);
         std::mem::take(&mut self.queues).into_values().flatten().collect()
     }
 
-    /// Takes out what nothing stands in the way of; says whether there was anything. What depends on that is
-    /// for the next call.
+    /// Moves the unblocked entries to `released`, and returns whether there were any. Entries that this unblocks need
+    /// another call.
     fn release_unblocked(
         &mut self,
         is_open: &dyn Fn(Attempt) -> bool,
@@ -153,13 +155,14 @@ impl WaitingEntries {
         released.len() > before
     }
 
-    /// The places in the queues of what nothing stands in the way of.
+    /// Returns the queue indexes of the entries that can be released, by shard.
     fn unblocked(&self, is_open: &dyn Fn(Attempt) -> bool) -> BTreeMap<ShardId, BTreeSet<usize>> {
         let mut free: BTreeMap<ShardId, BTreeSet<usize>> = BTreeMap::new();
         let mut parts: BTreeMap<Attempt, Vec<(ShardId, usize)>> = BTreeMap::new();
         let mut wanted: BTreeMap<Attempt, u64> = BTreeMap::new();
         for (shard, queue) in &self.queues {
-            // The aggregates of what goes before, with the transaction if it is of one that may be complete.
+            // The aggregates of earlier held entries. Each maps to that entry's transaction, or to `None` if the entry
+            // is itself blocked.
             let mut taken: BTreeMap<&[u8], Option<Attempt>> = BTreeMap::new();
             for (place, entry) in queue.iter().enumerate() {
                 let part = part_of(entry).filter(|(attempt, _)| !is_open(*attempt));
@@ -196,14 +199,14 @@ impl WaitingEntries {
         free
     }
 
-    /// Up to where everything of a shard is folded that was read up to `read_to`.
+    /// Returns the index up to which all entries of a shard are applied, given that it is read up to `read_to`.
     pub(crate) fn folded_to(&self, shard: ShardId, read_to: LogIndex) -> LogIndex {
         let first = self.queues.get(&shard).and_then(|queue| queue.front());
         first.map_or(read_to, |first| LogIndex(first.index.0.saturating_sub(1)))
     }
 
-    /// How many transactions wait, and the shards that entries are missing of, each with the number of transactions
-    /// that wait for it.
+    /// Returns the number of transactions with held entries, and for each shard the number of them that await an entry
+    /// from it.
     pub(crate) fn waiting(&self) -> (usize, BTreeMap<ShardId, u32>) {
         let missing = self.missing();
         let mut awaited = BTreeMap::new();
@@ -226,7 +229,7 @@ impl WaitingEntries {
         missing
     }
 
-    /// Writes what of a shard is held now that it is read up to `read_to`.
+    /// Writes the read index and the held indexes of a shard to `rows`, or deletes the row if no entry is held.
     pub(crate) fn store(&mut self, rows: &mut impl Rows, shard: ShardId, read_to: LogIndex) {
         let key = || Key::table(table::HELD).bytes(&shard.0.to_be_bytes());
         if self.before.get(&shard).is_some_and(|before| before.read_to <= read_to) {
@@ -250,20 +253,20 @@ impl WaitingEntries {
         self.stored.insert(shard);
     }
 
-    /// Holds less.
+    /// Overrides the memory limit.
     #[cfg(test)]
     pub(crate) fn bound(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
     }
 
-    /// Whether an entry that was read is held.
+    /// Returns whether an entry is held.
     #[cfg(test)]
     pub(crate) fn contains(&self, shard: ShardId, index: LogIndex) -> bool {
         self.queues.get(&shard).is_some_and(|queue| queue.iter().any(|it| it.index == index))
     }
 }
 
-/// The transaction that an entry is a part of, with the number of its parts, if it has others.
+/// Returns the attempt and the total number of entries if `entry` belongs to a multi-entry transaction.
 fn part_of(entry: &CommittedEntry) -> Option<(Attempt, u64)> {
     let (attempt, parts) = entry.entry.step.committed()?;
     (parts.entries() > 1).then(|| (attempt, parts.entries()))

@@ -1,10 +1,9 @@
-//! The time zones of the airports in a store, in memory.
+//! An in-memory cache of the time zones of all airports in a store.
 //!
-//! # How they stay true
+//! # Consistency
 //!
-//! Writes are numbered, as for the [rows](super::row_cache) that are remembered. Whoever writes says before it does whether
-//! airports change. So the zones that were read from a snapshot are those of another one as long as no such write has begun
-//! after what both show.
+//! Writes are numbered, as for the [row cache](super::row_cache). A write that changes airports announces that before
+//! it starts. Zones read from one snapshot are valid for another if both snapshots contain the last such write.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -20,25 +19,26 @@ use super::row::AirportRow;
 use super::rows::{Direction, Range, ReadRows, Result};
 use crate::types::datetime::zone;
 
-/// The zones of the airports that have one; there are at most 26^3 airport codes.
+/// The time zone of each airport that has one. The 26^3 possible airport codes bound its size.
 pub(super) type Zones = FxHashMap<AirportCode, TimeZone>;
 
-/// The zones that were last read from a store.
+/// A cache of the time zones most recently read from a store.
 #[derive(Debug, Default)]
 pub(super) struct ZoneTable {
-    /// The last write that has begun and changes airports.
+    /// The number of the last started write that changes airports.
     changed: AtomicU64,
-    /// Zones, and the last write that the snapshot shows which they were read from.
+    /// The last write in the snapshot that the zones were read from, and the zones.
     read: RwLock<Option<(u64, Arc<Zones>)>>,
 }
 
 impl ZoneTable {
-    /// A write with this number is about to change airports.
+    /// Records that write `number` is about to change airports.
     pub(super) fn begin(&self, number: u64) {
         self.changed.store(number, Ordering::SeqCst);
     }
 
-    /// The zones of a snapshot that shows all writes up to `shows`; `read` reads them from it.
+    /// Returns the zones for a snapshot that contains all writes up to `shows`. On a cache miss, `read` loads them from
+    /// that snapshot.
     pub(super) fn of(
         &self,
         shows: u64,
@@ -58,7 +58,7 @@ impl ZoneTable {
     }
 }
 
-/// Reads the zones of all airports.
+/// Reads the time zones of all airports.
 pub(super) fn read_zones(rows: &impl ReadRows) -> Result<Zones> {
     let mut zones = Zones::default();
     let airports = Range::prefix(Key::table(table::AIRPORTS));
@@ -72,7 +72,7 @@ pub(super) fn read_zones(rows: &impl ReadRows) -> Result<Zones> {
     Ok(zones)
 }
 
-/// The zone with a name that was known when it was stored.
+/// Resolves a stored time zone name, which was valid when it was stored.
 pub(super) fn zone_of(name: &TimeZoneName) -> Option<TimeZone> {
     zone::find(name.as_str())
 }
@@ -87,13 +87,13 @@ mod tests {
     }
 
     #[test]
-    fn zones_are_read_again_only_where_airports_have_changed() {
+    fn zones_are_reloaded_only_after_airports_change() {
         let table = ZoneTable::default();
         let count = |shows, there| table.of(shows, || zones(there)).expect("they are read").len();
         assert_eq!(count(3, 1), 1);
         assert_eq!(count(4, 0), 1, "nothing has changed airports");
         table.begin(5);
-        assert_eq!(count(4, 0), 0, "a write is under way that an older snapshot may show or not");
+        assert_eq!(count(4, 0), 0, "an older snapshot may or may not contain the write in flight");
         assert_eq!(count(5, 2), 2);
         assert_eq!(count(4, 1), 1, "an older snapshot has what there was");
         assert_eq!(count(6, 3), 2);

@@ -1,4 +1,4 @@
-//! Airplanes and the rotations that they fly.
+//! Applies the events of airplanes, including rotation assignments.
 
 use rotabase_engine::schedule::{AircraftType, MinimumGroundTime, Registration, RotationId};
 
@@ -53,14 +53,14 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// An airplane begins to fly a rotation.
+    /// Assigns a rotation to an airplane.
     pub(super) fn give_rotation(
         &mut self,
         registration: Registration,
         rotation: RotationId,
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
-        // When it is flown follows with all else that does.
+        // `settle` fills in `ends` and `is_taken`.
         let flown = FlownRotation { registration, rotation, ends: None, is_taken: false };
         self.rows.put(flown.key(), &flown.encode());
         self.count(Count::AirplaneRotations, 1);
@@ -69,7 +69,7 @@ impl<R: Rows> Fold<R> {
         self.set_rotation_airplane(rotation, registration, None, minimum)
     }
 
-    /// An airplane does not fly a rotation any more.
+    /// Unassigns a rotation from an airplane.
     pub(super) fn take_rotation(
         &mut self,
         registration: Registration,
@@ -84,7 +84,8 @@ impl<R: Rows> Fold<R> {
         self.set_rotation_airplane(rotation, registration, minimum, None)
     }
 
-    /// Maintains which airplanes fly a rotation, with their minimums, and what is checked against them.
+    /// Updates the index of airplanes by rotation, and rechecks the rotation's ground times. `before` and `after` are
+    /// the airplane's minimum, or `None` while it is not assigned.
     fn set_rotation_airplane(
         &mut self,
         rotation: RotationId,

@@ -1,5 +1,5 @@
-//! Which legs share a designator. One leg stands in the designator's row itself; only from two on is there a
-//! row for each, and each is a violation.
+//! Maintains the index of legs by designator. The row of a unique designator holds its leg. The row of a shared
+//! designator holds a count, and each of its legs has a violation row.
 
 use rotabase_engine::schedule::{FlightDesignator, LegId};
 
@@ -9,12 +9,12 @@ use super::super::row::{Fields, corrupted};
 use super::super::rows::{Direction, Range, Result, Rows};
 use super::Fold;
 
-/// The legs of a designator.
+/// The value of a row in the designator index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sharing {
-    /// One leg has it.
+    /// The only leg with this designator.
     One(LegId),
-    /// So many legs share it, at least two.
+    /// The number of legs that share the designator, at least two.
     Many(u64),
 }
 

@@ -1,4 +1,5 @@
-//! Legs: who holds them, and the rows and indexes that follow from it.
+//! Applies the events of legs: resolves competing claims (see [`LegRow`]), and maintains the leg rows and their
+//! indexes.
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Leg, LegId};
@@ -10,8 +11,8 @@ use super::super::rows::{Direction, Range, Result, Rows};
 use super::Fold;
 
 impl<R: Rows> Fold<R> {
-    /// `owner` holds the leg from now on, by an event of that time. The newest claim shows; equal times, which
-    /// one statement can make, are told apart by the owners.
+    /// Records that `owner` acquired the leg at time `claimed`. The newest claim is visible. One statement can produce
+    /// equal timestamps, so the greater owner wins a tie.
     pub(super) fn claim(&mut self, owner: LegOwner, claimed: Timestamp, leg: &Leg) -> Result<()> {
         let claim = LegRow { leg: *leg, owner, claimed, rivals: 0 };
         let Some(shown) = self.leg(leg.id)? else {
@@ -36,7 +37,7 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// The leg has changed where `owner` holds it.
+    /// Updates the leg in `owner`'s claim.
     pub(super) fn amend(&mut self, owner: LegOwner, leg: &Leg) -> Result<()> {
         let Some(shown) = self.leg(leg.id)? else { return Ok(()) };
         if shown.owner == owner {
@@ -52,7 +53,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// `owner` holds the leg no more.
+    /// Removes `owner`'s claim on a leg. If it was the visible claim, the newest rival takes its place.
     pub(super) fn release(&mut self, owner: LegOwner, id: LegId) -> Result<()> {
         let Some(shown) = self.leg(id)? else { return Ok(()) };
         if shown.owner != owner {
@@ -125,7 +126,7 @@ impl<R: Rows> Fold<R> {
         self.rows.put(Key::rival(row.leg.id, row.owner), &self.value);
     }
 
-    /// Another row is shown for the same leg.
+    /// Replaces the visible row of a leg, and updates the affected indexes and violations.
     fn replace(&mut self, before: &LegRow, after: &LegRow) -> Result<()> {
         self.put_leg(after);
         if before.leg.designator != after.leg.designator {
@@ -151,7 +152,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// Everything that follows from the row of a leg, begun.
+    /// Adds a leg to the counts and indexes, and updates the violations.
     fn show(&mut self, row: &LegRow) -> Result<()> {
         self.count(Count::Legs, 1);
         self.count(Count::NamedLegs, Count::named(row.leg.id));
@@ -160,7 +161,7 @@ impl<R: Rows> Fold<R> {
         row.rotation().map_or(Ok(()), |rotation| self.enter_rotation(rotation, &row.leg))
     }
 
-    /// Everything that follows from the row of a leg, ended.
+    /// Removes a leg from the counts and indexes, and updates the violations.
     fn hide(&mut self, row: &LegRow) -> Result<()> {
         self.count(Count::Legs, -1);
         self.count(Count::NamedLegs, -Count::named(row.leg.id));

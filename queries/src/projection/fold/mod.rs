@@ -1,18 +1,18 @@
-//! The fold: from an event to the rows that it changes. Pure but for the rows, which it reads and writes through
-//! a trait: the same events give the same rows anywhere.
+//! The fold: applies events to the projection rows. It is deterministic and accesses rows only through a trait, so the
+//! same events produce the same rows on every node.
 //!
-//! # What it relies on
+//! # Event order
 //!
-//! The events of one aggregate come in order; those of different aggregates, even of one statement, in any
-//! order, because they may stand in different shards. So nothing here expects what another aggregate has done:
-//! an airplane may fly a rotation that was not seen yet, and a leg may seem to be in two places or in none.
-//! Every row is a function of what the aggregates have seen so far, not of the order in which they were
-//! interleaved: wherever the shards stand, there is one set of rows for it. `tests.rs` holds it to that.
+//! The events of one aggregate arrive in order. Events of different aggregates may be in different shards and arrive in
+//! any order, even if one statement emitted them. The fold therefore assumes nothing about other aggregates: an
+//! airplane may be assigned a rotation that does not exist yet, and a leg may appear to have two owners or none. The
+//! rows depend only on the set of applied events, not on their interleaving. `tests.rs` checks this property.
 //!
-//! # What an event costs
+//! # Cost
 //!
-//! A look-up or two for the row it changes. A leg of a rotation is checked against its neighbours only; a minimum
-//! ground time against the pairs it is a minimum of; a designator against the number of its legs.
+//! An event needs one or two lookups for the row that it changes. A leg in a rotation is checked only against its
+//! neighbours. A changed minimum ground time rechecks only the pairs of legs that it applies to. A designator is
+//! checked against a stored count of its legs.
 
 mod airplanes;
 mod bulk;
@@ -40,47 +40,47 @@ use super::rows::{Result, Rows};
 use order::Orders;
 use steps::Due;
 
-/// The rotations whose airplanes are remembered between events.
+/// The maximum number of rotations in each of the fold's caches.
 const ROTATIONS_REMEMBERED_MAX: usize = 1 << 16;
 
-/// The rows of an index that are held in memory at a time while what they point at changes.
+/// The number of index rows read at a time while the rows that they refer to are updated.
 const CHUNK_ROWS_MAX: usize = 1024;
 
-/// The airplanes of a rotation and their minimums.
+/// The airplanes assigned to a rotation, each with its minimum ground time.
 type Airplanes = SmallVec<[(Registration, MinimumGroundTime); 1]>;
 
-/// The airplanes of rotations that were looked up.
+/// A cache of the airplanes assigned to each rotation.
 #[derive(Debug, Default)]
 struct KnownAirplanes {
     by_rotation: FxHashMap<RotationId, Airplanes>,
-    // Whether those of all rotations were read, so that one that is not there has none.
+    // Whether the cache is complete, so that a missing rotation has no airplanes.
     are_all: bool,
-    // Whether that was tried.
+    // Whether loading the complete table has been attempted.
     were_asked: bool,
 }
 
-/// The fold over rows. It remembers nothing that is not in the rows, but for speed.
+/// Applies events to `rows`. Its other fields are caches, and deferred work that [`Fold::settle`] writes.
 #[derive(Debug)]
 pub(crate) struct Fold<R> {
-    /// The rows.
+    /// The rows that the fold reads and writes.
     pub(crate) rows: R,
-    // Changes of the counts that are not in the rows yet.
+    // Changes to the row counts that are not written yet.
     counts: [i64; COUNTS],
-    // Registered or not; there are at most 26^3 airport codes.
+    // A cache of airports, with `None` for unregistered codes. The 26^3 possible codes bound its size.
     airports: FxHashMap<AirportCode, Option<AirportRow>>,
     airplanes: KnownAirplanes,
     rotations: FxHashMap<RotationId, RotationRow>,
     orders: Orders,
     remembers_orders: bool,
-    // How often neighbours were looked up in rotations that are not remembered.
+    // The number of neighbour lookups in each rotation whose legs are not cached.
     lookups: FxHashMap<RotationId, usize>,
-    // Airplanes of which something is not in the rows yet.
+    // The airplanes and rotations whose derived rows must be recomputed.
     due: Due,
     value: Vec<u8>,
 }
 
 impl<R: Rows> Fold<R> {
-    /// A fold that goes on where `rows` stand.
+    /// Creates a fold that continues from the state in `rows`.
     pub(crate) fn new(rows: R) -> Self {
         Self {
             rows,
@@ -96,12 +96,13 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// The same for a fold that lives long: it reads a rotation whole to know the neighbours of its next legs.
+    /// Creates a long-lived fold. It caches whole rotations, so that it finds the neighbours of a leg without reading
+    /// the store.
     pub(crate) fn remembering(rows: R) -> Self {
         Self { remembers_orders: true, ..Self::new(rows) }
     }
 
-    /// Folds one event of `aggregate`.
+    /// Applies one event of `aggregate`.
     pub(crate) fn apply(
         &mut self,
         aggregate: &AggregateId,
@@ -170,7 +171,7 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// What was filed of a flight is this.
+    /// Replaces a flight's filing. An empty filing deletes the row.
     pub(crate) fn set_filing(&mut self, flight: FlightId, filing: &Filing) {
         if filing.is_empty() {
             self.rows.delete(Key::filing(flight));
@@ -179,7 +180,8 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// Writes what is not in the rows yet: to be called before they are shown to anyone.
+    /// Writes the deferred changes: violations between rotations, and row counts. Must be called before the rows become
+    /// visible.
     pub(crate) fn settle(&mut self) -> Result<()> {
         self.settle_airplanes()?;
         for count in Count::ALL {
@@ -190,7 +192,7 @@ impl<R: Rows> Fold<R> {
                     .checked_add_signed(change)
                     .ok_or_else(|| corrupted("a count is below zero"))?;
                 match rows {
-                    // No row is zero, so that rows do not tell what came and went.
+                    // Store zero as an absent row, so that the stored bytes do not depend on how events were batched.
                     0 => self.rows.delete(count.key()),
                     rows => self.rows.put(count.key(), &rows.to_be_bytes()),
                 }
@@ -203,7 +205,7 @@ impl<R: Rows> Fold<R> {
         self.counts[count.place()] += change;
     }
 
-    /// An event that gives a revision to what counts its changes.
+    /// Applies a `Revised` event, which sets the revision of an airport, airplane or rotation.
     fn revise(&mut self, aggregate: &AggregateId, event: &Event, revision: i64) -> Result<()> {
         match aggregate {
             AggregateId::Airport(code) => self.change_airport(*code, event),
@@ -237,7 +239,7 @@ impl<R: Rows> Fold<R> {
         self.airport_changed(code, before, minimum)
     }
 
-    /// The minimum ground time of an airport; none if it is not registered.
+    /// Returns an airport's minimum ground time, or `None` if it is not registered.
     fn airport(&mut self, code: AirportCode) -> Result<Option<MinimumGroundTime>> {
         Ok(self.airport_row(code)?.map(|row| row.minimum_ground_time))
     }
@@ -315,7 +317,7 @@ impl<R: Rows> Fold<R> {
         self.remember_rotation(row);
     }
 
-    /// Remembers the row of a rotation: what changes one leg of it mostly changes others.
+    /// Caches a rotation's row, because a change to one of its legs is usually followed by changes to others.
     fn remember_rotation(&mut self, row: RotationRow) {
         if self.remembers_orders {
             if self.rotations.len() >= ROTATIONS_REMEMBERED_MAX {
@@ -325,7 +327,7 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// Sets the newest version of an aggregate, which is given as the domain encodes it.
+    /// Stores the latest version of an aggregate, given its encoded id.
     pub(crate) fn set_version(&mut self, aggregate: &[u8], version: u64) {
         self.rows.put(Key::version(aggregate), &version.to_be_bytes());
     }

@@ -1,22 +1,21 @@
-//! The legs of rotations in order, remembered between events: a leg's neighbours without reading the store. What
-//! is remembered is always what the rows say; forgetting costs time only.
+//! A cache of each rotation's legs in departure order, which finds a leg's neighbours without reading the store. It
+//! always matches the rows, so eviction only costs time.
 
 use rotabase_engine::schedule::RotationId;
 use rustc_hash::FxHashMap;
 
 use super::super::row::RotationLeg;
 
-/// The legs that are remembered, over all rotations: 64 MB.
+/// The maximum number of cached legs over all rotations: 64 MB.
 const LEGS_REMEMBERED_MAX: usize = 1 << 20;
 
-/// The legs of the longest rotation that is remembered; more are dear to keep in order.
+/// The maximum number of legs in a cached rotation. Longer ones are too expensive to keep sorted.
 pub(super) const ROTATION_LEGS_MAX: usize = 4096;
 
-/// When there is no room, everything is forgotten after so many misses for each rotation that is remembered, so
-/// that reading whole rotations stays the exception.
+/// A full cache is cleared after this many misses per cached rotation. That keeps reloading whole rotations rare.
 const MISSES_MAX: usize = 16;
 
-/// The legs of some rotations, by departure and id.
+/// The legs of cached rotations, sorted by departure and id.
 #[derive(Debug, Default)]
 pub(super) struct Orders {
     by_rotation: FxHashMap<RotationId, Vec<RotationLeg>>,
@@ -25,12 +24,12 @@ pub(super) struct Orders {
 }
 
 impl Orders {
-    /// The legs of a rotation, if it is remembered.
+    /// Returns the legs of a rotation, if it is cached.
     pub(super) fn get(&self, rotation: RotationId) -> Option<&[RotationLeg]> {
         self.by_rotation.get(&rotation).map(Vec::as_slice)
     }
 
-    /// Whether the legs of one more rotation should be remembered.
+    /// Returns whether another rotation can be cached. If not, counts a miss and may clear the cache.
     pub(super) fn has_room(&mut self) -> bool {
         if self.legs < LEGS_REMEMBERED_MAX && self.by_rotation.len() < LEGS_REMEMBERED_MAX {
             return true;
@@ -42,27 +41,27 @@ impl Orders {
         false
     }
 
-    /// Remembers the legs of a rotation, in order.
+    /// Caches the sorted legs of a rotation.
     pub(super) fn remember(&mut self, rotation: RotationId, legs: Vec<RotationLeg>) {
         self.legs += legs.len();
         self.by_rotation.insert(rotation, legs);
     }
 
-    /// Remembers the legs of a rotation as they are after many changes, if there is room.
+    /// Caches the sorted legs of a rotation, unless it is too long or the cache is full.
     pub(super) fn take(&mut self, rotation: RotationId, legs: Vec<RotationLeg>) {
         if legs.len() < ROTATION_LEGS_MAX && self.has_room() {
             self.remember(rotation, legs);
         }
     }
 
-    /// Forgets the legs of a rotation, and gives them if they were remembered.
+    /// Evicts a rotation, and returns its legs if it was cached.
     pub(super) fn forget(&mut self, rotation: RotationId) -> Option<Vec<RotationLeg>> {
         let legs = self.by_rotation.remove(&rotation)?;
         self.legs -= legs.len();
         Some(legs)
     }
 
-    /// Remembers that a leg has taken its place.
+    /// Inserts a leg if its rotation is cached. Evicts the rotation if it becomes too long.
     pub(super) fn insert(&mut self, leg: &RotationLeg) {
         let Some(legs) = self.by_rotation.get_mut(&leg.rotation) else { return };
         let (Ok(at) | Err(at)) = find(legs, leg);
@@ -75,7 +74,7 @@ impl Orders {
         }
     }
 
-    /// Remembers that a leg has given up its place.
+    /// Removes a leg if its rotation is cached.
     pub(super) fn remove(&mut self, leg: &RotationLeg) {
         let Some(legs) = self.by_rotation.get_mut(&leg.rotation) else { return };
         if let Ok(at) = find(legs, leg) {
@@ -85,12 +84,12 @@ impl Orders {
     }
 }
 
-/// Where a leg is, or would be.
+/// Returns the index of a leg, or its insertion point as the error.
 fn find(legs: &[RotationLeg], leg: &RotationLeg) -> Result<usize, usize> {
     legs.binary_search_by(|it| (it.departure, it.id).cmp(&(leg.departure, leg.id)))
 }
 
-/// The leg before and the leg after, of legs in order.
+/// Returns the legs before and after `leg` in the sorted `legs`, which need not contain it.
 pub(super) fn neighbours(
     legs: &[RotationLeg],
     leg: &RotationLeg,

@@ -1,4 +1,5 @@
-//! The order of legs within a rotation, and the violations between neighbours in it.
+//! Maintains the order of legs within each rotation, and the continuity and ground time violations between consecutive
+//! legs.
 
 use rotabase_engine::schedule::{
     AirportCode, Leg, LegId, MinimumGroundTime, Registration, RotationId,
@@ -14,7 +15,7 @@ use super::super::violation::{
 use super::order::{self, ROTATION_LEGS_MAX};
 use super::{Airplanes, CHUNK_ROWS_MAX, Fold, ROTATIONS_REMEMBERED_MAX};
 
-/// A pair of neighbours begins or ends to be one.
+/// Whether two legs become consecutive or stop being consecutive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
     Begins,
@@ -22,7 +23,7 @@ enum Change {
 }
 
 impl<R: Rows> Fold<R> {
-    /// A leg takes its place in a rotation.
+    /// Inserts a leg into a rotation's order, and updates the violations and the rotation's row.
     pub(super) fn enter_rotation(&mut self, rotation: RotationId, leg: &Leg) -> Result<()> {
         let leg = RotationLeg::of(rotation, leg);
         let (previous, next) = self.neighbours(&leg)?;
@@ -52,7 +53,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// A leg gives up its place in a rotation.
+    /// Removes a leg from a rotation's order, and updates the violations and the rotation's row.
     pub(super) fn leave_rotation(&mut self, rotation: RotationId, leg: &Leg) -> Result<()> {
         let leg = RotationLeg::of(rotation, leg);
         let (previous, next) = self.neighbours(&leg)?;
@@ -82,9 +83,9 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// The minimum ground time of an airport is another: the pairs on its ground are checked again. Mostly the next leg
-    /// departs there as well, and is found by that; where it does not, the pair is a violation of continuity. So no index
-    /// has to be kept of arrivals, which would cost each leg of a rotation a row.
+    /// Rechecks the ground times at an airport whose minimum changed. Usually the next leg departs from that airport,
+    /// so the departures index finds the pair. Otherwise the pair is a continuity violation and is found in that table.
+    /// This avoids an index of arrivals, which would cost one row for every leg in a rotation.
     pub(super) fn airport_changed(
         &mut self,
         code: AirportCode,
@@ -111,7 +112,7 @@ impl<R: Rows> Fold<R> {
         }
         let mut broken = Range::prefix(Key::table(table::CONTINUITY));
         while !broken.is_empty() {
-            // The key of a violation has the key of the leg in its rotation.
+            // A violation's key contains the leg's key in the index of legs by rotation.
             let legs = self.rows.chunk(&mut broken, CHUNK_ROWS_MAX, |key, value| {
                 let violation = ContinuityViolation::decode(key, value)?;
                 let leg = Key::table(table::ROTATION_LEGS).bytes(&key[1..41]);
@@ -133,7 +134,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// Checks a pair again whose airport has another minimum.
+    /// Rechecks the ground time between two legs after the airport's minimum changed.
     fn check_ground(
         &mut self,
         leg: &RotationLeg,
@@ -149,8 +150,8 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// An airplane begins to fly a rotation (`before` is none), ends to (`after` is none), or has another minimum.
-    /// `others` says whether the rotation has other airplanes.
+    /// Rechecks a rotation's ground times after an airplane was assigned (`before` is `None`), was unassigned (`after`
+    /// is `None`) or changed its minimum. `others` is whether the rotation has other airplanes.
     pub(super) fn rotation_airplane_changed(
         &mut self,
         rotation: RotationId,
@@ -185,7 +186,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// Neighbours in a rotation begin, or end, to be such.
+    /// Adds or removes the violations between two legs that become, or stop being, consecutive.
     fn pair(&mut self, leg: &RotationLeg, next: &RotationLeg, change: Change) -> Result<()> {
         let airplanes = self.checked_airplanes(leg.rotation)?;
         if let Some(violation) = check_continuity(leg, next) {
@@ -226,7 +227,7 @@ impl<R: Rows> Fold<R> {
         self.count(Count::GroundTimeViolations, i64::from(is.is_some()) - i64::from(was.is_some()));
     }
 
-    /// The legs before and after a leg, whether it has its place or not.
+    /// Returns the legs before and after `leg`, which need not be in the rotation yet.
     fn neighbours(&mut self, leg: &RotationLeg) -> Result<Neighbours> {
         if self.orders.get(leg.rotation).is_none() && self.is_worth_remembering(leg.rotation) {
             self.remember_order(leg.rotation)?;
@@ -237,8 +238,8 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// Whether a rotation is read whole. A fold of one statement cannot know how many of its legs will change, so it
-    /// looks neighbours up until that has cost about as much.
+    /// Returns whether to load and cache all legs of a rotation. A short-lived fold cannot know how many of them will
+    /// change, so it looks up neighbours individually until that has cost about as much as loading them.
     fn is_worth_remembering(&mut self, rotation: RotationId) -> bool {
         const LOOKUPS_MAX: usize = if cfg!(test) { 2 } else { 16 };
         if self.remembers_orders {
@@ -281,8 +282,8 @@ impl<R: Rows> Fold<R> {
         self.rows.first(&after, Direction::Forward, RotationLeg::decode)
     }
 
-    /// What the ground times of a rotation are checked against beside the airport: each of its airplanes, or once
-    /// nothing if it has none.
+    /// Returns the airplanes to check a rotation's ground times against. For an unassigned rotation, this is a single
+    /// `None`, so that the airport's minimum is still checked.
     pub(super) fn checked_airplanes(&mut self, rotation: RotationId) -> Result<SmallChecks> {
         let airplanes = self.airplanes_of(rotation)?;
         Ok(if airplanes.is_empty() {
@@ -292,7 +293,7 @@ impl<R: Rows> Fold<R> {
         })
     }
 
-    /// The airplanes of a rotation in order of their registrations.
+    /// Returns the airplanes assigned to a rotation, ordered by registration.
     pub(super) fn airplanes_of(&mut self, rotation: RotationId) -> Result<Airplanes> {
         if self.remembers_orders && !self.airplanes.were_asked {
             self.read_all_airplanes()?;
@@ -304,8 +305,8 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// Reads the airplanes of all rotations, if they are few enough to be remembered: most rotations have one or none,
-    /// and looking for it costs as much as changing the rotation.
+    /// Caches the airplanes of all rotations, if they fit. Most rotations have one airplane or none, and looking that
+    /// up costs as much as updating the rotation.
     fn read_all_airplanes(&mut self) -> Result<()> {
         self.airplanes.were_asked = true;
         let mut range = Range::prefix(Key::table(table::ROTATION_AIRPLANES));
@@ -343,8 +344,8 @@ impl<R: Rows> Fold<R> {
     }
 }
 
-/// The leg before and the leg after.
+/// The previous and the next leg.
 type Neighbours = (Option<RotationLeg>, Option<RotationLeg>);
 
-/// Airplanes to check against; none stands for no airplane.
+/// The airplanes to check ground times against. `None` checks only the airport's minimum.
 pub(super) type SmallChecks = smallvec::SmallVec<[Option<(Registration, MinimumGroundTime)>; 1]>;

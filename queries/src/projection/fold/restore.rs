@@ -1,7 +1,7 @@
-//! Putting back what was: the rows of one subject as they were, and all that follows from them.
+//! Resets a leg, airport, airplane or rotation to a past state, for time travel.
 //!
-//! It goes the way of events: a claim is given up, another is made, and the neighbours are checked again. So what
-//! follows is right whatever the order in which subjects are put back, as it is for events.
+//! These methods use the same code as events do: they release and add claims, and recheck neighbours. The indexes and
+//! violations are therefore correct in whichever order the entities are restored.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -17,7 +17,7 @@ use super::super::rows::{Direction, Range, Result, Rows};
 use super::Fold;
 
 impl<R: Rows> Fold<R> {
-    /// A leg is held by these and no others.
+    /// Replaces all claims on a leg with `then`.
     pub(crate) fn restore_leg(&mut self, id: LegId, then: &Claims) -> Result<()> {
         let now = self.holders(id)?;
         let same = then.len() == 1 && now.len() == 1 && then.contains_key(&now[0]);
@@ -32,7 +32,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// An airport is this; none if it is not registered.
+    /// Sets an airport's row, or removes the airport if `then` is `None`.
     pub(crate) fn restore_airport(
         &mut self,
         code: AirportCode,
@@ -41,7 +41,7 @@ impl<R: Rows> Fold<R> {
         self.set_airport(code, then)
     }
 
-    /// An airplane is this; none if it is not registered.
+    /// Sets an airplane's row and assignments, or removes the airplane if `then` is `None`.
     pub(crate) fn restore_airplane(
         &mut self,
         registration: Registration,
@@ -64,7 +64,7 @@ impl<R: Rows> Fold<R> {
         missing.into_iter().try_for_each(|rotation| self.give_rotation(registration, rotation))
     }
 
-    /// A rotation exists and is this. To be put back before its legs.
+    /// Creates a rotation if needed, and sets its name and revision. Call this before restoring its legs.
     pub(crate) fn restore_rotation(&mut self, id: RotationId, then: NamedRotation) -> Result<()> {
         let NamedRotation { name, revision } = then;
         if self.rotation(id)?.is_none() {
@@ -73,12 +73,12 @@ impl<R: Rows> Fold<R> {
         self.change_rotation(id, |row| (row.name, row.revision) = (name, revision))
     }
 
-    /// A rotation does not exist. To be taken away after its legs.
+    /// Removes a rotation. Call this after removing its legs.
     pub(crate) fn restore_no_rotation(&mut self, id: RotationId) -> Result<()> {
         self.remove_rotation(id)
     }
 
-    /// An aggregate, as the domain encodes it, has this version; 0 if it has no events.
+    /// Sets the version of an aggregate, given its encoded id. Version 0 means that it has no events.
     pub(crate) fn restore_version(&mut self, aggregate: &[u8], version: u64) {
         match version {
             0 => self.rows.delete(Key::version(aggregate)),
@@ -86,12 +86,12 @@ impl<R: Rows> Fold<R> {
         }
     }
 
-    /// So many events have not happened.
+    /// Reduces the event count by `fewer`.
     pub(crate) fn restore_events(&mut self, fewer: u64) {
         self.count(Count::Events, -i64::try_from(fewer).unwrap_or(i64::MAX));
     }
 
-    /// The aggregates that hold a leg, or seem to.
+    /// Returns the aggregates that have a claim on a leg.
     fn holders(&self, id: LegId) -> Result<Vec<LegOwner>> {
         let key = Key::leg(id);
         let shown = self.rows.get(&key, |value| LegRow::decode(&key, value))?;

@@ -1,7 +1,8 @@
-//! What follows from the rotations of airplanes: their ends, the steps between them, and what is wrong with these.
+//! Maintains the rows derived from an airplane's rotations: the first and last leg of each, and the violations between
+//! them. A *step* is the connection from one rotation to the next.
 //!
-//! A change makes airplanes *due*, and [`Fold::settle`] computes these anew, once for all changes together. So what is
-//! written is a function of the rows, in whatever order they came about, and a change within a rotation costs nothing.
+//! A change only marks an airplane as *due*. [`Fold::settle`] then recomputes each due airplane once. The result
+//! therefore does not depend on the order of the changes, and a change in the middle of a rotation costs nothing here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,19 +18,19 @@ use super::super::row::{RotationLeg, corrupted};
 use super::super::rows::{Direction, Range, Result, Rows};
 use super::Fold;
 
-/// What has to be computed anew.
+/// The airplanes and rotations to recompute in the next [`Fold::settle`].
 #[derive(Debug, Default)]
 pub(super) struct Due {
-    /// Airplanes whose steps may be others.
+    /// Airplanes whose violations between rotations may have changed.
     airplanes: BTreeSet<Registration>,
-    /// Rotations of airplanes that begin or end otherwise, or have other airplanes.
+    /// Rotations whose first leg, last leg or set of airplanes changed.
     rotations: BTreeSet<RotationId>,
-    /// Where rotations begin and end whose legs are in a batch that is not read back.
+    /// The first and last legs of rotations changed by the bulk fold, whose writes cannot be read back.
     ends: FxHashMap<RotationId, Option<Ends>>,
 }
 
 impl Due {
-    /// Whether nothing has to be computed anew.
+    /// Returns whether there is nothing to recompute.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.airplanes.is_empty() && self.rotations.is_empty()
@@ -37,17 +38,17 @@ impl Due {
 }
 
 impl<R: Rows> Fold<R> {
-    /// The steps of an airplane may be others.
+    /// Marks the violations between an airplane's rotations for recomputation.
     pub(super) fn airplane_is_due(&mut self, registration: Registration) {
         self.due.airplanes.insert(registration);
     }
 
-    /// Other airplanes than before fly a rotation.
+    /// Marks a rotation's assignments for recomputation.
     pub(super) fn rotation_is_due(&mut self, rotation: RotationId) {
         self.due.rotations.insert(rotation);
     }
 
-    /// A rotation begins or ends otherwise, which matters to its airplanes, if it has any.
+    /// Marks a rotation whose first or last leg changed, if it has an airplane.
     pub(super) fn ends_changed(&mut self, rotation: RotationId) -> Result<()> {
         if !self.airplanes_of(rotation)?.is_empty() {
             self.rotation_is_due(rotation);
@@ -55,7 +56,8 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// The same where the legs of the rotation cannot be read back.
+    /// Like [`Self::ends_changed`], but also records the new first and last leg, because the bulk fold's writes cannot
+    /// be read back.
     pub(super) fn ends_replaced(
         &mut self,
         rotation: RotationId,
@@ -71,8 +73,8 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// The minimum ground time of an airport is another: the airplanes are due that a leg which begins its rotation may
-    /// come to from there.
+    /// Marks the airplanes of the rotation that starts with `next`. Called when the minimum ground time of that leg's
+    /// departure airport changes.
     pub(super) fn step_may_change(&mut self, next: &RotationLeg) -> Result<()> {
         for (registration, _) in self.airplanes_of(next.rotation)? {
             self.airplane_is_due(registration);
@@ -80,7 +82,7 @@ impl<R: Rows> Fold<R> {
         Ok(())
     }
 
-    /// Writes what follows from the rotations of the airplanes that are due.
+    /// Recomputes the assignments of the marked rotations, and then the violations of the affected airplanes.
     pub(super) fn settle_airplanes(&mut self) -> Result<()> {
         let Due { mut airplanes, rotations, ends } = std::mem::take(&mut self.due);
         for rotation in rotations {
@@ -98,7 +100,7 @@ impl<R: Rows> Fold<R> {
         airplanes.into_iter().try_for_each(|registration| self.settle_airplane(registration))
     }
 
-    /// Where a rotation begins and ends.
+    /// Returns a rotation's first and last leg, or `None` if it has no legs.
     fn ends_of(&self, rotation: RotationId) -> Result<Option<Ends>> {
         if let Some(legs) = self.orders.get(rotation) {
             return Ok(legs
@@ -112,7 +114,7 @@ impl<R: Rows> Fold<R> {
         Ok(ends.map(|(first, last)| Ends { first, last }))
     }
 
-    /// Writes the violations between the rotations of an airplane, in place of those that it had.
+    /// Recomputes the violations between an airplane's rotations, and replaces the stored ones.
     fn settle_airplane(&mut self, registration: Registration) -> Result<()> {
         let flown = flown_by(&self.rows, registration)?;
         let row = self.airplane(registration)?;
@@ -145,7 +147,7 @@ impl<R: Rows> Fold<R> {
     }
 }
 
-/// What counts the rows of a violation's table.
+/// Returns the row count that a violation's key contributes to.
 fn counted(key: &Key) -> Result<Count> {
     match key.first() {
         Some(&table::CONTINUITY) => Ok(Count::ContinuityViolations),

@@ -27,8 +27,8 @@ fn folded<'a>(happened: impl IntoIterator<Item = &'a Happened>) -> MemoryRows {
     fold.rows
 }
 
-/// The same events with those of different aggregates in another order, as `choices` say; the place of each in
-/// the log beside it.
+/// Returns the events with their original indexes, reordered across aggregates according to `choices`. Each aggregate's
+/// events stay in order.
 fn interleaved<'a>(
     happened: &'a [Happened],
     choices: &[prop::sample::Index],
@@ -68,7 +68,7 @@ proptest! {
     }
 
     #[test]
-    fn rows_depend_on_what_was_seen_and_not_on_the_order_of_shards(
+    fn rows_do_not_depend_on_the_interleaving_of_aggregates(
         actions in actions(0..80),
         choices in prop::collection::vec(any::<prop::sample::Index>(), 1..200),
         cut in any::<prop::sample::Index>(),
@@ -77,7 +77,7 @@ proptest! {
         let mut seen = interleaved(&happened, &choices);
         prop_assert_eq!(folded(seen.iter().map(|it| it.1)), folded(&happened));
 
-        // Nor before everything was seen: the same events in the order of the log.
+        // The same holds for a prefix: it gives the same rows as its events in log order.
         seen.truncate(cut.index(seen.len() + 1));
         let rows = folded(seen.iter().map(|it| it.1));
         let report = check(&rows).unwrap();
@@ -87,7 +87,7 @@ proptest! {
     }
 
     #[test]
-    fn a_batch_gives_the_rows_that_its_events_give_one_by_one(
+    fn rows_do_not_depend_on_batch_boundaries(
         actions in actions(0..80),
         batches in prop::collection::vec(1usize..20, 1..10),
     ) {
@@ -116,9 +116,9 @@ proptest! {
     }
 }
 
-/// The actions reach what they are to test.
+/// Checks that the test actions can produce and resolve each kind of violation.
 #[test]
-fn violations_of_every_kind_come_and_go() {
+fn violations_of_every_kind_appear_and_are_resolved() {
     use Action as A;
     let leg = |leg, from, to, departure| A::Schedule {
         leg,
@@ -144,36 +144,36 @@ fn violations_of_every_kind_come_and_go() {
         maintained(&folded(&Model::of(&actions).happened)).unwrap()
     };
     let found = violations(&[]);
-    // Legs 1 and 2 both depart JFK on the same day; leg 1 arrives at MUC, where leg 2 does not depart; 5 minutes
-    // at JFK are less than 10.
+    // Designator: legs 1 and 2 both depart from JFK on the same day. Continuity: leg 1 arrives at MUC, but leg 2
+    // departs from JFK. Ground time: 5 minutes at JFK, where 10 are required.
     let counts = |found: &super::super::Violations| {
         (found.continuity.len(), found.ground_time.len(), found.designator.len())
     };
     assert_eq!(counts(&found), (1, 1, 2));
     assert_eq!(found.ground_time[0].registration, None);
 
-    // Two airplanes: one row each, and none without.
+    // With two airplanes, each has its own violations, and no violation lacks an airplane.
     let airplanes =
         [A::RegisterAirplane(0, 0), A::RegisterAirplane(1, 3), A::Assign(0, 0), A::Assign(1, 0)];
     let found = violations(&airplanes);
     assert_eq!(found.ground_time.len(), 3);
     assert!(found.ground_time.iter().all(|violation| violation.registration.is_some()));
 
-    // Equal is no violation.
+    // A ground time equal to the minimum is not a violation.
     assert_eq!(counts(&violations(&[A::ChangeAirport(1, 1)])), (1, 0, 2));
-    // The middle leg gone: its neighbours meet.
+    // Deleting the middle leg makes its neighbours consecutive.
     assert_eq!(counts(&violations(&[A::Delete(1)])), (0, 0, 0));
 }
 
-/// The same between the rotations of an airplane.
+/// Checks that violations between an airplane's rotations appear and are resolved.
 #[test]
-fn violations_between_rotations_come_and_go() {
+fn violations_between_rotations_appear_and_are_resolved() {
     use Action as A;
     let leg = |leg, from, to, departure| {
         let scheduled = A::Schedule { leg, flight: 0, day: leg, from, to, departure, minutes: 20 };
         [scheduled, A::Move(leg, [Some(leg), Some(leg)])]
     };
-    // FRA-JFK from 0 to 20, MUC-FRA from 25 to 45, FRA-JFK from 50 to 70.
+    // In minutes: FRA-JFK from 0 to 20, MUC-FRA from 25 to 45, FRA-JFK from 50 to 70.
     let planned = [
         vec![A::CreateRotation(0, 1), A::CreateRotation(1, 2), A::CreateRotation(2, 0)],
         [leg(0, 0, 1, 0), leg(1, 2, 0, 5), leg(2, 0, 1, 10)].concat(),
@@ -184,11 +184,11 @@ fn violations_between_rotations_come_and_go() {
         let found = maintained(&folded(&Model::of(&actions).happened)).unwrap();
         (found.continuity.len(), found.ground_time.len(), found.airplane.len())
     };
-    // From JFK nothing leads to MUC; five minutes are enough.
+    // No leg connects JFK to MUC. Both ground times meet the minimum of five minutes.
     assert_eq!(violations(&[]), (1, 0, 0));
     assert_eq!(violations(&[A::ChangeAirplane(0, 2)]), (1, 2, 0));
     assert_eq!(violations(&[A::RegisterAirport(0, 2)]), (1, 1, 0));
-    // Where there is no leg to MUC, the airplane is too late for nothing but that.
+    // The arrival airport's minimum applies even though the next rotation starts elsewhere.
     assert_eq!(violations(&[A::RegisterAirport(1, 2)]), (1, 1, 0));
     let later = |leg| A::Reschedule { leg, to: 2, departure: 3, minutes: 30 };
     assert_eq!(violations(&[later(0)]), (0, 0, 1), "overlapping rotations have no step");
@@ -198,7 +198,7 @@ fn violations_between_rotations_come_and_go() {
 }
 
 #[test]
-fn a_change_within_a_rotation_makes_no_airplane_due() {
+fn only_changes_to_the_first_or_last_leg_recompute_the_airplane() {
     use Action as A;
     let leg = |leg, departure| {
         let (flight, day, from, to, minutes) = (0, leg, 0, 0, 10);

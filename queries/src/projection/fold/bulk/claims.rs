@@ -1,4 +1,5 @@
-//! Who holds a leg before and after its events, and what follows from the difference.
+//! The bulk fold's leg stage: computes each leg's claims before and after its events, and the index changes that
+//! result.
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
@@ -18,15 +19,15 @@ use super::designators::{DesignatorLegKey, Sharer, former_holder_key};
 use super::rotations::LegMove;
 use super::standing::{Standing, Standings, TOUCHED_TOGETHER, by_subject, touch};
 
-/// The key of a leg.
+/// A key of the legs table.
 type LegKey = [u8; 17];
-/// The key of a departure.
+/// A key of the departures index.
 pub(super) type DepartureKey = [u8; 28];
 
-/// The events whose legs' rows a thread has in memory at a time.
+/// The number of events per work item, which bounds the leg rows that a thread holds in memory.
 const EVENTS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 14 };
 
-/// The events of a leg.
+/// The events of one leg in the batch.
 #[derive(Debug)]
 struct OfLeg<'a> {
     id: LegId,
@@ -47,7 +48,7 @@ impl AsRef<[u8]> for OfLeg<'_> {
     }
 }
 
-/// The changes of what follows from the rows of legs; true is for what comes, false for what goes.
+/// The index changes that result from changed leg rows. A true flag marks an insertion, and a false flag a removal.
 #[derive(Debug, Default)]
 pub(super) struct Follows {
     pub(super) departures: Vec<(DepartureKey, bool)>,
@@ -57,7 +58,7 @@ pub(super) struct Follows {
     pub(super) former_holders: Vec<DesignatorLegKey>,
 }
 
-/// Everyone who holds a leg: the newest claim is shown.
+/// All claims on a leg. The newest one is visible.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Claims {
     shown: Option<LegRow>,
@@ -119,26 +120,26 @@ impl Claims {
         self.rivals.iter().any(|rival| rival.owner == owner)
     }
 
-    /// The row that is shown, as it is stored.
+    /// Returns the visible row with its rival count, as it is stored.
     fn row(&self) -> Option<LegRow> {
         let rivals = u32::try_from(self.rivals.len()).expect("few claim one leg");
         self.shown.map(|shown| LegRow { rivals, ..shown })
     }
 }
 
-/// What a piece of the events makes of the rows of their legs.
+/// The row changes that one work item of leg events produces.
 #[derive(Debug, Default)]
 struct Claimed {
     legs: SortedChanges,
     rivals: SortedChanges,
-    // How many legs there are more, and how many of them have names.
+    // The net change in the number of legs, and in the number of legs with name-based ids.
     more: i64,
     more_named: i64,
     follows: Follows,
 }
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
-    /// Folds the rows of legs, and gives what follows from their changes.
+    /// Applies the leg events to the leg rows, and returns the index changes that remain to be applied.
     pub(super) fn fold_claims(
         &mut self,
         entries: &[CommittedEntry],
@@ -234,7 +235,7 @@ impl Claimed {
     }
 }
 
-/// The rows of the legs that are stored, each with the number of the leg.
+/// Reads the stored rows of `legs`, each with its index in `legs`.
 fn stored_legs(rows: &impl ReadRows, legs: &[OfLeg<'_>]) -> Result<Vec<(usize, LegRow)>> {
     let mut stored = Vec::new();
     rows.walk(legs, &mut |number, value| {
@@ -244,7 +245,7 @@ fn stored_legs(rows: &impl ReadRows, legs: &[OfLeg<'_>]) -> Result<Vec<(usize, L
     Ok(stored)
 }
 
-/// Those whose claims are not shown, each with the number of the leg.
+/// Reads the rival claims of the stored legs, each with its leg's index.
 fn stored_rivals(rows: &impl ReadRows, stored: &[(usize, LegRow)]) -> Result<Vec<(usize, LegRow)>> {
     let contested = stored.iter().filter(|(_, row)| row.rivals > 0);
     let (numbers, prefixes): (Vec<usize>, Vec<Key>) =
@@ -258,7 +259,7 @@ fn stored_rivals(rows: &impl ReadRows, stored: &[(usize, LegRow)]) -> Result<Vec
 }
 
 impl Follows {
-    /// None yet, with room for those of all pieces.
+    /// Creates empty lists with enough capacity to append everything in `all`.
     fn with_room<'f>(all: impl Iterator<Item = &'f Self> + Clone) -> Self {
         Self {
             departures: Vec::with_capacity(all.clone().map(|it| it.departures.len()).sum()),
@@ -275,7 +276,7 @@ impl Follows {
         self.former_holders.append(&mut other.former_holders);
     }
 
-    /// A leg is shown otherwise.
+    /// Records the index changes for a leg whose visible row changes from `was` to `is`.
     fn change(&mut self, was: Option<&LegRow>, is: Option<&LegRow>) {
         let departure = |row: &LegRow| departure_key(&row.leg);
         differ(was.map(departure), is.map(departure), &mut self.departures);
@@ -293,7 +294,7 @@ impl Follows {
     }
 }
 
-/// Notes the key that goes and the one that comes, unless they are the same.
+/// Records the removal of `was` and the insertion of `is`, unless they are equal.
 fn differ<K: Copy + PartialEq>(was: Option<K>, is: Option<K>, changes: &mut Vec<(K, bool)>) {
     if was != is {
         changes.extend(was.map(|key| (key, false)));

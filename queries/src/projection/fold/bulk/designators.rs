@@ -1,4 +1,5 @@
-//! Which legs share a designator, and the runs of what needs no more than its key.
+//! The bulk fold's index stage: updates the designator index and its violations, and the indexes whose rows have no
+//! value.
 
 use rotabase_engine::parallel::Work;
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
@@ -15,20 +16,21 @@ use super::super::designators::Sharing;
 use super::claims::Follows;
 use super::rotations::sort_moves;
 
-/// The key of a designator.
+/// A key of the designator index.
 type DesignatorKey = [u8; DESIGNATOR_BYTES + 1];
 
 /// A key that consists of a designator and a leg.
 pub(super) type DesignatorLegKey = [u8; DESIGNATOR_BYTES + 17];
 
-/// The changes that a thread folds at a time.
+/// The number of designator changes per work item.
 const SHARERS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 15 };
 
-/// As many designators are looked up one by one; more are found by walking through the table. Where several legs share
-/// one, each batch writes its row anew, and who walks has to pass all that are not merged yet.
+/// The maximum number of designators for point lookups. More are read with an iterator. Point lookups are better for
+/// few keys, because every batch rewrites the row of a shared designator, and an iterator must skip all versions that
+/// are not compacted yet.
 const LOOKED_UP_MAX: usize = if cfg!(test) { 2 } else { 4096 };
 
-/// A leg comes to have a designator, or has it no more.
+/// A leg that gains or loses a designator.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sharer {
     key: DesignatorKey,
@@ -53,14 +55,14 @@ impl Sharer {
 }
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
-    /// Folds what follows from the rows of legs.
+    /// Applies the index changes that result from the changed leg rows.
     pub(super) fn follow(&mut self, follows: Follows) -> Result<()> {
         let Follows { departures, mut sharers, mut places, former_holders } = follows;
         let crew = threads_for(departures.len().max(places.len()));
         let sorted: Vec<Work<'_, Option<SortedChanges>>> = vec![
             Box::new(|| {
-                // Those who go come before those who come. Legs of a flight stand together already, which a stable sort
-                // makes use of.
+                // Removals sort before insertions. The legs of a flight are already adjacent, which a stable sort
+                // exploits.
                 sharers.sort_by_key(Sharer::order);
                 None
             }),
@@ -109,13 +111,13 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     }
 }
 
-/// What a piece of the changes makes of the rows of designators.
+/// The row changes that one work item of designator changes produces.
 #[derive(Debug, Default)]
 struct Shared<'s> {
     run: SortedChanges,
-    // Of the legs that share one from now on.
+    // The violation rows of legs that now share a designator.
     violations: SortedChanges,
-    // Several shared these, and some of them go: one after the other.
+    // The changes of shared designators that include a removal. These are applied one by one.
     by_several: Vec<&'s [Sharer]>,
 }
 
@@ -156,7 +158,8 @@ impl<'s> Shared<'s> {
         }
     }
 
-    /// The legs that come to a designator share it, and so does the one that had it alone.
+    /// Adds a violation for each leg in `come`, and for `alone`, the designator's previous only leg. Keeps the keys in
+    /// order.
     fn violate(&mut self, mut alone: Option<LegId>, come: &[Sharer]) {
         let run = &mut self.violations;
         let mut put = |leg: LegId| run.put(&violation_key(&come[0].key, leg), &[]);
@@ -168,7 +171,7 @@ impl<'s> Shared<'s> {
     }
 }
 
-/// How designators, which are in order, are shared before, each with its number among them; not those that no leg has.
+/// Reads the stored rows of the sorted `designators`, each with its index. Unused designators are omitted.
 fn sharing_of(
     rows: &impl ReadRows,
     designators: &[DesignatorKey],
@@ -191,7 +194,7 @@ fn sharing_of(
     Ok(stored)
 }
 
-/// The key that [`Key::designator_violation`] makes.
+/// Builds the same key as [`Key::designator_violation`], as an array.
 fn violation_key(designator: &DesignatorKey, leg: LegId) -> DesignatorLegKey {
     let mut key = [table::DESIGNATOR; DESIGNATOR_BYTES + 17];
     key[1..=DESIGNATOR_BYTES].copy_from_slice(&designator[1..]);
@@ -199,7 +202,7 @@ fn violation_key(designator: &DesignatorKey, leg: LegId) -> DesignatorLegKey {
     key
 }
 
-/// The key of a leg below [`Key::former_holders`].
+/// Builds a leg's key under the prefix [`Key::former_holders`].
 pub(super) fn former_holder_key(leg: &Leg) -> DesignatorLegKey {
     let mut key = violation_key(&Sharer::of(leg, false).key, leg.id);
     key[0] = table::FORMER_DESIGNATORS;
@@ -216,7 +219,7 @@ fn run_of_former_holders(mut keys: Vec<DesignatorLegKey>) -> SortedChanges {
     run
 }
 
-/// Rows that are nothing but their keys.
+/// Sorts insertions (true) and deletions (false) of index rows that have no value.
 fn run_of_keys<const N: usize>(mut keys: Vec<([u8; N], bool)>) -> SortedChanges {
     keys.sort_unstable_by_key(|(key, comes)| (in_order(key), *comes));
     let mut run = SortedChanges::with_room(keys.len(), keys.len() * N);

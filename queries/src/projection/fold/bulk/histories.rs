@@ -1,5 +1,5 @@
-//! Where the events of legs stand in the histories of these and of their rotations: made while they are written, since
-//! they are most of the rows that a batch writes.
+//! Generates the history rows of legs and rotations for the bulk fold. They are most of a batch's rows, so they are
+//! produced lazily while it is written.
 
 use std::cmp::Reverse;
 
@@ -11,28 +11,28 @@ use super::super::super::key::table;
 use super::super::super::merge::Source;
 use super::standing::{Standing, Standings};
 
-/// The key of an event in the history of a leg or of a rotation.
+/// The key length of a leg or rotation history row, in bytes.
 const KEY_BYTES: usize = 1 + 16 + 8 + 2 + 8;
 
-/// The rows of the histories of legs, then those of rotations.
+/// A cursor over a batch's leg history rows, followed by its rotation history rows.
 #[derive(Debug)]
 pub(super) struct Histories {
-    // Where the first event of each entry stands.
+    // The log location of the first event of each entry.
     entries: Vec<EventPlace>,
     events: Standings,
     of_rotations: Option<Standings>,
-    // The first event of the subject that comes next.
+    // The index in `events` at which the next leg or rotation starts.
     next: usize,
-    // What is left of this one's, the last first.
+    // The remaining events of the current leg or rotation, in reverse order.
     of_subject: Vec<EventPlace>,
     subject: Uuid,
     key: Option<[u8; KEY_BYTES]>,
-    // How many legs' events in a rotation the row stands for.
+    // The value of a rotation history row: the number of consecutive leg events that it covers.
     legs: Option<[u8; 4]>,
 }
 
 impl Histories {
-    /// Those of events of legs, by leg, and of those among them that are of rotations, by rotation: both are in order.
+    /// Creates a cursor from all leg events sorted by leg, and the leg events of rotations sorted by rotation.
     pub(super) fn new(
         entries: &[CommittedEntry],
         events: Standings,
@@ -52,7 +52,7 @@ impl Histories {
         histories
     }
 
-    /// Goes on to the next subject, and from legs to rotations. Says whether there is one.
+    /// Moves to the next leg or, after the last leg, to the next rotation. Returns false at the end.
     fn begin_subject(&mut self) -> bool {
         if self.next == self.events.len() {
             let Some(of_rotations) = self.of_rotations.take() else { return false };
@@ -67,7 +67,7 @@ impl Histories {
             self.entries[entry].further(ordinal)
         };
         self.of_subject.extend(events.iter().map(place));
-        // A transaction's events may have come late.
+        // Arrival order can differ from key order, because a transaction's events may arrive late.
         self.of_subject.sort_unstable_by_key(|place| Reverse(*place));
         true
     }
@@ -101,7 +101,7 @@ impl Source for Histories {
     }
 }
 
-/// The key that [`EventPlace::key`] makes.
+/// Builds the same key as [`EventPlace::key`], as an array.
 fn key(table: u8, subject: Uuid, place: EventPlace) -> [u8; KEY_BYTES] {
     let mut key = [table; KEY_BYTES];
     key[1..17].copy_from_slice(subject.as_bytes());

@@ -1,34 +1,32 @@
-//! Folding the events of many entries together: the same rows as one event after the other gives, at a fraction of the
-//! cost, because everything is put in order once instead of being looked up for each event.
+//! The bulk fold: applies the events of many entries at once. It produces the same rows as applying them one by one,
+//! but is much faster, because it sorts once instead of looking up rows for each event.
 //!
 //! ```text
-//! entries ──decode──▶ events of anything but legs: folded one by one, first
-//!             └─────▶ places of events of legs, by leg ──▶ claims before and after ([`claims`])
+//! entries ──decode──▶ events that are not about legs: applied first, one by one
+//!             └─────▶ leg events, sorted by leg ──▶ claims before and after
 //!                        │                          ├──▶ departures
-//!                        │                          ├──▶ designators ([`designators`])
-//!                        │                          └──▶ rotations ([`rotations`]) ──▶ [`violations`]
-//!                        └──▶ histories ([`histories`])
+//!                        │                          ├──▶ designators
+//!                        │                          └──▶ rotations ──▶ violations
+//!                        └──▶ histories
 //! ```
 //!
-//! Rows are a function of what each aggregate has seen, not of the order in which aggregates were interleaved; so the
-//! events of other aggregates, and a rotation's own life beside its legs, may go first, and of each leg only what it is
-//! before and after all of its events counts.
+//! The rows do not depend on how the events of different aggregates are interleaved. All other events, including a
+//! rotation's own, may therefore be applied before the leg events. For each leg, only its state before and after all of
+//! its events matters.
 //!
-//! The threads of a crew share what can be cut: the claims by leg, what follows from them by table, designator and
-//! rotation ([`parallel`]). What they give is put together in order, so that the rows are those that one thread gives.
+//! Threads divide the claims by leg, and the derived rows by table, designator and rotation
+//! ([`parallel`](super::super::parallel)). Their results are combined in order, so the rows equal those of a single
+//! thread.
 //!
-//! What it gives are [`SortedChanges`]s and [`Source`]s: it may be the last that is folded into a batch, because these are not read
-//! back.
+//! The output consists of [`SortedChanges`](super::super::sorted_changes::SortedChanges) and lazy
+//! [`Source`](super::super::merge::Source)s, which cannot be read back. No further events may be applied to the batch
+//! afterwards.
 //!
 //! # Memory
 //!
-//! The larger the batch, the less of the tables is read and merged for each event, so an event takes little: it stays
-//! encoded, is sorted by its place ([`standing`]), and is decoded when its leg's turn comes, a few thousand legs at a
-//! time. Rows of histories, which are most of those that are written, are made as they are written.
-//!
-//! [`crew`]: super::super::crew
-//! [`SortedChanges`]: super::super::sorted_changes::SortedChanges
-//! [`Source`]: super::super::merge::Source
+//! Larger batches read and compact less of the tables per event, so each event must take little memory. It stays
+//! encoded, and only a reference to it is sorted ([`standing`]). It is decoded when its leg is processed, a few
+//! thousand legs at a time. History rows are most of the output, and are generated while the batch is written.
 
 mod claims;
 mod designators;
@@ -54,11 +52,11 @@ use super::Fold;
 use histories::Histories;
 use standing::Standings;
 
-/// The pieces in which each thread looks through entries: these are not equally long.
+/// The number of work items per thread when scanning entries. Several are needed because entries differ in size.
 const PIECES_OF_THREAD: usize = 8;
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
-    /// Folds entries, in the order in which they came. Nothing more may be folded into the batch.
+    /// Applies entries, given in arrival order. No further events may be applied to this batch afterwards.
     pub(crate) fn apply_together(
         &mut self,
         entries: Vec<CommittedEntry>,
@@ -75,12 +73,12 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         let follows = self.fold_claims(&entries, &legs)?;
         let changes = 2 * legs.len();
         self.rows.batch.push_made(changes, Box::new(Histories::new(&entries, legs, of_rotations)));
-        // Most of the memory, and not needed any more.
+        // Free the entries early: they take most of the memory.
         drop(entries);
         self.follow(follows)
     }
 
-    /// Folds what is not about legs, one after the other.
+    /// Applies the events that are not about legs, one by one.
     fn fold_others(
         &mut self,
         entries: &[CommittedEntry],
@@ -104,8 +102,8 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         Ok(())
     }
 
-    /// Has a rotation that was there before the batch, and is made again in it, begin with the legs that it had: of these
-    /// only changes are folded, and legs that come back to their places are none.
+    /// Restores the leg count and times of a rotation that is removed and recreated within the batch. Only net changes
+    /// of legs are applied later, so legs that return to the same positions would otherwise not be counted.
     fn keep_order(&mut self, rotation: RotationId) -> Result<()> {
         let key = Key::rotation(rotation);
         let before = self.rows.base.get(&key, |value| RotationRow::decode(&key, value))?;
@@ -116,21 +114,21 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     }
 }
 
-/// What stands in some entries.
+/// The events of a list of entries, classified for the bulk fold.
 #[derive(Debug, Default)]
 struct Gathered<'e> {
-    /// The events of legs, by leg.
+    /// The leg events, keyed by leg.
     legs: Standings,
-    /// Those of them that are of rotations, by rotation.
+    /// The leg events that rotations emitted, keyed by rotation.
     of_rotations: Standings,
-    /// The others: the number of the entry, and of the event in it.
+    /// All other events, each as the entry's index and the event's index in it.
     others: Vec<(usize, usize)>,
-    /// The newest version of each aggregate.
+    /// The latest version of each aggregate.
     versions: FxHashMap<&'e [u8], u64>,
 }
 
 impl<'e> Gathered<'e> {
-    /// Threads share the entries.
+    /// Classifies the events of all entries, in parallel.
     fn of_all(entries: &'e [CommittedEntry]) -> Result<Self> {
         let events = entries.iter().map(|committed| committed.entry.events.len()).sum();
         let crew = threads_for(events);
@@ -149,7 +147,7 @@ impl<'e> Gathered<'e> {
         Ok(all)
     }
 
-    /// Those of which the first has the number `first`.
+    /// Classifies the events of `entries`, which start at index `first` of the whole batch.
     fn of(first: usize, entries: &'e [CommittedEntry]) -> Result<Self> {
         let mut gathered = Self::default();
         for (number, committed) in (first..).zip(entries) {
@@ -177,7 +175,7 @@ impl<'e> Gathered<'e> {
     }
 }
 
-/// An event of a leg.
+/// A decoded leg event with the aggregate that emitted it.
 #[derive(Debug)]
 struct LegEvent {
     owner: LegOwner,
@@ -186,14 +184,14 @@ struct LegEvent {
 }
 
 impl LegEvent {
-    /// Reads the event of an entry.
+    /// Decodes the leg event at index `ordinal` of an entry.
     fn read(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
         let (id, event) = read_event(committed, ordinal)?;
         Ok(Self { owner: owner_of(&id)?, timestamp: committed.entry.timestamp, event })
     }
 }
 
-/// Reads an event of an entry, with what it is of.
+/// Decodes the event at index `ordinal` of an entry, and its aggregate id.
 fn read_event(committed: &CommittedEntry, ordinal: usize) -> Result<(AggregateId, Event)> {
     let stored = committed.entry.events.at(ordinal);
     let decoded = Schedule::decode_id(stored.aggregate)

@@ -1,4 +1,5 @@
-//! The legs of rotations in order.
+//! The bulk fold's rotation stage: merges inserted and removed legs into each rotation's order, and finds the pairs of
+//! consecutive legs that change.
 
 use rotabase_engine::schedule::RotationId;
 
@@ -12,20 +13,22 @@ use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::violations::{Pair, Violations};
 
-/// A leg takes its place in a rotation, or gives it up.
+/// The insertion of a leg into a rotation (`is_taken` is true) or its removal.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LegMove {
     pub(super) leg: RotationLeg,
     pub(super) is_taken: bool,
 }
 
-/// The rotations whose legs a thread reads together.
+/// The number of rotations per work item.
 const ROTATIONS_AT_ONCE: usize = if cfg!(test) { 2 } else { 32 };
 
-/// The changes up to which the orders that they make are remembered: those of a load are not soon changed again.
+/// The maximum number of changes for which the new leg orders are cached. Rotations from a bulk load rarely change
+/// again soon.
 const REMEMBERED_TOGETHER: usize = if cfg!(test) { 4 } else { 1 << 15 };
 
-/// What becomes of the order of a rotation.
+/// The result of merging changes into one rotation. `ends` and `begins` are the removed and added pairs of consecutive
+/// legs.
 #[derive(Debug, Default)]
 struct Reordered {
     ends: Vec<Pair>,
@@ -34,15 +37,15 @@ struct Reordered {
     first: Option<RotationLeg>,
     last: Option<RotationLeg>,
     was_first: Option<RotationLeg>,
-    // The leg before, as it was and as it is.
+    // The most recent leg in the old order and in the new order.
     was_before: Option<RotationLeg>,
     is_before: Option<RotationLeg>,
-    // All legs as they are, if that is to be remembered.
+    // All legs in the new order, if they will be cached.
     all: Option<Vec<RotationLeg>>,
 }
 
 impl Reordered {
-    /// Takes the next place in order: what leg stood there, and what leg stands there.
+    /// Advances by one sort position, given the leg at it in the old order and in the new order.
     fn next(&mut self, was: Option<RotationLeg>, is: Option<RotationLeg>) {
         let same = was == is && self.was_before == self.is_before;
         if !same {
@@ -62,7 +65,7 @@ impl Reordered {
         }
     }
 
-    /// Puts the changes of one rotation, in order, among its legs.
+    /// Merges one rotation's sorted changes with its previous legs, and writes the index changes to `run`.
     fn change(&mut self, changes: &[LegMove], before: Vec<RotationLeg>, run: &mut SortedChanges) {
         let mut before = before.into_iter().peekable();
         for at_place in changes.chunk_by(|a, b| order(&a.leg) == order(&b.leg)) {
@@ -88,7 +91,7 @@ fn ends_of(first: Option<RotationLeg>, last: Option<RotationLeg>) -> Option<Ends
     first.zip(last).map(|(first, last)| Ends { first, last })
 }
 
-/// What a place is ordered by.
+/// Returns a leg's sort key: rotation, departure and id.
 pub(super) fn order(leg: &RotationLeg) -> (u128, i64, u128) {
     (leg.rotation.0.as_u128(), leg.departure.0, leg.id.0.as_u128())
 }
@@ -97,10 +100,10 @@ pub(super) fn sort_moves(places: &mut [LegMove]) {
     places.sort_unstable_by_key(|place| (order(&place.leg), place.is_taken));
 }
 
-/// The changes of a rotation, and its legs before them where they are remembered.
+/// The changes of one rotation, and its previous legs if they are cached.
 type Changing<'p> = (&'p [LegMove], Option<Vec<RotationLeg>>);
 
-/// What becomes of some rotations.
+/// The result of one work item of rotations.
 #[derive(Debug, Default)]
 struct AllReordered {
     run: SortedChanges,
@@ -108,7 +111,7 @@ struct AllReordered {
 }
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
-    /// Folds the changes of rotations, which are in order.
+    /// Applies the sorted insertions and removals of legs to their rotations.
     pub(super) fn fold_moves(&mut self, places: &[LegMove]) -> Result<()> {
         let remembers = self.remembers_orders && places.len() <= REMEMBERED_TOGETHER;
         let by_rotation = places.chunk_by(|a, b| a.leg.rotation == b.leg.rotation);
@@ -116,7 +119,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         for changes in by_rotation {
             let rotation = changes[0].leg.rotation;
             let mut remembered = self.orders.forget(rotation);
-            // A new one has no legs that would have to be looked for.
+            // An empty rotation needs no read from the store.
             if remembers && remembered.is_none() {
                 let is_empty = self.rotation(rotation)?.is_some_and(|row| row.legs == 0);
                 remembered = is_empty.then(Vec::new);
@@ -136,7 +139,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
             for (rotation, mut reordered) in each {
                 let Reordered { ends, begins, .. } = &reordered;
                 self.replace_pairs(ends, begins, &mut violations)?;
-                // The last that was passed is the last that there was.
+                // After the merge, `was_before` is the last leg of the old order.
                 let was = ends_of(reordered.was_first, reordered.was_before);
                 self.ends_replaced(rotation, was, ends_of(reordered.first, reordered.last))?;
                 self.take_order(rotation, &reordered)?;
@@ -149,7 +152,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         Ok(())
     }
 
-    /// Folds what the row of a rotation says of its order.
+    /// Updates the leg count, first departure and last arrival in a rotation's row.
     fn take_order(&mut self, rotation: RotationId, reordered: &Reordered) -> Result<()> {
         let Some(mut row) = self.rotation(rotation)? else { return Ok(()) };
         row.legs = reordered.legs;
@@ -178,7 +181,7 @@ impl AllReordered {
     }
 }
 
-/// Reads the legs of the rotations that are not remembered, in order.
+/// Reads the ordered legs of each rotation that has no cached order.
 fn read_orders(
     rows: &impl ReadRows,
     rotations: &[&[LegMove]],
