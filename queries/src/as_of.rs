@@ -1,11 +1,9 @@
-//! Reading a relation as it was at a past instant: `FOR SYSTEM_TIME AS OF`.
+//! Time travel in plans: reading a relation with `FOR SYSTEM_TIME AS OF`.
 //!
-//! The binder wraps a relation that is followed by the clause into one that reads through another snapshot:
-//! [`AsOf`]. Everything above it, the optimiser and the executor, sees a relation like any other. Whoever runs the
-//! statement asks for its [`instants`], finds a snapshot for each ([`crate::projection::Projections::as_of`]), and
-//! hands them to the statement as [`PastSnapshots`].
-//!
-//! The module knows nothing of how a snapshot of the past comes about.
+//! The binder wraps a relation that has this clause in [`AsOf`], which reads from a past snapshot. The optimiser and
+//! the executor treat the wrapper like any other relation. Before it runs the plan, the session collects the requested
+//! points in time with [`instants`], obtains a snapshot for each from [`crate::projection::Projections::as_of`], and
+//! passes them to the executor as [`PastSnapshots`].
 
 use std::sync::Arc;
 
@@ -21,11 +19,11 @@ use crate::types::Datum;
 
 pub use crate::instant::{Instant, PastSnapshots};
 
-/// The different instants that one statement may name.
+/// The maximum number of distinct points in time that one statement may read.
 pub const INSTANTS_MAX: usize = 16;
 
 impl Instant {
-    /// The last timestamp that belongs to it, in a running statement.
+    /// Evaluates the clause's expression and returns the last log timestamp within that microsecond.
     pub fn timestamp(&self, context: &ExecContext) -> Result<Timestamp> {
         match evaluate(&self.expression, &[], context)? {
             Datum::TimestampTz(microseconds) => Ok(last_timestamp(microseconds)),
@@ -39,11 +37,12 @@ impl Instant {
     }
 }
 
-/// The last timestamp of a microsecond since 2000-01-01 UTC; `infinity` is after everything, `-infinity` before.
+/// Returns the last log timestamp within a microsecond, counted from 2000-01-01 UTC. `infinity` maps to the maximum
+/// timestamp and `-infinity` to the minimum.
 pub fn last_timestamp(microseconds: i64) -> Timestamp {
     const MOST: i64 = i64::MAX >> LOGICAL_BITS;
     match microseconds {
-        // Nothing happens before 2000: timestamps begin there.
+        // Log timestamps start at 2000-01-01, so no event is earlier.
         ..0 => Timestamp(0),
         0..=MOST => {
             Timestamp(Timestamp::from_microseconds(microseconds).0 | ((1 << LOGICAL_BITS) - 1))
@@ -52,7 +51,7 @@ pub fn last_timestamp(microseconds: i64) -> Timestamp {
     }
 }
 
-/// The instants of a plan's clauses, each once.
+/// Returns the distinct `FOR SYSTEM_TIME AS OF` clauses of a plan.
 pub fn instants(plan: &Plan) -> Vec<Arc<Instant>> {
     let mut instants: Vec<Arc<Instant>> = Vec::new();
     relations_read(plan, &mut |relation| {
@@ -65,7 +64,7 @@ pub fn instants(plan: &Plan) -> Vec<Arc<Instant>> {
     instants
 }
 
-/// A relation as of an instant.
+/// A wrapper that reads a relation from a past snapshot.
 #[derive(Debug)]
 pub(crate) struct AsOf {
     relation: Arc<dyn Relation>,
@@ -73,7 +72,7 @@ pub(crate) struct AsOf {
 }
 
 impl AsOf {
-    /// `relation FOR SYSTEM_TIME AS OF instant`.
+    /// Returns the relation for `relation FOR SYSTEM_TIME AS OF instant`.
     pub(crate) fn relation(
         relation: &Arc<dyn Relation>,
         instant: &Arc<Instant>,
@@ -81,9 +80,9 @@ impl AsOf {
         Arc::new(Self { relation: Arc::clone(relation), instant: Arc::clone(instant) })
     }
 
-    fn then(&self, context: &ExecContext) -> Result<ExecContext> {
+    fn past_context(&self, context: &ExecContext) -> Result<ExecContext> {
         let snapshot = context.past.find(&self.instant)?.clone();
-        // What has been does not change: no transaction has to note that it has read it.
+        // The past cannot change, so the transaction need not track these reads.
         Ok(ExecContext { snapshot, reads: None, ..context.clone() })
     }
 }
@@ -99,7 +98,7 @@ impl Relation for AsOf {
         access: &Access,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
-        self.relation.scan(&self.then(context)?, access, columns)
+        self.relation.scan(&self.past_context(context)?, access, columns)
     }
 
     fn scan_within(
@@ -109,7 +108,7 @@ impl Relation for AsOf {
         columns: &[usize],
         reserve: &dyn Fn() -> Reservation,
     ) -> Result<Box<dyn RowScan>> {
-        self.relation.scan_within(&self.then(context)?, access, columns, reserve)
+        self.relation.scan_within(&self.past_context(context)?, access, columns, reserve)
     }
 
     fn is_expensive(&self) -> bool {
@@ -121,11 +120,11 @@ impl Relation for AsOf {
         context: &ExecContext,
         columns: &[usize],
     ) -> Result<Option<Arc<dyn ColumnSource>>> {
-        self.relation.columns(&self.then(context)?, columns)
+        self.relation.columns(&self.past_context(context)?, columns)
     }
 
     fn finds_more(&self, context: &ExecContext, access: &Access, entries: u64) -> Result<bool> {
-        self.relation.finds_more(&self.then(context)?, access, entries)
+        self.relation.finds_more(&self.past_context(context)?, access, entries)
     }
 
     fn keeps_columns(&self, columns: &[usize]) -> bool {
@@ -133,7 +132,7 @@ impl Relation for AsOf {
     }
 
     fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
-        self.relation.count(&self.then(context)?)
+        self.relation.count(&self.past_context(context)?)
     }
 
     fn estimate(&self) -> u64 {
@@ -154,14 +153,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_instant_includes_its_whole_microsecond() {
+    fn last_timestamp_covers_the_whole_microsecond() {
         let last = last_timestamp(7);
         assert_eq!(last.microseconds(), 7);
         assert_eq!(Timestamp(last.0 + 1), Timestamp::from_microseconds(8));
     }
 
     #[test]
-    fn instants_out_of_range_are_before_or_after_everything() {
+    fn out_of_range_times_are_clamped() {
         for early in [i64::MIN, i64::MIN + 1, -1] {
             assert_eq!(last_timestamp(early), Timestamp(0));
         }

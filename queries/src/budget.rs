@@ -22,7 +22,7 @@ pub const VIEW_BYTES_MAX: usize = 16 << 20;
 /// The most nodes that the optimiser may add to one plan by copying expressions.
 const COPIED_NODES_MAX: usize = 1_000_000;
 
-/// The most bytes of text, and the most nodes, that a [brief](PlanningBudget::brief) budget allows.
+/// The maximum bytes of text, and the maximum nodes, that a [brief](PlanningBudget::brief) budget allows.
 const BRIEF_WORK_MAX: usize = 16 << 10;
 
 /// Counts the work of preparing one statement.
@@ -38,13 +38,13 @@ pub struct PlanningBudget {
 }
 
 impl PlanningBudget {
-    /// The full budget, for work that `cancel` stops with 57014.
+    /// Creates a full budget. Work fails with SQLSTATE 57014 once `cancel` is set.
     pub fn cancellable(cancel: Cancel) -> Self {
         Self { cancel: Some(cancel), ..Self::default() }
     }
 
-    /// A budget of a few milliseconds, for threads that must not block. If [`Self::is_outgrown`] afterwards, the result
-    /// is meaningless and the caller repeats the work with the full budget.
+    /// Creates a budget of a few milliseconds, for threads that must not block. If [`Self::is_outgrown`] is true
+    /// afterwards, the caller must discard the result and repeat the work with a full budget.
     pub fn brief() -> Self {
         Self { is_brief: true, ..Self::default() }
     }
@@ -86,7 +86,7 @@ impl PlanningBudget {
         }
     }
 
-    /// The smaller of `work` and the most work after which a brief budget is certainly outgrown.
+    /// Caps `work` just above the limit of a brief budget. A full budget returns `work` unchanged.
     pub(crate) fn cap_work(&self, work: usize) -> usize {
         if self.is_brief { work.min(BRIEF_WORK_MAX + 1) } else { work }
     }

@@ -1,8 +1,8 @@
-//! Rows by columns: what large tables hand to operators that work on many values of one column at a time.
+//! Columnar batches, which large tables supply to vectorised operators.
 //!
-//! A relation that keeps columns gives a [`ColumnSource`]; whoever reads it takes its pieces, on as many threads as it
-//! likes, and gets batches. Values have fixed widths, so comparing, hashing and copying them needs no call and no
-//! allocation. Nothing here knows where rows are stored, nor what is done with them.
+//! A relation that caches columns provides a [`ColumnSource`]. Operators split it into key ranges and read each range
+//! as batches, on any number of threads. Values have fixed widths, so comparing, hashing and copying them needs no
+//! function call or allocation. This module is independent of both storage and the operators.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use uuid::Uuid;
 use crate::error::Result;
 use crate::types::Datum;
 
-/// The bytes of the longest text that a column of codes can hold.
+/// The maximum length in bytes of a text in a [`ColumnKind::Code`] column.
 pub const CODE_BYTES_MAX: usize = 4;
 
-/// What the values of a column are.
+/// The type and encoding of a column's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnKind {
     /// `int4`.
@@ -31,97 +31,97 @@ pub enum ColumnKind {
     Uuid,
     /// `text` of at most [`CODE_BYTES_MAX`] bytes, none of them zero.
     Code,
-    /// Values of a type whose equal values are the same, which are told apart by their places among those that there
-    /// are: no two places have the same value, and all batches of a source share the values.
+    /// Dictionary-encoded values of a type whose equal values are identical. The dictionary has no duplicates and all
+    /// batches of a source share it, so comparing dictionary indexes tests equality.
     Dictionary,
     /// Values of any type.
     Any,
 }
 
-/// The values of a column, row by row. What stands at the place of a null has no meaning.
+/// The values of a column, one per row. The value stored for a null row is arbitrary.
 #[derive(Clone, Debug)]
 pub enum Values {
     /// `int4`, `date`.
     Int4(Vec<i32>),
     /// `int8`, `timestamptz`.
     Int8(Vec<i64>),
-    /// `uuid`, as numbers that are ordered as they are.
+    /// `uuid`, as integers with the same sort order.
     Uuid(Vec<u128>),
-    /// Codes: their bytes from the most significant on, then zeros, so that numbers are ordered as texts are.
+    /// Short texts, packed big-endian and padded with zeros, so that the integers sort like the texts.
     Code(Vec<u32>),
-    /// All others: where each row's value stands.
+    /// All other types: for each row, an index into a shared list of values.
     Placed(Vec<u32>, Arc<Vec<Datum>>),
 }
 
-/// A column of some rows.
+/// One column of a batch of rows.
 #[derive(Clone, Debug)]
 pub struct Column {
-    /// What its values are.
+    /// The type and encoding of the values.
     pub kind: ColumnKind,
     /// The values.
     pub values: Values,
-    /// Which of them are null; none if none is.
+    /// A null flag for each row, or `None` if no value is null.
     pub nulls: Option<Vec<bool>>,
 }
 
-/// Rows by columns.
+/// A batch of rows in columnar form.
 #[derive(Clone, Debug)]
 pub struct ColumnBatch {
-    /// The keys of the rows, ascending: a piece that holds one of them alone is that row.
+    /// The row keys in ascending order. Reading a [`Piece`] that covers only one of these keys returns that row.
     pub keys: Arc<Column>,
-    /// The columns that were asked for, in that order, all of the same length.
+    /// The requested columns in the requested order, all of the same length.
     pub columns: Vec<Arc<Column>>,
     /// The number of rows.
     pub rows: usize,
 }
 
-/// A part of a source that is read by itself: the keys from one to another, which does not belong to it. None is the end.
+/// A half-open key range of a [`ColumnSource`] that can be read independently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Piece {
-    /// The first key.
+    /// The inclusive start key.
     pub from: u128,
-    /// The first key that does not belong.
+    /// The exclusive end key, or `None` to read to the end.
     pub to: Option<u128>,
 }
 
-/// Rows by columns, to be read piece by piece, as of one snapshot.
+/// The rows of a relation in one snapshot, readable in columnar form by key range.
 pub trait ColumnSource: Send + Sync {
-    /// All of it, in the order of the keys. Pieces have about as many rows as a batch.
+    /// Splits the source into key ranges of about one batch each, in key order.
     fn pieces(&self) -> VecDeque<Piece>;
 
-    /// Reads the rows at the beginning of a piece, and says what is left of it.
+    /// Reads one batch from the start of `piece`. Also returns the unread remainder, if any.
     fn read(&self, piece: Piece) -> Result<(ColumnBatch, Option<Piece>)>;
 
-    /// About how many rows there are.
+    /// Returns the approximate number of rows.
     fn rows(&self) -> u64;
 }
 
-/// What [`Column::select_or_null`] takes for no row.
+/// The row number for which [`Column::select_or_null`] produces a null.
 pub const NO_ROW: u32 = u32::MAX;
 
-/// The number of a row as an index; `u32` fits into `usize` on every machine this runs on.
+/// Converts a row number to an index. `u32` fits into `usize` on all supported platforms.
 #[inline]
 pub(crate) fn index(row: u32) -> usize {
     usize::try_from(row).expect("32 bits fit")
 }
 
-/// A text as a code; none if it is too long or holds a zero byte.
+/// Packs a short text into an integer. Returns `None` if the text is too long or contains a zero byte.
 pub fn code(text: &str) -> Option<u32> {
     let mut bytes = [0; CODE_BYTES_MAX];
     bytes.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
     (!text.contains('\0')).then(|| u32::from_be_bytes(bytes))
 }
 
-/// The text of a code.
+/// Unpacks a text that [`code`] packed.
 pub fn code_text(code: u32) -> Datum {
     let bytes = code.to_be_bytes();
     let length = bytes.iter().position(|byte| *byte == 0).unwrap_or(CODE_BYTES_MAX);
-    // Codes are made of texts only, so this never gives another one.
+    // Codes are only built from valid UTF-8, so the default is never used.
     Datum::Text(SmolStr::new_inline(std::str::from_utf8(&bytes[..length]).unwrap_or_default()))
 }
 
 impl Column {
-    /// An empty column with room for some rows.
+    /// Creates an empty column with capacity for `rows` rows.
     pub fn with_capacity(kind: ColumnKind, rows: usize) -> Self {
         let values = match kind {
             ColumnKind::Int4 | ColumnKind::Date => Values::Int4(Vec::with_capacity(rows)),
@@ -146,12 +146,12 @@ impl Column {
         }
     }
 
-    /// Whether it has no rows.
+    /// Whether the column has no rows.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Roughly the bytes of memory that it takes, without values that others share.
+    /// Returns the approximate memory use in bytes, excluding a shared dictionary.
     pub fn bytes(&self) -> usize {
         let width = match &self.values {
             Values::Placed(..) if self.kind == ColumnKind::Any => 4 + size_of::<Datum>(),
@@ -162,7 +162,7 @@ impl Column {
         self.len() * (width + usize::from(self.nulls.is_some()))
     }
 
-    /// Appends a value; false, and nothing done, if it is of another kind.
+    /// Appends a value. Returns false and leaves the column unchanged if the value does not fit the column's kind.
     pub fn push(&mut self, value: &Datum) -> bool {
         let null = value.is_null();
         match (&mut self.values, self.kind, value) {
@@ -223,7 +223,7 @@ impl Column {
         }
     }
 
-    /// Some of its rows.
+    /// Returns a column with the given rows, in the given order.
     #[must_use]
     pub fn select(&self, rows: &[u32]) -> Self {
         fn of<T: Copy>(values: &[T], rows: &[u32]) -> Vec<T> {
@@ -239,7 +239,7 @@ impl Column {
         Self { kind: self.kind, values, nulls: self.nulls.as_ref().map(|nulls| of(nulls, rows)) }
     }
 
-    /// Some of its rows, and nulls where there is [none](NO_ROW).
+    /// Like [`Self::select`], but produces a null for each [`NO_ROW`].
     #[must_use]
     pub fn select_or_null(&self, rows: &[u32]) -> Self {
         fn of<T: Copy>(values: &[T], none: T, rows: &[u32]) -> Vec<T> {
@@ -272,7 +272,7 @@ impl Column {
         self.nulls.as_ref().is_some_and(|nulls| nulls[row])
     }
 
-    /// The value of a row.
+    /// Returns the value of a row.
     #[inline]
     pub fn datum(&self, row: usize) -> Datum {
         if self.is_null(row) {
@@ -289,7 +289,7 @@ impl Column {
         }
     }
 
-    /// The rows of two columns of one kind, in any order.
+    /// Builds a column by picking each of `rows` from `left` or `right`, which must have the same kind.
     pub fn gather(left: &Self, right: &Self, rows: &[GatheredRow]) -> Self {
         fn of<T: Copy>(left: &[T], right: &[T], rows: &[GatheredRow]) -> Vec<T> {
             let value = |place: &GatheredRow| match *place {
@@ -303,7 +303,7 @@ impl Column {
             (Values::Int8(l), Values::Int8(r)) => Values::Int8(of(l, r, rows)),
             (Values::Uuid(l), Values::Uuid(r)) => Values::Uuid(of(l, r, rows)),
             (Values::Code(l), Values::Code(r)) => Values::Code(of(l, r, rows)),
-            // Tables keep none of these.
+            // Tables never cache `Placed` columns.
             _ => unreachable!("columns of one kind have values of one kind"),
         };
         let nulls = (left.nulls.is_some() || right.nulls.is_some()).then(|| {
@@ -316,7 +316,7 @@ impl Column {
         Self { kind: left.kind, values, nulls }
     }
 
-    /// A part of it.
+    /// Returns a copy of a range of rows.
     #[must_use]
     pub fn slice(&self, rows: std::ops::Range<usize>) -> Self {
         let values = match &self.values {
@@ -344,13 +344,13 @@ fn append_placed(
         own.extend_from_slice(other);
         return;
     }
-    // Beyond what 32 bits number there is no memory for them.
+    // Memory runs out long before the count overflows 32 bits.
     let before = u32::try_from(values.len()).expect("fewer than 2^32 values are held");
     Arc::make_mut(values).extend_from_slice(others);
     own.extend(other.iter().map(|place| place + before));
 }
 
-/// Where [`Column::gather`] takes a row from.
+/// The source column and row number of one output row of [`Column::gather`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GatheredRow {
     /// A row of the left column.
@@ -368,14 +368,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn codes_are_ordered_as_texts_are(left in "[ -~]{0,4}", right in "[ -~]{0,4}") {
+        fn codes_sort_like_their_texts(left in "[ -~]{0,4}", right in "[ -~]{0,4}") {
             let (l, r) = (code(&left).unwrap(), code(&right).unwrap());
             prop_assert_eq!(l.cmp(&r), left.as_bytes().cmp(right.as_bytes()));
             prop_assert!(compare(&code_text(l), &Datum::text(&left)).is_eq());
         }
 
         #[test]
-        fn what_is_pushed_is_read(values in prop::collection::vec(prop::option::of(any::<i32>()), 0..50)) {
+        fn pushed_values_round_trip(values in prop::collection::vec(prop::option::of(any::<i32>()), 0..50)) {
             let mut column = Column::with_capacity(ColumnKind::Date, 0);
             for value in &values {
                 prop_assert!(column.push(&value.map_or(Datum::Null, Datum::Date)));
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_refused() {
+    fn push_rejects_values_that_do_not_fit() {
         let mut column = Column::with_capacity(ColumnKind::Code, 0);
         assert!(!column.push(&Datum::text("LONGER")));
         assert!(!column.push(&Datum::text("a\0")));

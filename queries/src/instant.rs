@@ -1,4 +1,4 @@
-//! The past instants that a statement names, and the snapshots that it reads them through.
+//! The points in time of a statement's `FOR SYSTEM_TIME AS OF` clauses, and the snapshots that serve them.
 
 use std::sync::Arc;
 
@@ -6,26 +6,26 @@ use crate::error::{Result, SqlError};
 use crate::plan::Expr;
 use crate::projection::Snapshot;
 
-/// The instant of one `FOR SYSTEM_TIME AS OF` clause: an expression that is the same for the whole statement.
+/// The point in time of one `FOR SYSTEM_TIME AS OF` clause. Its value is constant during a statement.
 #[derive(Debug)]
 pub struct Instant {
-    /// A `timestamptz` over parameters and the statement's context; no rows.
+    /// A `timestamptz` expression. It may use parameters and session state, but no columns.
     pub expression: Expr,
-    /// Where it stands in the statement, in characters from 1, for errors.
+    /// The 1-based character position in the statement text, for errors.
     pub position: Option<usize>,
 }
 
-/// The snapshots that a statement's clauses are read through.
+/// The snapshot for each `FOR SYSTEM_TIME AS OF` clause of a statement.
 #[derive(Clone, Debug, Default)]
 pub struct PastSnapshots(Arc<[(Arc<Instant>, Snapshot)]>);
 
 impl PastSnapshots {
-    /// One for each instant of the statement.
+    /// Creates the set from one snapshot per clause.
     pub fn new(snapshots: Vec<(Arc<Instant>, Snapshot)>) -> Self {
         Self(snapshots.into())
     }
 
-    /// That of an instant.
+    /// Returns the snapshot for a clause.
     pub(crate) fn find(&self, instant: &Arc<Instant>) -> Result<&Snapshot> {
         let found = self.0.iter().find(|(of, _)| Arc::ptr_eq(of, instant));
         found.map(|(_, snapshot)| snapshot).ok_or_else(|| {

@@ -1,20 +1,20 @@
-//! What can be read: projections folded from the feed of events, and SQL over them.
+//! The read side of Rotabase: tables projected from the event log, and the SQL engine that queries them.
 //!
-//! # The life of a query
+//! # Stages of a query
 //!
-//! 1. [`sql`] parses the text (our pre-parser, then `sqlparser` with our dialect) and binds it with PostgreSQL's
-//!    names, types, coercions and errors into a typed [`plan`].
-//! 2. [`optimize`] orders joins and picks access paths: a key, an index range, a maintained count, or a scan.
-//! 3. [`exec`] runs the plan, a batch of rows at a time, against one consistent snapshot of the relations.
-//! 4. Relations are [`projection`]s of the feed and the virtual tables of [`catalog`]; to SQL they are alike.
-//! 5. [`types`], a crate of its own, knows PostgreSQL's values: their forms, functions, operators and casts.
+//! 1. [`sql`] parses the text and binds it into a typed [`plan`], with PostgreSQL's names, types, coercions and errors.
+//! 2. [`optimize`] orders joins and chooses access paths: a key lookup, an index range, a maintained count or a scan.
+//! 3. [`exec`] runs the plan in batches of rows against one consistent snapshot.
 //!
-//! Statements that write are bound here too, into plain commands ([`tables::command`]); sending them to their
-//! aggregates is not this crate's business.
+//! A relation is either a [`projection`] or a virtual table of the [`catalog`]. Both implement the same trait.
+//! [`types`], a separate crate, provides PostgreSQL's data types, functions, operators and casts.
 //!
-//! # What this crate must never know
+//! This crate also binds statements that write and converts their rows into commands ([`tables::command`]). The
+//! database crate submits those commands.
 //!
-//! No sockets, no Raft, no clock and no random source. It knows the feed as a trait of the engine.
+//! # Boundaries
+//!
+//! This crate does not depend on sockets or Raft. It receives committed log entries through the engine's feed trait.
 
 pub mod as_of;
 pub mod budget;

@@ -1,7 +1,7 @@
-//! The threads that read large tables, shared by all statements.
+//! The thread pool for parallel scans of large tables, shared by all statements.
 //!
-//! Reading a row costs more than most operators spend on it, and a statement runs on one thread. So what is large is read
-//! in parts by these threads, and the statement takes what they give.
+//! A statement runs on one thread, and reading a row costs more than most operators spend on it. The pool therefore
+//! reads parts of a large table in parallel and passes the results to the statement's thread.
 
 use std::sync::LazyLock;
 
@@ -9,19 +9,19 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use crate::exec::EXEC_STACK_BYTES;
 
-/// Tables of fewer rows are read by the statement itself: it takes no longer than waking others.
+/// The minimum row count for a parallel scan. Scanning a smaller table takes no longer than waking the pool.
 pub(crate) const PARALLEL_ROWS_MIN: u64 = 1 << 16;
 
-/// As many as there are cores, from the first large table on that is read. A part whose thread panics is an error of its
-/// statement; the hook for panics has told of it.
+/// The pool, with one thread per core, started by the first parallel scan. A panic in a task fails its statement. The
+/// panic hook has already reported it, so the pool's handler does nothing.
 static READERS: LazyLock<Option<ThreadPool>> = LazyLock::new(|| {
     let threads = ThreadPoolBuilder::new().thread_name(|number| format!("readers-{number}"));
-    // They evaluate expressions, as deeply nested as those of statements may be.
+    // These threads evaluate expressions, so they need as much stack as a statement's thread.
     let threads = threads.stack_size(EXEC_STACK_BYTES);
     threads.panic_handler(|_| ()).build().ok()
 });
 
-/// The threads; none if the system has no more of them.
+/// Returns the pool, or `None` if its threads could not be started.
 pub(crate) fn readers() -> Option<&'static ThreadPool> {
     READERS.as_ref()
 }

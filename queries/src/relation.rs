@@ -1,4 +1,5 @@
-//! What SQL can select from: projections and virtual tables, behind one trait.
+//! The [`Relation`] trait, through which SQL reads projections and virtual tables, and the types that describe a
+//! relation's schema.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -12,64 +13,65 @@ use crate::types::{Datum, PgType};
 /// A column of a relation.
 #[derive(Clone, Debug)]
 pub struct Column {
-    /// Its name.
+    /// The column name.
     pub name: &'static str,
-    /// Its type.
+    /// The column type.
     pub ty: PgType,
-    /// Whether it can never be null.
+    /// Whether the column is `NOT NULL`.
     pub not_null: bool,
-    /// The text of its default, if it has one, as `\d` shows it.
+    /// The default expression, if any, as `\d` shows it.
     pub default: Option<&'static str>,
-    /// What it is, for `\d+`; nothing if it is empty.
+    /// The description that `\d+` shows. May be empty.
     pub comment: &'static str,
-    /// Whether its value is computed and no statement gives it one: clients see a generated column.
+    /// Whether the database computes the value, so that statements cannot assign it. Clients see a generated column.
     pub maintained: bool,
 }
 
 impl Column {
-    /// A column that is never null.
+    /// Creates a `NOT NULL` column.
     pub fn required(name: &'static str, ty: PgType) -> Self {
         Self { name, ty, not_null: true, default: None, comment: "", maintained: false }
     }
 
-    /// A column that may be null.
+    /// Creates a nullable column.
     pub fn nullable(name: &'static str, ty: PgType) -> Self {
         Self { not_null: false, ..Self::required(name, ty) }
     }
 }
 
-/// An index of a relation: rows can be read in its order, from a prefix or a range of its columns. A row with
-/// a null in one of its columns is not in it, so a full read through it may lack rows unless all are not null.
+/// An index of a relation, which finds rows by a prefix or range of its columns. Rows with a null in an indexed column
+/// are omitted, so a full index scan is complete only if all indexed columns are `NOT NULL`.
 #[derive(Clone, Debug)]
 pub struct Index {
-    /// Its name, as `\d` shows it.
+    /// The index name, as `\d` shows it.
     pub name: &'static str,
-    /// Its OID.
+    /// The index's OID.
     pub oid: u32,
-    /// The columns it is ordered by, as places in [`RelationSchema::columns`].
+    /// The key columns, as positions in [`RelationSchema::columns`].
     pub columns: Vec<usize>,
-    /// Whether no two rows share all its columns.
+    /// Whether the key is unique.
     pub unique: bool,
-    /// Whether it is the primary key. The primary key is the first index.
+    /// Whether this is the primary key, which is always the first index.
     pub primary: bool,
-    /// Whether rows can be read in its order; else only those that have values for all its columns are found by it.
+    /// Whether the index supports ordered scans. If not, a lookup needs a value for every key column.
     pub ordered: bool,
-    /// How many of its first columns most rows may have in common, as the legs of an airline have its carrier.
+    /// The number of leading key columns that are not selective. For example, most legs of an airline have the same
+    /// carrier.
     pub shared: usize,
 }
 
 impl Index {
-    /// The primary key.
+    /// Creates a primary key.
     pub fn primary(oid: u32, name: &'static str, columns: &[usize]) -> Self {
         Self { unique: true, primary: true, ..Self::plain(oid, name, columns) }
     }
 
-    /// A primary key that finds rows, and gives them no order.
+    /// Creates a primary key that supports lookups but not ordered scans.
     pub fn unordered(oid: u32, name: &'static str, columns: &[usize]) -> Self {
         Self { ordered: false, ..Self::primary(oid, name, columns) }
     }
 
-    /// An index whose rows may share all of its columns.
+    /// Creates a non-unique index.
     pub fn plain(oid: u32, name: &'static str, columns: &[usize]) -> Self {
         Self {
             name,
@@ -82,77 +84,77 @@ impl Index {
         }
     }
 
-    /// Says that most rows may have the first column in common.
+    /// Marks the first key column as not selective: most rows may have the same value.
     #[must_use]
     pub fn sharing_first(self) -> Self {
         Self { shared: 1, ..self }
     }
 }
 
-/// A foreign key, as `\d` shows it; the commands enforce it, not the relation.
+/// A foreign key, as `\d` shows it. It is only descriptive: the write path enforces the constraint.
 #[derive(Clone, Debug)]
 pub struct ForeignKey {
-    /// Its name.
+    /// The constraint name.
     pub name: &'static str,
-    /// Its OID.
+    /// The constraint's OID.
     pub oid: u32,
-    /// The referring columns.
+    /// The positions of the referencing columns.
     pub columns: Vec<usize>,
-    /// The name of the table referred to.
+    /// The name of the referenced table.
     pub table: &'static str,
-    /// The columns referred to, as places in that table.
+    /// The positions of the referenced columns in that table.
     pub referenced: Vec<usize>,
-    /// Whether a row goes with the one that it refers to; otherwise it refers to none then.
+    /// True for `ON DELETE CASCADE`, false for `ON DELETE SET NULL`.
     pub cascades: bool,
 }
 
 impl ForeignKey {
-    /// A column that holds the id of a rotation.
+    /// Creates a foreign key from `column` to `rotations.id`.
     pub fn to_rotation(oid: u32, name: &'static str, column: usize) -> Self {
         let (columns, referenced) = (vec![column], vec![0]);
         Self { name, oid, columns, table: "rotations", referenced, cascades: false }
     }
 
-    /// What becomes of a row whose other one is deleted, in SQL's words.
+    /// Returns the `ON DELETE` action as SQL text.
     pub fn on_delete(&self) -> &'static str {
         if self.cascades { "CASCADE" } else { "SET NULL" }
     }
 }
 
-/// What kind of relation it is, for `pg_class.relkind` and for writing.
+/// The kind of a relation, which determines `pg_class.relkind` and whether the relation is writable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelationKind {
-    /// A table that takes commands.
+    /// A writable table.
     Table,
-    /// A table or view that can only be read.
+    /// A read-only table or view.
     View,
 }
 
-/// The name and shape of a relation.
+/// The name, columns, indexes and constraints of a relation.
 #[derive(Clone, Debug)]
 pub struct RelationSchema {
-    /// Its OID; fixed for built-in relations.
+    /// The OID, which is fixed for built-in relations.
     pub oid: u32,
-    /// Its schema: `public`, `rotabase`, `pg_catalog`, `information_schema`.
+    /// The schema name: `public`, `rotabase`, `pg_catalog` or `information_schema`.
     pub schema: &'static str,
-    /// Its name.
+    /// The relation name.
     pub name: &'static str,
-    /// Its kind.
+    /// Whether the relation is a writable table or a view.
     pub kind: RelationKind,
-    /// Its columns.
+    /// The columns.
     pub columns: Vec<Column>,
-    /// Its indexes, the primary key first.
+    /// The indexes, with the primary key first.
     pub indexes: Vec<Index>,
-    /// Its foreign keys.
+    /// The foreign keys.
     pub foreign_keys: Vec<ForeignKey>,
-    /// What it is, for `\d+`.
+    /// The description that `\d+` shows.
     pub comment: &'static str,
-    /// The table whose readers may read it, too.
+    /// A table whose `SELECT` privilege also allows reading this relation.
     pub read_as: Option<&'static str>,
 }
 
 impl RelationSchema {
-    /// A table in `public`, without indexes.
+    /// Creates the schema of a table in `public`, without indexes.
     pub fn table(oid: u32, name: &'static str, columns: Vec<Column>) -> Self {
         let (indexes, foreign_keys) = (Vec::new(), Vec::new());
         let (schema, kind) = ("public", RelationKind::Table);
@@ -160,7 +162,7 @@ impl RelationSchema {
         Self { oid, schema, name, kind, columns, indexes, foreign_keys, comment, read_as }
     }
 
-    /// The same for what can only be read.
+    /// Creates the schema of a read-only view in `public`, without indexes.
     pub fn view(oid: u32, name: &'static str, columns: Vec<Column>) -> Self {
         Self { kind: RelationKind::View, ..Self::table(oid, name, columns) }
     }
@@ -171,43 +173,43 @@ impl RelationSchema {
 pub enum Bound {
     /// No bound.
     Open,
-    /// The value itself belongs to the range.
+    /// An inclusive bound.
     Included(Datum),
-    /// The value itself does not belong to the range.
+    /// An exclusive bound.
     Excluded(Datum),
 }
 
-/// Which rows of a relation to read, with values filled in.
+/// The access path of a scan, with its key expressions already evaluated.
 #[derive(Clone, Debug)]
 pub enum Access {
-    /// All of them.
+    /// A full scan.
     Full,
-    /// Those whose first index columns equal `prefix`, and whose next index column lies within the bounds.
-    /// Values have the columns' types and are not null. With `backward`, from the end.
+    /// The rows whose leading index columns equal `prefix` and whose next index column lies within the bounds. All
+    /// values have the types of their columns and are not null.
     Index {
-        /// Place in [`RelationSchema::indexes`].
+        /// The position in [`RelationSchema::indexes`].
         index: usize,
-        /// Values of the first columns of the index.
+        /// The values of the leading index columns.
         prefix: Vec<Datum>,
         /// Lower bound of the column after the prefix.
         lower: Bound,
         /// Upper bound of the column after the prefix.
         upper: Bound,
-        /// Whether to read from the end.
+        /// Whether to scan in descending order.
         backward: bool,
     },
 }
 
-/// Rows being read. Each call appends up to about `rows_max` rows to `out`, `columns.len()` values a row, and
-/// returns whether there may be more.
+/// An open scan of a relation.
 pub trait RowScan: Send {
-    /// Appends the next rows.
+    /// Appends up to about `rows_max` rows to `out`, with one value per requested column. Returns whether more rows may
+    /// follow.
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool>;
 }
 
-/// Something that SQL can select from.
+/// A table or view that SQL can read.
 pub trait Relation: Debug + Send + Sync {
-    /// Its name and shape.
+    /// Returns the relation's schema.
     fn schema(&self) -> &Arc<RelationSchema>;
 
     /// The same as [`Relation::schema`].
@@ -218,8 +220,8 @@ pub trait Relation: Debug + Send + Sync {
         self.schema()
     }
 
-    /// Reads rows: the named columns, in that order, of the rows that `access` asks for, as of the context's
-    /// snapshot.
+    /// Starts a scan of the rows that `access` selects in the context's snapshot. Each row has `columns`, in that
+    /// order.
     fn scan(
         &self,
         context: &ExecContext,
@@ -244,14 +246,13 @@ pub trait Relation: Debug + Send + Sync {
         false
     }
 
-    /// Whether values for so many columns of an index, from its first on, are the key of one row at most, which
-    /// [`Relation::find`] reads.
+    /// Whether the first `columns` columns of `index` identify at most one row, which [`Relation::find`] can look up.
     fn is_key(&self, _index: usize, _columns: usize) -> bool {
         false
     }
 
-    /// Appends the named columns of the row whose columns of an index have these values, which are not null. Says whether
-    /// there is such a row.
+    /// Looks up a row by its `key` in `index` and appends the requested columns to `out`. Returns whether the row
+    /// exists. Key values must not be null.
     fn find(
         &self,
         _context: &ExecContext,
@@ -263,7 +264,7 @@ pub trait Relation: Debug + Send + Sync {
         Err(SqlError::internal("rows of this relation have no key"))
     }
 
-    /// The same as [`Relation::scan`] for all rows, by columns, where these are kept: the rows come in any order.
+    /// Returns all rows in columnar form and in unspecified order, or `None` if these columns are not cached.
     fn columns(
         &self,
         _context: &ExecContext,
@@ -272,28 +273,28 @@ pub trait Relation: Debug + Send + Sync {
         Ok(None)
     }
 
-    /// Whether an access by an index reads more entries of it than so many; false where that is not known.
+    /// Whether an index access reads more than `entries` index entries. Returns false if that is unknown.
     fn finds_more(&self, _context: &ExecContext, _access: &Access, _entries: u64) -> Result<bool> {
         Ok(false)
     }
 
-    /// Whether [`Relation::columns`] has these columns now.
+    /// Whether [`Relation::columns`] can currently supply these columns.
     fn keeps_columns(&self, _columns: &[usize]) -> bool {
         false
     }
 
-    /// The number of rows, where it is maintained and costs nothing to know exactly.
+    /// Returns the exact row count if the relation maintains one.
     fn count(&self, context: &ExecContext) -> Result<Option<u64>>;
 
-    /// Roughly how many rows there are, for choosing a join's build side.
+    /// Returns the estimated row count, for choosing the build side of a join.
     fn estimate(&self) -> u64;
 
-    /// Whether it can be read as of a past instant: `FOR SYSTEM_TIME`, `rotabase.as_of`.
+    /// Whether the relation supports time travel with `FOR SYSTEM_TIME` or `rotabase.as_of`.
     fn has_past(&self) -> bool {
         false
     }
 
-    /// The instant that it is read as of, if the statement names one.
+    /// Returns the `FOR SYSTEM_TIME AS OF` clause that applies to this relation, if any.
     fn instant(&self) -> Option<&Arc<Instant>> {
         None
     }

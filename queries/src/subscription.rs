@@ -1,7 +1,6 @@
-//! The rows of a subscription: committed entries as rows of `events`, those that a condition holds for, and the
-//! heartbeats between them.
+//! Converts committed log entries into the rows of a `SUBSCRIBE` statement: filtered rows of `events`, and heartbeats.
 //!
-//! It must never know where entries come from, or where rows go.
+//! The caller reads the entries from the log and sends the rows to the client.
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::Positions;
@@ -12,24 +11,24 @@ use crate::plan::Expr;
 use crate::tables::{event_row, heartbeat_row};
 use crate::types::Datum;
 
-/// Makes rows of entries.
+/// Converts log entries into the filtered rows of one subscription.
 #[derive(Debug)]
 pub struct EventRows {
     condition: Option<Evaluator>,
-    /// Events up to here have been seen by the subscriber, where that stands within an entry.
+    /// The position after which the subscription starts. It may lie inside an entry, whose earlier events are skipped.
     after: Positions,
 }
 
 impl EventRows {
-    /// Rows of the events after `after` that `condition` holds for. The snapshot of `context` is kept for as long
-    /// as the subscription: it should be an empty one.
+    /// Creates a converter for the events after `after` that satisfy `condition`. The snapshot in `context` is retained
+    /// for the life of the subscription, so it should be empty.
     pub fn new(condition: Option<&Expr>, after: Positions, context: &ExecContext) -> Result<Self> {
         let evaluator = |condition| Evaluator::new(std::slice::from_ref(condition), context);
         Ok(Self { condition: condition.map(evaluator).transpose()?, after })
     }
 
-    /// Appends the events of an entry from the ordinal `from` on, until `rows_max` have been looked at. Returns the
-    /// ordinal to go on from; none at the entry's end.
+    /// Appends the matching events of an entry, starting at ordinal `from` and examining at most `rows_max` events.
+    /// Returns the ordinal to resume from, or `None` at the end of the entry.
     pub fn append(
         &self,
         committed: &CommittedEntry,
@@ -62,7 +61,7 @@ impl EventRows {
         Ok(None)
     }
 
-    /// Appends a heartbeat: everything up to `positions` has been given, as of `now`.
+    /// Appends a heartbeat row, which reports that all events up to `positions` were delivered by `now`.
     pub fn append_heartbeat(&self, positions: &Positions, now: i64, out: &mut Batch) {
         let start = out.values.len();
         heartbeat_row(positions, now, &mut out.values);

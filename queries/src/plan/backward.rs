@@ -1,9 +1,9 @@
-//! Which plans PostgreSQL runs backward as well as forward: a cursor over one of them goes back though it was not
-//! declared to.
+//! Determines which plans PostgreSQL can scan backward. A cursor over such a plan can fetch backward even without
+//! `SCROLL`.
 
 use super::{Plan, PlanNode, SetOperationKind};
 
-/// Whether a cursor over the plan's rows may go back if nothing was said of it.
+/// Whether a cursor over `plan` can fetch backward if it was declared with neither `SCROLL` nor `NO SCROLL`.
 pub fn scans_backward(plan: &Plan) -> bool {
     match &plan.node {
         PlanNode::Scan { .. }
@@ -11,7 +11,7 @@ pub fn scans_backward(plan: &Plan) -> bool {
         | PlanNode::FunctionScan { .. }
         | PlanNode::RecursiveUnion { .. }
         | PlanNode::Sort { .. } => true,
-        // A single row is computed, not scanned.
+        // PostgreSQL plans a single row as a Result node, which cannot scan backward.
         PlanNode::Values(rows) => rows.len() > 1,
         PlanNode::Project { input, .. }
         | PlanNode::Filter { input, .. }

@@ -1,8 +1,8 @@
-//! The typed plan: the seam between binding SQL and running it.
+//! The typed query plan: the interface between the binder, the optimiser and the executor.
 //!
-//! The binder produces a [`Plan`] in which every expression has a PostgreSQL type, every function and cast is
-//! chosen, and every column is a place in its input's row. Nothing below it knows names or overloads. An
-//! executor may run it row by row or hand parts of it to a vectorised library: both have to give these rows.
+//! In a [`Plan`], every expression has a PostgreSQL type, every function and cast is resolved, and every column is a
+//! position in the input row. Later stages therefore resolve no names or overloads. Row-based and vectorised operators
+//! must produce the same rows for a plan.
 
 mod backward;
 pub(crate) mod references;
@@ -22,13 +22,13 @@ use crate::types::{Datum, PgType};
 /// A column of a result, as RowDescription describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutputColumn {
-    /// Its name; names may repeat.
+    /// The column name, which need not be unique.
     pub name: String,
-    /// Its type.
+    /// The column type.
     pub ty: PgType,
-    /// Its type modifier, -1 for none.
+    /// The type modifier, or -1 for none.
     pub typmod: i32,
-    /// The table and the column number (from 1) that it is a plain column of, or zeros.
+    /// The table OID and 1-based column number if this is a plain table column, otherwise zeros.
     pub origin: (u32, i16),
 }
 
@@ -41,41 +41,41 @@ pub enum Expr {
     Parameter(usize, PgType),
     /// A column of the input row.
     Column(usize, PgType),
-    /// A column of an enclosing query's row: 1 is the next query out.
+    /// A column of an enclosing query's current row.
     Outer {
-        /// How many queries out.
+        /// The number of query levels to go up. 1 is the immediately enclosing query.
         depth: usize,
         /// The column in that query's input row.
         column: usize,
-        /// Its type.
+        /// The column type.
         ty: PgType,
     },
     /// A function, an operator or a cast.
     Call(Call),
-    /// `AND` over two or more.
+    /// `AND` of two or more operands.
     And(Vec<Expr>),
-    /// `OR` over two or more.
+    /// `OR` of two or more operands.
     Or(Vec<Expr>),
     /// `NOT`.
     Not(Box<Expr>),
-    /// `IS NULL`; of a record, whether all fields are null.
+    /// `IS NULL`. For a record, true if all fields are null.
     IsNull(Box<Expr>),
-    /// `IS NOT NULL`; of a record, whether no field is null.
+    /// `IS NOT NULL`. For a record, true if no field is null.
     IsNotNull(Box<Expr>),
-    /// `IS [NOT] TRUE`, `FALSE`: never null.
+    /// `IS [NOT] TRUE` or `IS [NOT] FALSE`. The result is never null.
     IsBool {
-        /// What is tested.
+        /// The tested expression.
         input: Box<Expr>,
-        /// The value it has to have.
+        /// The truth value to test for.
         value: bool,
         /// `IS NOT`.
         negated: bool,
     },
     /// `IS [NOT] DISTINCT FROM`, by the equality operator of the type.
     IsDistinct {
-        /// Left.
+        /// The left operand.
         left: Box<Expr>,
-        /// Right, of the same type.
+        /// The right operand, of the same type.
         right: Box<Expr>,
         /// `IS NOT DISTINCT FROM`.
         negated: bool,
@@ -84,7 +84,7 @@ pub enum Expr {
     Case {
         /// Conditions and results, in order.
         branches: Vec<(Expr, Expr)>,
-        /// Otherwise; null without.
+        /// The `ELSE` result, or a null literal if there is none.
         otherwise: Box<Expr>,
         /// The common type.
         ty: PgType,
@@ -93,14 +93,14 @@ pub enum Expr {
     Coalesce(Vec<Expr>, PgType),
     /// `GREATEST` or `LEAST`, nulls ignored.
     Extreme {
-        /// Candidates, of one type.
+        /// The arguments, all of one type.
         inputs: Vec<Expr>,
-        /// `GREATEST`.
+        /// True for `GREATEST`, false for `LEAST`.
         greatest: bool,
-        /// The type.
+        /// The result type.
         ty: PgType,
     },
-    /// `ARRAY[..]` of elements of one type; of arrays, one dimension more.
+    /// `ARRAY[..]` with elements of one type. If the elements are arrays, the result has one more dimension.
     Array {
         /// The elements.
         elements: Vec<Expr>,
@@ -120,7 +120,7 @@ pub enum Expr {
     Slice {
         /// The array.
         array: Box<Expr>,
-        /// Bounds of each dimension; none for an open one.
+        /// The lower and upper bound of each dimension. `None` is an omitted bound.
         bounds: Vec<(Option<Expr>, Option<Expr>)>,
         /// The array's type.
         ty: PgType,
@@ -131,9 +131,9 @@ pub enum Expr {
     Field {
         /// The record.
         record: Box<Expr>,
-        /// Which field.
+        /// The position of the field.
         field: usize,
-        /// Its type.
+        /// The field's type.
         ty: PgType,
     },
     /// `left op ANY (array)` and `ALL`.
@@ -149,17 +149,17 @@ pub enum Expr {
     },
     /// `input [NOT] IN (..)` with items of the input's type, compared by the type's equality.
     InList {
-        /// What is looked for.
+        /// The value to search for.
         input: Box<Expr>,
-        /// Where.
+        /// The list items.
         items: Vec<Expr>,
         /// `NOT IN`.
         negated: bool,
     },
     /// A subquery as a value.
     Subquery(Box<Subquery>),
-    /// `GROUPING(..)`: the bit mask over the given group expressions; only above [`PlanNode::Aggregate`] with
-    /// several grouping sets, whose last output column says which set a row is of.
+    /// `GROUPING(..)`: the bit mask for the given group expressions. It occurs only above a [`PlanNode::Aggregate`]
+    /// with several grouping sets, whose last output column identifies each row's set.
     Grouping(Vec<usize>),
     /// An expression that uses some operands several times. Each is evaluated at most once, when first needed.
     Let {
@@ -172,38 +172,38 @@ pub enum Expr {
     Operand(usize, PgType),
 }
 
-/// A call of a chosen function with arguments of exactly its argument types.
+/// A call of a resolved function. The arguments have exactly the function's argument types.
 #[derive(Clone, Debug)]
 pub struct Call {
     /// The function.
     pub function: &'static ScalarFunction,
-    /// Its arguments; for a variadic function not called with `VARIADIC`, spread out.
+    /// The arguments. A variadic function called without `VARIADIC` gets one entry per argument, not an array.
     pub arguments: Vec<Expr>,
     /// The result type, polymorphism resolved.
     pub ty: PgType,
-    /// Where it stands in the statement, in characters from 1, for errors.
+    /// The 1-based character position in the statement text, for errors.
     pub position: Option<usize>,
 }
 
-/// A subquery in an expression. Its plan sees the row it stands in as [`Expr::Outer`] of depth 1.
+/// A subquery in an expression. Its plan refers to the enclosing row as [`Expr::Outer`] with depth 1.
 #[derive(Clone, Debug)]
 pub struct Subquery {
     /// The plan.
     pub plan: Plan,
-    /// What is made of its rows.
+    /// How the subquery's rows become a value.
     pub kind: SubqueryKind,
-    /// Whether it refers to enclosing rows; if not, it is run once.
+    /// Whether the subquery refers to enclosing rows. An uncorrelated subquery runs once.
     pub correlated: bool,
     /// The type of the value.
     pub ty: PgType,
 }
 
-/// What is made of a subquery's rows.
+/// How the rows of a subquery become a value.
 #[derive(Clone, Debug)]
 pub enum SubqueryKind {
-    /// The one value of the one row; null without rows, 21000 with more than one.
+    /// The single value of the single row. No rows yield null, and several rows raise SQLSTATE 21000.
     Scalar,
-    /// Whether there is a row.
+    /// `EXISTS`.
     Exists,
     /// `left op ANY/ALL (subquery)`, over one or more columns; `IN` is `= ANY`, `NOT IN` is `<> ALL`.
     Quantified {
@@ -218,42 +218,43 @@ pub enum SubqueryKind {
     Array,
 }
 
-/// A plan and what it gives.
+/// A plan node and its output columns.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// What to do.
+    /// The operator.
     pub node: PlanNode,
-    /// The columns of its rows, in order.
+    /// The output columns, in order.
     pub columns: Arc<[OutputColumn]>,
 }
 
-/// The kinds of plans. Input columns are numbered from 0; a join's row is the left row and then the right row.
+/// A plan operator. Input columns are numbered from 0. A join's row is the left row followed by the right row.
 #[derive(Clone, Debug)]
 pub enum PlanNode {
-    /// Rows of a relation. The binder leaves the access full and the filter empty; the optimiser fills them.
+    /// A scan of a relation. The binder creates a full scan without a filter, and the optimiser sets both the access
+    /// path and the filter.
     Scan {
         /// The relation.
         relation: Arc<dyn Relation>,
         /// The columns read, in this order.
         columns: Vec<usize>,
-        /// How to read them.
+        /// The access path.
         access: ScanAccess,
-        /// What has to hold for a row, over the columns read.
+        /// The condition that rows must satisfy, over the columns read.
         filter: Option<Expr>,
-        /// What the statement calls it, if not by its name; to be shown.
+        /// The relation's alias in the statement, for `EXPLAIN`.
         alias: Option<Arc<str>>,
     },
     /// `VALUES`; `SELECT` without `FROM` is one row of no columns.
     Values(Vec<Vec<Expr>>),
-    /// The expressions over each input row.
+    /// Evaluates expressions for each input row.
     Project {
         /// The input.
         input: Box<Plan>,
         /// One for each output column.
         expressions: Vec<Expr>,
     },
-    /// Like `Project`, where some items are set-returning functions: they advance together, and the shorter
-    /// ones are filled up with nulls, as PostgreSQL does since version 10.
+    /// Like `Project`, but some items are set-returning functions. They advance in lockstep and shorter results are
+    /// padded with nulls, as in PostgreSQL 10 and later.
     ProjectSet {
         /// The input.
         input: Box<Plan>,
@@ -264,31 +265,32 @@ pub enum PlanNode {
     Filter {
         /// The input.
         input: Box<Plan>,
-        /// A `bool`.
+        /// The condition, of type `bool`.
         predicate: Expr,
     },
     /// A join.
     Join {
-        /// Left.
+        /// The left input.
         left: Box<Plan>,
-        /// Right. With `lateral` its expressions see the left row as [`Expr::Outer`] of depth 1, and enclosing
-        /// queries one further out.
+        /// The right input. With `lateral`, its expressions refer to the left row as [`Expr::Outer`] with depth 1, and
+        /// enclosing queries are one level further up.
         right: Box<Plan>,
-        /// Which join.
+        /// The join type.
         kind: JoinKind,
-        /// What has to hold, over the left row and the right row.
+        /// The join condition, over the left row followed by the right row.
         on: Option<Expr>,
         /// Whether the right side is run again for each left row.
         lateral: bool,
     },
-    /// Groups and aggregates. Output: the group expressions, the aggregates, and with several grouping sets
-    /// one `int4`, the number of the set.
+    /// Grouping and aggregation. The output has the group expressions and then the aggregates. With several grouping
+    /// sets, a final `int4` column holds the set's number.
     Aggregate {
         /// The input.
         input: Box<Plan>,
         /// The group expressions.
         group: Vec<Expr>,
-        /// Which of them count in each grouping set; one set of all for plain `GROUP BY`, one empty set for none.
+        /// The positions in `group` that form each grouping set. A plain `GROUP BY` has one set with all positions, and
+        /// a query without `GROUP BY` has one empty set.
         grouping_sets: Vec<Vec<usize>>,
         /// The aggregates.
         aggregates: Vec<AggregateCall>,
@@ -300,25 +302,26 @@ pub enum PlanNode {
         /// The calls.
         calls: Vec<WindowCall>,
     },
-    /// The input, ordered.
+    /// Sorts the input.
     Sort {
         /// The input.
         input: Box<Plan>,
         /// The keys, most significant first.
         keys: Vec<SortKey>,
     },
-    /// A part of the input.
+    /// `LIMIT` and `OFFSET`.
     Limit {
         /// The input.
         input: Box<Plan>,
-        /// An `int8`; null or none is no limit.
+        /// The maximum number of rows, as an `int8`. Null or `None` means no limit.
         limit: Option<Expr>,
-        /// An `int8`.
+        /// The number of rows to skip, as an `int8`.
         offset: Option<Expr>,
         /// For `WITH TIES`: the sort keys of the input.
         ties: Option<Vec<SortKey>>,
     },
-    /// Rows that differ in all columns, or the first row of each value of the `on` expressions (input sorted by them).
+    /// Removes duplicate rows. With `on`, keeps the first row for each value of those expressions, by which the input
+    /// must be sorted.
     Distinct {
         /// The input.
         input: Box<Plan>,
@@ -327,74 +330,76 @@ pub enum PlanNode {
     },
     /// `UNION`, `INTERSECT`, `EXCEPT` of inputs with the same types.
     SetOperation {
-        /// Which.
+        /// The operation.
         kind: SetOperationKind,
         /// `ALL`.
         all: bool,
-        /// Left.
+        /// The left input.
         left: Box<Plan>,
-        /// Right.
+        /// The right input.
         right: Box<Plan>,
     },
-    /// The body, with common table expressions that are run at most once, when first read, in the order given.
+    /// A query with common table expressions (CTEs), listed in order of definition. Each CTE runs at most once, when it
+    /// is first read.
     With {
-        /// Their numbers, unique in the statement, and plans.
+        /// The number and plan of each CTE. Numbers are unique within the statement.
         ctes: Vec<(usize, Arc<Plan>)>,
-        /// The body.
+        /// The main query.
         body: Box<Plan>,
     },
-    /// The rows of a common table expression, or of a recursive one's last round.
+    /// Reads a CTE. Inside a recursive term, reads the rows of the previous iteration.
     CteScan {
-        /// Its number.
+        /// The CTE's number.
         cte: usize,
-        /// Its name, to be shown.
+        /// The CTE's name, for `EXPLAIN`.
         name: Arc<str>,
     },
-    /// `WITH RECURSIVE`: the start's rows, then the step's rows again and again, reading the rows of the last
-    /// round as `CteScan` of `cte`, until there are none.
+    /// `WITH RECURSIVE`: returns the rows of `start`, then repeats `step` until it returns no rows. `step` reads the
+    /// previous iteration's rows through a `CteScan` of `cte`.
     RecursiveUnion {
-        /// The number that the step reads.
+        /// The CTE number under which `step` reads the previous iteration.
         cte: usize,
-        /// The part that does not recur.
+        /// The non-recursive term.
         start: Box<Plan>,
-        /// The part that does.
+        /// The recursive term.
         step: Box<Plan>,
-        /// `UNION` without `ALL`: rows that came before are dropped.
+        /// True for `UNION` without `ALL`, which drops rows that were already returned.
         distinct: bool,
     },
-    /// Functions in `FROM`, side by side (`ROWS FROM`), the shorter ones filled up with nulls; they see
-    /// enclosing rows as a lateral join's right side does.
+    /// Functions in `FROM`. Several functions (`ROWS FROM`) advance in lockstep, and shorter results are padded with
+    /// nulls. Their arguments refer to enclosing rows as the right side of a lateral join does.
     FunctionScan {
         /// The functions.
         calls: Vec<SetCall>,
-        /// Whether a row number follows (`WITH ORDINALITY`, `int8`).
+        /// Whether to append an `int8` row number (`WITH ORDINALITY`).
         ordinality: bool,
     },
 }
 
-/// How a scan finds its rows; the values are expressions over parameters and enclosing rows.
+/// The access path of a scan. Key values are expressions over parameters and enclosing rows.
 #[derive(Clone, Debug)]
 pub enum ScanAccess {
     /// All rows.
     Full,
-    /// A part of an index; see [`crate::relation::Access::Index`]. A null value finds nothing.
+    /// An index range, as in [`crate::relation::Access::Index`]. A null key value matches no row.
     Index {
-        /// Which index.
+        /// The position in the relation's list of indexes.
         index: usize,
-        /// Values of its first columns.
+        /// The values of the leading index columns.
         prefix: Vec<Expr>,
         /// Lower bound of the next column, and whether it is included.
         lower: Option<(Expr, bool)>,
         /// Upper bound of the next column, and whether it is included.
         upper: Option<(Expr, bool)>,
-        /// Whether to read from the end.
+        /// Whether to scan in descending order.
         backward: bool,
-        /// Whether that may be most rows. The filter has all conditions then, since the whole relation is read if it is.
+        /// Whether the range may cover most rows. The executor may then fall back to a full scan, so the scan's filter
+        /// must repeat the index conditions.
         broad: bool,
     },
     /// The rows whose first index column equals one of an array's elements (`= ANY($1)`, `IN (..)`).
     IndexAny {
-        /// Which index.
+        /// The position in the relation's list of indexes.
         index: usize,
         /// An array of the column's type.
         keys: Box<Expr>,
@@ -405,7 +410,7 @@ pub enum ScanAccess {
         /// See [`ScanAccess::Index`].
         broad: bool,
     },
-    /// Only the number of rows, which the relation maintains: one row of one `int8`.
+    /// Reads the relation's maintained row count. Returns one row with one `int8`.
     Count,
 }
 
@@ -434,16 +439,16 @@ pub enum ProjectSetItem {
 pub struct SetCall {
     /// The function.
     pub function: &'static SetFunction,
-    /// Its arguments.
+    /// The arguments.
     pub arguments: Vec<Expr>,
-    /// The columns of its rows: a record's, or one.
+    /// The output columns: the fields of a record result, or a single column.
     pub columns: Vec<(String, PgType)>,
 }
 
-/// Which join.
+/// The type of a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JoinKind {
-    /// Inner and, without a condition, cross.
+    /// An inner join, or a cross join if there is no condition.
     Inner,
     /// Left outer.
     Left,
@@ -451,13 +456,13 @@ pub enum JoinKind {
     Right,
     /// Full outer.
     Full,
-    /// Left rows that have a partner; only the left row comes out.
+    /// Returns the left rows that have a match, without any right columns.
     Semi,
-    /// Left rows that have none; only the left row comes out.
+    /// Returns the left rows that have no match, without any right columns.
     Anti,
 }
 
-/// Which set operation.
+/// The type of a set operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are SQL's")]
 pub enum SetOperationKind {
@@ -469,7 +474,7 @@ pub enum SetOperationKind {
 /// A sort key.
 #[derive(Clone, Debug)]
 pub struct SortKey {
-    /// What to sort by.
+    /// The expression to sort by.
     pub expression: Expr,
     /// `DESC`.
     pub descending: bool,
@@ -482,7 +487,8 @@ pub struct SortKey {
 pub struct AggregateCall {
     /// The function.
     pub function: &'static AggregateFunction,
-    /// Its arguments over the input row; none for `count(*)`. For an ordered-set aggregate the direct arguments.
+    /// The arguments, over the input row. Empty for `count(*)`. For an ordered-set aggregate, these are the direct
+    /// arguments.
     pub arguments: Vec<Expr>,
     /// `DISTINCT`.
     pub distinct: bool,
@@ -497,9 +503,9 @@ pub struct AggregateCall {
 /// A call of a window function, or of an aggregate over a window.
 #[derive(Clone, Debug)]
 pub struct WindowCall {
-    /// What is called.
+    /// The window or aggregate function.
     pub function: WindowCallee,
-    /// Its arguments.
+    /// The arguments.
     pub arguments: Vec<Expr>,
     /// `FILTER`, for aggregates.
     pub filter: Option<Expr>,
@@ -513,10 +519,10 @@ pub struct WindowCall {
     pub ty: PgType,
 }
 
-/// What a window call calls.
+/// The function of a [`WindowCall`].
 #[derive(Clone, Copy, Debug)]
 pub enum WindowCallee {
-    /// `row_number`, `rank`, `lag` …
+    /// A window function such as `row_number`, `rank` or `lag`.
     Window(&'static WindowFunction),
     /// An aggregate over the frame.
     Aggregate(&'static AggregateFunction),
@@ -527,11 +533,11 @@ pub enum WindowCallee {
 pub struct Frame {
     /// `ROWS`, `RANGE` or `GROUPS`.
     pub unit: FrameUnit,
-    /// Where it starts.
+    /// The start of the frame.
     pub start: FrameBound,
-    /// Where it ends.
+    /// The end of the frame.
     pub end: FrameBound,
-    /// What is left out of it.
+    /// The `EXCLUDE` option.
     pub exclusion: FrameExclusion,
 }
 
@@ -555,7 +561,7 @@ pub enum FrameBound {
     UnboundedFollowing,
 }
 
-/// What a frame leaves out.
+/// The `EXCLUDE` option of a window frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are SQL's")]
 pub enum FrameExclusion {
@@ -566,14 +572,14 @@ pub enum FrameExclusion {
 }
 
 impl Plan {
-    /// A plan without columns' origins thought of: for inner nodes.
+    /// Creates a plan from a node and its output columns.
     pub fn new(node: PlanNode, columns: impl Into<Arc<[OutputColumn]>>) -> Self {
         Self { node, columns: columns.into() }
     }
 }
 
 impl OutputColumn {
-    /// A column that is no plain column of a table.
+    /// Creates a column that does not originate from a table column.
     pub fn computed(name: impl Into<String>, ty: PgType) -> Self {
         Self { name: name.into(), ty, typmod: -1, origin: (0, 0) }
     }

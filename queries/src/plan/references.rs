@@ -1,5 +1,5 @@
-//! What expressions and plans refer to, and how references change when an expression moves to another row. Levels are
-//! counted as in [`walk`](super::walk).
+//! Finds the columns and CTEs that expressions and plans refer to, and adjusts column references when an expression
+//! moves within a plan. See [`walk`](super::walk) for the definition of *level*.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,8 @@ use super::{Expr, Plan, PlanNode};
 use crate::types::PgType;
 use crate::types::functions::Volatility;
 
-/// The column of the row in question that an expression at some level is, if it is one.
+/// Returns the position and type of the column if `expr`, nested `level` levels deep, refers directly to the row at
+/// level 0.
 pub(crate) fn column_at(expr: &Expr, level: usize) -> Option<(usize, PgType)> {
     match expr {
         Expr::Column(column, ty) if level == 0 => Some((*column, *ty)),
@@ -17,28 +18,28 @@ pub(crate) fn column_at(expr: &Expr, level: usize) -> Option<(usize, PgType)> {
     }
 }
 
-/// The columns of its row that an expression refers to.
+/// Returns the input columns that an expression refers to.
 pub(crate) fn columns(expr: &Expr) -> BTreeSet<usize> {
     let mut columns = BTreeSet::new();
     collect_columns(expr, &mut columns);
     columns
 }
 
-/// Whether an expression refers to its row at all.
+/// Whether an expression refers to any input column.
 pub(crate) fn uses_row(expr: &Expr) -> bool {
     let mut uses = false;
     visit(expr, 0, &mut |expr, level| uses |= column_at(expr, level).is_some());
     uses
 }
 
-/// Adds the columns of its row that an expression refers to.
+/// Adds the input columns that an expression refers to to `columns`.
 pub(crate) fn collect_columns(expr: &Expr, columns: &mut BTreeSet<usize>) {
     visit(expr, 0, &mut |expr, level| {
         columns.extend(column_at(expr, level).map(|(column, _)| column));
     });
 }
 
-/// The columns of enclosing rows that a plan refers to: depth, counted from the plan, and column.
+/// Returns a plan's references to enclosing rows as `(depth, column)`, with the depth relative to the plan.
 pub(crate) fn outer_references(plan: &Plan) -> BTreeSet<(usize, usize)> {
     let mut references = BTreeSet::new();
     visit_plan(plan, 0, &mut |expr, level| {
@@ -51,14 +52,14 @@ pub(crate) fn outer_references(plan: &Plan) -> BTreeSet<(usize, usize)> {
     references
 }
 
-/// Whether an expression gives the same value whenever it is evaluated over the same row.
+/// Whether an expression calls no volatile function, so that it always yields the same value for the same row.
 pub(crate) fn is_repeatable(expr: &Expr) -> bool {
     let mut repeatable = true;
     visit(expr, 0, &mut |expr, _| repeatable &= !is_volatile_call(expr));
     repeatable
 }
 
-/// The same for a plan and its enclosing rows.
+/// Whether a plan calls no volatile function, so that it always yields the same rows for the same enclosing rows.
 pub(crate) fn is_repeatable_plan(plan: &Plan) -> bool {
     let mut repeatable = true;
     visit_plan(plan, 0, &mut |expr, _| repeatable &= !is_volatile_call(expr));
@@ -74,19 +75,20 @@ pub(crate) fn is_leaf(expr: &Expr) -> bool {
     matches!(expr, Expr::Column(..) | Expr::Outer { .. } | Expr::Literal(..) | Expr::Parameter(..))
 }
 
-/// Whether an expression holds a subquery.
+/// Whether an expression contains a subquery.
 pub(crate) fn has_subquery(expr: &Expr) -> bool {
     let mut found = false;
     visit(expr, 0, &mut |expr, _| found |= matches!(expr, Expr::Subquery(_)));
     found
 }
 
-/// Whether a value is known without any row.
+/// Whether an expression can be evaluated once without an input row: it has no input columns, subqueries or volatile
+/// calls.
 pub(crate) fn is_rowless(expr: &Expr) -> bool {
     columns(expr).is_empty() && !has_subquery(expr) && is_repeatable(expr)
 }
 
-/// The common table expressions that a plan reads.
+/// Returns the numbers of the CTEs that a plan reads.
 pub(crate) fn ctes_read(plan: &Plan) -> BTreeSet<usize> {
     let mut read = BTreeSet::new();
     each_plan(plan, &mut |plan| {
@@ -97,7 +99,7 @@ pub(crate) fn ctes_read(plan: &Plan) -> BTreeSet<usize> {
     read
 }
 
-/// The name of a common table expression, as those who read it know it.
+/// Returns the name of CTE `number`, if the plan reads that CTE.
 pub(crate) fn cte_name(plan: &Plan, number: usize) -> Option<&str> {
     let mut found = None;
     each_plan(plan, &mut |plan| {
@@ -110,7 +112,7 @@ pub(crate) fn cte_name(plan: &Plan, number: usize) -> Option<&str> {
     found
 }
 
-/// Moves an expression `by` rows further in: its columns become columns of the row `by` queries out.
+/// Adjusts an expression that moves `by` query levels deeper. Its input columns become outer references of depth `by`.
 pub(crate) fn shift_in(expr: &mut Expr, by: usize) {
     if by == 0 {
         return;
@@ -124,7 +126,8 @@ pub(crate) fn shift_in(expr: &mut Expr, by: usize) {
     });
 }
 
-/// Moves a condition over a lateral side's rows into that side, where enclosing rows are one further out.
+/// Increments the depth of outer references in a condition that moves into the right side of a lateral join, where the
+/// left row adds one level.
 pub(crate) fn shift_out_references(expr: &mut Expr) {
     transform(expr, 0, &mut |expr, level| {
         if let Expr::Outer { depth, .. } = expr
@@ -135,7 +138,7 @@ pub(crate) fn shift_out_references(expr: &mut Expr) {
     });
 }
 
-/// Replaces the columns of an expression's row by other columns of its new row.
+/// Maps the input column numbers of an expression through `f`.
 pub(crate) fn renumber(expr: &mut Expr, f: &dyn Fn(usize) -> usize) {
     transform(expr, 0, &mut |expr, level| match expr {
         Expr::Column(column, _) if level == 0 => *column = f(*column),
@@ -144,7 +147,7 @@ pub(crate) fn renumber(expr: &mut Expr, f: &dyn Fn(usize) -> usize) {
     });
 }
 
-/// Replaces the columns of an expression's row by expressions over its new row.
+/// Replaces each reference to input column `i` with `replacements[i]`.
 pub(crate) fn substitute(expr: &mut Expr, replacements: &[Expr]) {
     transform(expr, 0, &mut |expr, level| {
         if let Some((column, _)) = column_at(expr, level) {
@@ -155,7 +158,7 @@ pub(crate) fn substitute(expr: &mut Expr, replacements: &[Expr]) {
     });
 }
 
-/// Takes away a row between a plan and the rows outside: a lateral row that nothing refers to.
+/// Decrements the depth of a plan's outer references after an unreferenced lateral row has been removed.
 pub(crate) fn lower_plan(plan: &mut Plan) {
     transform_plan(plan, 0, &mut |expr, level| {
         if let Expr::Outer { depth, .. } = expr
@@ -166,7 +169,7 @@ pub(crate) fn lower_plan(plan: &mut Plan) {
     });
 }
 
-/// Makes an expression at a level a reference to another column of the row in question.
+/// Sets the column number of an input or outer column reference.
 pub(crate) fn set_column(expr: &mut Expr, to: usize) {
     if let Expr::Column(column, _) | Expr::Outer { column, .. } = expr {
         *column = to;

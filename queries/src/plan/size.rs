@@ -63,7 +63,7 @@ pub(crate) fn is_deeper_than(plan: &Plan, depth_max: usize) -> bool {
 struct Depths(BTreeMap<usize, usize>);
 
 impl Depths {
-    /// The depth of a plan, or none if it exceeds `allowed`.
+    /// Returns the depth of a plan, or `None` if it exceeds `allowed`.
     fn of_plan(&mut self, plan: &Plan, allowed: usize) -> Option<usize> {
         let below = allowed.checked_sub(1)?;
         let mut deepest = Some(0);

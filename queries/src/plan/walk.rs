@@ -1,16 +1,17 @@
-//! Going over plans and expressions. There is no other way to: a new kind of expression or node is added here, and
-//! whoever binds, optimises, explains or runs plans meets it.
+//! Traversal of plans and expressions. The binder, optimiser, executor and `EXPLAIN` all use these functions, so a new
+//! kind of expression or node must be added here.
 //!
-//! *Level* counts how many rows stand between a reference and the row that a question is about: 0 in the
-//! expression itself, one more inside each subquery and each lateral right side. There, [`Expr::Outer`] of a
-//! depth equal to the level is a column of the row in question, and a greater depth reaches beyond it.
+//! The *level* of an expression is its query nesting depth relative to the start of the traversal. It starts at 0 and
+//! grows by one inside each subquery and each right side of a lateral join. At a level above 0, an [`Expr::Outer`]
+//! whose depth equals the level refers to the starting row. A greater depth refers to a query that encloses that row.
 
 use super::{
     AggregateCall, Expr, FrameBound, Plan, PlanNode, ProjectSetItem, ScanAccess, SetCall, SortKey,
     Subquery, SubqueryKind, WindowCall,
 };
 
-/// Calls `f` for each direct part of an expression; of a subquery, only the expressions over the same row.
+/// Calls `f` for each direct child of an expression. For a subquery, visits only the left operands of `ANY` or `ALL`,
+/// not the plan.
 pub(crate) fn parts<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Expr)) {
     match expr {
         Expr::Literal(..)
@@ -66,7 +67,7 @@ pub(crate) fn parts<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Expr)) {
     }
 }
 
-/// The same, to change them.
+/// Like [`parts`], but with mutable access.
 pub(crate) fn parts_mut(expr: &mut Expr, f: &mut dyn FnMut(&mut Expr)) {
     match expr {
         Expr::Literal(..)
@@ -122,7 +123,7 @@ pub(crate) fn parts_mut(expr: &mut Expr, f: &mut dyn FnMut(&mut Expr)) {
     }
 }
 
-/// Calls `f` for each expression that stands directly in a plan's node.
+/// Calls `f` for each top-level expression of a plan node, without visiting its inputs.
 pub(crate) fn expressions<'a>(node: &'a PlanNode, f: &mut dyn FnMut(&'a Expr)) {
     match node {
         PlanNode::Scan { access, filter, .. } => {
@@ -194,7 +195,7 @@ fn window_expressions<'a>(call: &'a WindowCall, f: &mut dyn FnMut(&'a Expr)) {
     }
 }
 
-/// The same, to change them.
+/// Like [`expressions`], but with mutable access.
 pub(crate) fn expressions_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Expr)) {
     let keys_mut = |keys: &mut [SortKey], f: &mut dyn FnMut(&mut Expr)| {
         for key in keys {
@@ -263,7 +264,7 @@ fn access_expressions_mut(access: &mut ScanAccess, f: &mut dyn FnMut(&mut Expr))
     }
 }
 
-/// Calls `f` for each expression of an aggregate, to change it.
+/// Like [`aggregate_expressions`], but with mutable access.
 pub(crate) fn aggregate_expressions_mut(call: &mut AggregateCall, f: &mut dyn FnMut(&mut Expr)) {
     call.arguments
         .iter_mut()
@@ -272,7 +273,7 @@ pub(crate) fn aggregate_expressions_mut(call: &mut AggregateCall, f: &mut dyn Fn
         .for_each(f);
 }
 
-/// Calls `f` for each expression of a window call, to change it.
+/// Calls `f` with mutable access to each expression of a window call.
 pub(crate) fn window_expressions_mut(call: &mut WindowCall, f: &mut dyn FnMut(&mut Expr)) {
     call.arguments.iter_mut().chain(&mut call.filter).chain(&mut call.partition).for_each(&mut *f);
     for key in &mut call.order {
@@ -285,7 +286,8 @@ pub(crate) fn window_expressions_mut(call: &mut WindowCall, f: &mut dyn FnMut(&m
     }
 }
 
-/// Calls `f` for each input of a plan's node, with how many rows it adds between itself and the enclosing rows.
+/// Calls `f` for each input of a plan node and the number of levels that the input adds: 1 for the right side of a
+/// lateral join, otherwise 0.
 pub(crate) fn inputs<'a>(node: &'a PlanNode, f: &mut dyn FnMut(&'a Plan, usize)) {
     match node {
         PlanNode::Scan { .. }
@@ -318,7 +320,7 @@ pub(crate) fn inputs<'a>(node: &'a PlanNode, f: &mut dyn FnMut(&'a Plan, usize))
     }
 }
 
-/// The same, to change them. Common table expressions that are shared are copied.
+/// Like [`inputs`], but with mutable access. Shared CTE plans are cloned first.
 pub(crate) fn inputs_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Plan, usize)) {
     match node {
         PlanNode::Scan { .. }
@@ -351,7 +353,8 @@ pub(crate) fn inputs_mut(node: &mut PlanNode, f: &mut dyn FnMut(&mut Plan, usize
     }
 }
 
-/// Calls `f` for each expression within an expression, itself included, subqueries' plans included, with its level.
+/// Calls `f` with an expression, each of its descendants and their levels, in pre-order. Includes the plans of
+/// subqueries.
 pub(crate) fn visit<'a>(expr: &'a Expr, level: usize, f: &mut dyn FnMut(&'a Expr, usize)) {
     f(expr, level);
     parts(expr, &mut |part| visit(part, level, f));
@@ -360,13 +363,13 @@ pub(crate) fn visit<'a>(expr: &'a Expr, level: usize, f: &mut dyn FnMut(&'a Expr
     }
 }
 
-/// The same for all expressions of a plan.
+/// Applies [`visit`] to all expressions of a plan and its inputs.
 pub(crate) fn visit_plan<'a>(plan: &'a Plan, level: usize, f: &mut dyn FnMut(&'a Expr, usize)) {
     expressions(&plan.node, &mut |expr| visit(expr, level, f));
     inputs(&plan.node, &mut |input, deeper| visit_plan(input, level + deeper, f));
 }
 
-/// Changes each expression within an expression, from the leaves up.
+/// Calls `f` with mutable access to an expression and its descendants, bottom-up.
 pub(crate) fn transform(expr: &mut Expr, level: usize, f: &mut dyn FnMut(&mut Expr, usize)) {
     parts_mut(expr, &mut |part| transform(part, level, f));
     if let Expr::Subquery(subquery) = expr {
@@ -375,7 +378,7 @@ pub(crate) fn transform(expr: &mut Expr, level: usize, f: &mut dyn FnMut(&mut Ex
     f(expr, level);
 }
 
-/// The same for all expressions of a plan.
+/// Applies [`transform`] to all expressions of a plan and its inputs.
 pub(crate) fn transform_plan(plan: &mut Plan, level: usize, f: &mut dyn FnMut(&mut Expr, usize)) {
     expressions_mut(&mut plan.node, &mut |expr| transform(expr, level, f));
     inputs_mut(&mut plan.node, &mut |input, deeper| transform_plan(input, level + deeper, f));
@@ -390,7 +393,7 @@ pub(crate) fn each_plan<'a>(plan: &'a Plan, f: &mut dyn FnMut(&'a Plan)) {
     });
 }
 
-/// Calls `f` for each subquery of an expression that stands in no other subquery.
+/// Calls `f` for each subquery of an expression, without entering subquery plans.
 pub(crate) fn visit_subqueries<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Subquery)) {
     parts(expr, &mut |part| visit_subqueries(part, f));
     if let Expr::Subquery(subquery) = expr {
@@ -398,7 +401,7 @@ pub(crate) fn visit_subqueries<'a>(expr: &'a Expr, f: &mut dyn FnMut(&'a Subquer
     }
 }
 
-/// Changes an expression and then, as far as `f` says so, what it is made of: outermost first, unlike [`transform`].
+/// Like [`transform`], but top-down. Skips the children of an expression for which `f` returns false.
 pub(crate) fn descend(expr: &mut Expr, level: usize, f: &mut dyn FnMut(&mut Expr, usize) -> bool) {
     if !f(expr, level) {
         return;
@@ -409,7 +412,7 @@ pub(crate) fn descend(expr: &mut Expr, level: usize, f: &mut dyn FnMut(&mut Expr
     }
 }
 
-/// The same for all expressions of a plan, those of its inputs first.
+/// Applies [`descend`] to all expressions of a plan, starting with those of its inputs.
 pub(crate) fn descend_plan(
     plan: &mut Plan,
     level: usize,
@@ -419,7 +422,7 @@ pub(crate) fn descend_plan(
     expressions_mut(&mut plan.node, &mut |expr| descend(expr, level, f));
 }
 
-/// The conjuncts of a condition.
+/// Splits a condition into its `AND` operands.
 pub(crate) fn conjuncts(condition: Expr) -> Vec<Expr> {
     match condition {
         Expr::And(inputs) => inputs.into_iter().flat_map(conjuncts).collect(),
@@ -427,7 +430,7 @@ pub(crate) fn conjuncts(condition: Expr) -> Vec<Expr> {
     }
 }
 
-/// The conjuncts of a condition, borrowed.
+/// Like [`conjuncts`], but borrows the condition.
 pub(crate) fn conjuncts_of(condition: &Expr) -> Vec<&Expr> {
     match condition {
         Expr::And(inputs) => inputs.iter().flat_map(conjuncts_of).collect(),
@@ -435,7 +438,7 @@ pub(crate) fn conjuncts_of(condition: &Expr) -> Vec<&Expr> {
     }
 }
 
-/// The condition that all of some hold; none for none.
+/// Combines conditions with `AND`. Returns `None` for an empty list.
 pub(crate) fn conjunction(mut conjuncts: Vec<Expr>) -> Option<Expr> {
     match conjuncts.len() {
         0 => None,

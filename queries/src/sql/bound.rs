@@ -1,7 +1,7 @@
-//! Statements after binding: what a session has to carry out, without names left to look up.
+//! Bound statements: the binder's output, with all names resolved, which a session executes.
 //!
-//! A [`Bound`] is immutable and depends on the catalog and on the settings it was bound with (`search_path`,
-//! `TimeZone`, `DateStyle`): whoever keeps one for the same text again drops it when one of these changes.
+//! A [`Bound`] is immutable. It depends on the catalog and on the settings `search_path`, `TimeZone` and `DateStyle`,
+//! so a plan cache must discard it when any of these changes.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use super::utility::Utility;
 /// A bound statement.
 #[derive(Clone, Debug)]
 pub enum Bound {
-    /// No statement: only spaces and comments.
+    /// An empty statement: only whitespace and comments.
     Empty,
     /// `SELECT`, `VALUES`, `TABLE`, `WITH .. SELECT`.
     Query(BoundQuery),
@@ -30,7 +30,7 @@ pub enum Bound {
     Update(Update),
     /// `DELETE`.
     Delete(Delete),
-    /// `WITH` with statements that change data, and what they come before.
+    /// A statement whose `WITH` clause contains data-modifying statements.
     With(WritingWith),
     /// `COPY .. FROM STDIN`.
     CopyFrom(CopyFrom),
@@ -52,54 +52,53 @@ pub enum Bound {
     Truncate(Truncate),
     /// `CALL procedure(..)`.
     Call(CallProcedure),
-    /// `CREATE .. IF NOT EXISTS` of what is there, `DROP .. IF EXISTS` of what is not.
+    /// `CREATE .. IF NOT EXISTS` of an existing object, or `DROP .. IF EXISTS` of a missing one.
     Skipped(Skipped),
-    /// Everything that needs no binding.
+    /// A statement that needs no binding.
     Utility(Utility),
 }
 
 /// A query and the types of its parameters.
 #[derive(Clone, Debug)]
 pub struct BoundQuery {
-    /// The plan, as the binder makes it; the optimiser comes next.
+    /// The plan before optimisation.
     pub plan: Plan,
-    /// The type of `$1`, `$2` …
+    /// The types of the parameters `$1`, `$2` and so on.
     pub parameters: Vec<PgType>,
-    /// Its locking clause, if it has one: `FOR UPDATE`.
+    /// The keywords of the locking clause, such as `FOR UPDATE`, if there is one.
     pub locks: Option<&'static str>,
-    /// The rows that it locks, if there can be any.
+    /// How to identify and lock the result rows, or `None` if the query can lock no rows.
     pub locking: Option<Arc<RowLocking>>,
 }
 
 /// `RETURNING`.
 #[derive(Clone, Debug)]
 pub struct Returning {
-    /// One expression for each output column. For INSERT they are over the table's columns of the row as it is
-    /// after the command; for UPDATE and DELETE over these and then the columns of `FROM` or `USING`, which are the
-    /// source's columns from the number of the table's columns on.
+    /// One expression per output column. The input row has the table's columns with their values after the write. For
+    /// UPDATE and DELETE, the columns of `FROM` or `USING` follow, at the same positions as in the source plan.
     pub expressions: Vec<Expr>,
-    /// What they give.
+    /// The output columns.
     pub columns: Arc<[OutputColumn]>,
-    /// The common table expressions in sight of the expressions, by number.
+    /// The CTEs that the expressions can refer to, by number.
     pub ctes: Vec<(usize, Arc<Plan>)>,
 }
 
-/// A statement whose `WITH` has statements that change data. All of them are about the rows as they were before any of
-/// them, and all happen or none.
+/// A statement whose `WITH` clause contains data-modifying statements. All parts read the same snapshot and commit
+/// atomically.
 #[derive(Clone, Debug)]
 pub struct WritingWith {
-    /// The statements that change data, in order.
+    /// The data-modifying statements, in order.
     pub writes: Vec<WritingCte>,
-    /// What comes behind the `WITH`: a query or a statement that changes data.
+    /// The main statement: a query, INSERT, UPDATE or DELETE.
     pub body: Box<Bound>,
-    /// The types of the parameters; those of the parts are empty.
+    /// The parameter types of the whole statement. The parts have empty parameter lists.
     pub parameters: Vec<PgType>,
 }
 
-/// A statement that changes data, in a `WITH`.
+/// A data-modifying statement in a `WITH` clause.
 #[derive(Clone, Debug)]
 pub struct WritingCte {
-    /// Its number: later parts of the statement read what it returns as the rows of this common table expression.
+    /// The CTE number under which later parts of the statement read its `RETURNING` rows.
     pub number: usize,
     /// An INSERT, UPDATE or DELETE.
     pub statement: Bound,
@@ -110,12 +109,11 @@ pub struct WritingCte {
 pub struct Insert {
     /// The table.
     pub table: Arc<dyn Relation>,
-    /// The columns that get a value, in the order of the source's columns. All others get their default.
+    /// The target columns, in the order of the source's columns. All other columns get their defaults.
     pub columns: Vec<usize>,
-    /// The rows, of exactly the columns' types.
+    /// The rows to insert, already coerced to the column types.
     pub source: Plan,
-    /// The values that are the word `DEFAULT` in columns of which other rows say something: the row's number, and the
-    /// column.
+    /// The `(row, column)` positions of `DEFAULT` keywords in columns for which other rows give a value.
     pub defaulted: Vec<(usize, usize)>,
     /// `ON CONFLICT`.
     pub on_conflict: Option<OnConflict>,
@@ -128,25 +126,25 @@ pub struct Insert {
 /// `ON CONFLICT`.
 #[derive(Clone, Debug)]
 pub struct OnConflict {
-    /// The index whose key decides, as a place in the schema's indexes; none is any of them.
+    /// The arbiter index, as a position in the schema's indexes. `None` matches a conflict on any index.
     pub index: Option<usize>,
-    /// What happens to a row whose key is there already.
+    /// The action for a row whose key already exists.
     pub action: ConflictAction,
 }
 
-/// What happens to a row whose key is there already.
+/// The action for an inserted row whose key already exists.
 #[derive(Clone, Debug)]
 pub enum ConflictAction {
-    /// It is passed over.
+    /// `DO NOTHING`: skips the row.
     Nothing,
-    /// The row that is there is changed.
+    /// `DO UPDATE`: updates the existing row.
     Update {
-        /// The columns that change, and to what: over the table's columns of the row that is there and then the
-        /// table's columns of the row that was to be inserted (`excluded`).
+        /// The assigned columns and their new values. The input row is the existing row followed by the proposed row
+        /// (`excluded`).
         assignments: Vec<(usize, Expr)>,
-        /// Those of these columns that are set to the word `DEFAULT`.
+        /// The assigned columns that are set to `DEFAULT`.
         defaulted: Vec<usize>,
-        /// Over the same; rows for which it is not true are passed over.
+        /// The `WHERE` condition, over the same input row. Rows that do not satisfy it are skipped.
         condition: Option<Expr>,
     },
 }
@@ -156,15 +154,15 @@ pub enum ConflictAction {
 pub struct Update {
     /// The table.
     pub table: Arc<dyn Relation>,
-    /// The columns that change, each once.
+    /// The assigned columns, without duplicates.
     pub columns: Vec<usize>,
-    /// Those of them that are set to the word `DEFAULT`.
+    /// The assigned columns that are set to `DEFAULT`.
     pub defaulted: Vec<usize>,
-    /// The rows to change: all the table's columns as they are, then the columns of `FROM`, then the new values,
-    /// one for each of `columns` and of its type. No row of the table comes twice.
+    /// The rows to update. Each has the table's current columns, then the columns of `FROM`, then one new value for
+    /// each of `columns`, coerced to that column's type. Each table row appears at most once.
     pub source: Plan,
-    /// The version that the row's aggregate must have: the `version = ..` of the `WHERE`. It refers to parameters only;
-    /// null matches no row.
+    /// The version that the row's aggregate must have, taken from `WHERE version = ..`. The expression refers to no
+    /// columns. A null matches no row.
     pub expected_version: Option<Expr>,
     /// `RETURNING`.
     pub returning: Option<Returning>,
@@ -177,7 +175,7 @@ pub struct Update {
 pub struct Delete {
     /// The table.
     pub table: Arc<dyn Relation>,
-    /// The rows to delete: all the table's columns, then the columns of `USING`. No row of the table comes twice.
+    /// The rows to delete: the table's columns, then the columns of `USING`. Each table row appears at most once.
     pub source: Plan,
     /// As for [`Update::expected_version`].
     pub expected_version: Option<Expr>,
@@ -190,39 +188,39 @@ pub struct Delete {
 /// `COPY .. FROM STDIN`.
 #[derive(Clone, Debug)]
 pub struct CopyFrom {
-    /// What the rows are for.
+    /// The destination of the rows.
     pub target: CopyTarget,
-    /// Whether the statement names the columns; otherwise a header may, and the input may have the columns, too, that
-    /// the database maintains, which are passed over.
+    /// Whether the statement has a column list. Without one, a header line may name the columns, and the input may
+    /// include generated columns, which are ignored.
     pub named: bool,
-    /// `WHERE`: rows for which it is not true are passed over.
+    /// The `WHERE` condition. Rows that do not satisfy it are skipped.
     pub filter: Option<CopyFilter>,
-    /// How they are written.
+    /// The format options.
     pub options: CopyOptions,
 }
 
-/// The condition of a COPY.
+/// The `WHERE` clause of a `COPY FROM`.
 #[derive(Clone, Debug)]
 pub struct CopyFilter {
-    /// Over the table's columns.
+    /// The condition, over the table's columns.
     pub predicate: Expr,
     /// The default of each of the table's columns.
     pub defaults: Vec<Expr>,
 }
 
-/// What rows of a COPY are for.
+/// The destination of a `COPY FROM`.
 #[derive(Clone, Debug)]
 pub enum CopyTarget {
-    /// Commands to a table.
+    /// A table. Each row becomes commands, as in an INSERT.
     Table {
         /// The table.
         table: Arc<dyn Relation>,
-        /// The columns that the input has, in its order.
+        /// The table columns that the input provides, in input order.
         columns: Vec<usize>,
     },
     /// An SSIM Chapter 7 file.
     Ssim,
-    /// Legs, by designator, and their rotations. The columns that the input has, as places in
+    /// Assignments of legs, identified by designator, to rotations. Holds the input's columns as positions in
     /// [`LEG_ROTATIONS_COLUMNS`].
     LegRotations(Vec<usize>),
 }
@@ -234,42 +232,42 @@ pub const LEG_ROTATIONS_COLUMNS: [&str; 6] =
 /// `COPY .. TO STDOUT`.
 #[derive(Clone, Debug)]
 pub struct CopyTo {
-    /// Where the rows come from.
+    /// The source of the rows.
     pub source: CopySource,
-    /// How they are written.
+    /// The format options.
     pub options: CopyOptions,
 }
 
-/// Where the rows of a COPY come from.
+/// The source of a `COPY TO`.
 #[derive(Clone, Debug)]
 pub enum CopySource {
     /// A table or a query.
     Plan(Plan),
-    /// The schedule as SSIM, or those of its legs for which a condition over their columns is true.
+    /// The schedule as an SSIM file, optionally filtered by a condition over the columns of `legs`.
     Ssim(Option<Expr>),
     /// A subscription.
     Subscribe(Subscribe),
 }
 
-/// What a subscription follows.
+/// The relation that a subscription streams.
 #[derive(Clone, Debug)]
 pub enum Followed {
     /// The events, as the relation `events` shows them.
     Events(Arc<dyn Relation>),
-    /// The rows of the logs, for a read replica: `rotabase.entries`.
+    /// Raw log entries (`rotabase.entries`), for read replicas.
     Entries,
 }
 
 /// `SUBSCRIBE TO relation [AFTER 'position'] [WHERE ..]`.
 #[derive(Clone, Debug)]
 pub struct Subscribe {
-    /// What is followed.
+    /// The relation to stream.
     pub followed: Followed,
-    /// Where to begin, as the client wrote it.
+    /// The unparsed position token of the `AFTER` clause.
     pub after: Option<String>,
-    /// Over the relation's columns.
+    /// The `WHERE` condition, over the relation's columns.
     pub predicate: Option<Expr>,
-    /// The columns of its rows.
+    /// The output columns.
     pub columns: Arc<[OutputColumn]>,
 }
 
@@ -286,7 +284,7 @@ pub const ENTRIES_COLUMNS: [(&str, PgType); 6] = [
 /// `EXPLAIN`.
 #[derive(Clone, Debug)]
 pub struct Explain {
-    /// Its options.
+    /// The `EXPLAIN` options.
     pub options: super::utility::ExplainOptions,
     /// The statement explained.
     pub statement: Box<Bound>,
@@ -299,7 +297,7 @@ pub struct DeclareCursor {
     pub name: String,
     /// `BINARY`.
     pub binary: bool,
-    /// `SCROLL` or `NO SCROLL`, if said.
+    /// `Some(true)` for `SCROLL`, `Some(false)` for `NO SCROLL`, and `None` if unspecified.
     pub scroll: Option<bool>,
     /// `WITH HOLD`.
     pub hold: bool,
@@ -330,20 +328,20 @@ pub struct Execute {
 /// `CREATE VIEW`.
 #[derive(Clone, Debug)]
 pub struct CreateView {
-    /// The view; its OID and owner are for whoever creates it.
+    /// The view definition. The caller assigns its OID and owner.
     pub view: View,
     /// `OR REPLACE`.
     pub replace: bool,
-    /// The columns that it has.
+    /// The view's columns.
     pub columns: Arc<[OutputColumn]>,
 }
 
-/// `TRUNCATE`: DELETE of all rows of one table after the other.
+/// `TRUNCATE`, executed as one unconditional DELETE per table.
 #[derive(Clone, Debug)]
 pub struct Truncate {
-    /// Those that refer to others come before these.
+    /// The DELETE statements. Referencing tables come before the tables that they reference.
     pub deletes: Vec<Delete>,
-    /// What is told of those that were not named.
+    /// The notices about tables that `CASCADE` added.
     pub notices: Vec<SqlError>,
 }
 
@@ -352,25 +350,25 @@ pub struct Truncate {
 pub struct CallProcedure {
     /// The procedure.
     pub procedure: &'static Procedure,
-    /// A value for each of its arguments, over no row.
+    /// One expression per procedure argument. The expressions refer to no columns.
     pub arguments: Vec<Expr>,
     /// The types of the parameters.
     pub parameters: Vec<PgType>,
 }
 
-/// A statement about things some of which are, or are not, there already.
+/// A statement with `IF EXISTS` or `IF NOT EXISTS` that skips some or all of its objects.
 #[derive(Clone, Debug)]
 pub struct Skipped {
-    /// Its command tag.
+    /// The command tag.
     pub tag: &'static str,
-    /// What is told of them.
+    /// The notices about the skipped objects.
     pub notices: Vec<SqlError>,
-    /// What is to be done with the others, if there are any.
+    /// The statement to run for the remaining objects, if any.
     pub rest: Option<Utility>,
 }
 
 impl Bound {
-    /// The types of `$1`, `$2` …
+    /// Returns the types of the parameters `$1`, `$2` and so on.
     pub fn parameters(&self) -> &[PgType] {
         match self {
             Self::Query(query) => &query.parameters,
@@ -394,8 +392,8 @@ impl Bound {
         }
     }
 
-    /// The columns of the rows that it gives, if it gives rows. Those of `FETCH` and of `EXECUTE` are known to the
-    /// session alone.
+    /// Returns the result columns, or `None` if the statement returns no rows. Also returns `None` for `FETCH` and
+    /// `EXECUTE`, whose columns only the session knows.
     pub fn columns(&self) -> Option<Arc<[OutputColumn]>> {
         let returned =
             |returning: &Option<Returning>| returning.as_ref().map(|it| Arc::clone(&it.columns));
@@ -421,8 +419,8 @@ impl Bound {
         }
     }
 
-    /// Whether it may change the schedule, views or roles; such a statement is refused on a read replica and in a
-    /// read-only transaction.
+    /// Whether the statement may change the schedule, views or roles. Read replicas and read-only transactions reject
+    /// such statements.
     pub fn writes(&self) -> bool {
         match self {
             Self::Insert(_)
@@ -446,7 +444,7 @@ impl Bound {
         }
     }
 
-    /// The statement's name: the command tag, without a row count.
+    /// Returns the command tag, without a row count.
     pub fn tag(&self) -> &'static str {
         match self {
             Self::Empty => "",

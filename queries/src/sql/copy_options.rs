@@ -1,8 +1,8 @@
-//! How COPY reads and writes rows.
+//! The options of a `COPY` statement, which the parser validates and the database crate applies.
 
 use crate::types::Encoding;
 
-/// The form of a COPY's rows.
+/// The `FORMAT` option of `COPY`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are PostgreSQL's")]
 pub enum CopyFormat {
@@ -12,56 +12,56 @@ pub enum CopyFormat {
     Binary,
 }
 
-/// Whether a COPY has a line of names first.
+/// The `HEADER` option of `COPY`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CopyHeader {
-    /// No.
+    /// There is no header line.
     #[default]
     None,
-    /// Yes; on input it is passed over.
+    /// There is a header line. On input, its names need not match the columns.
     Present,
-    /// Yes; on input the names must be those of the columns.
+    /// There is a header line. On input, its names must match the columns.
     Match,
 }
 
-/// Columns that a COPY option is about, as places in the COPY's own columns.
+/// The columns that an option such as `FORCE_QUOTE` applies to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum CopyColumns {
-    /// None of them.
+    /// No columns.
     #[default]
     None,
-    /// All of them.
+    /// All columns.
     All,
-    /// These.
+    /// The columns at these positions in the `COPY` column list.
     Some(Vec<usize>),
 }
 
-/// What a COPY does with a row whose key is there already.
+/// The action of `COPY FROM` for a row whose key already exists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CopyConflict {
-    /// It is an error.
+    /// Fails the statement.
     #[default]
     Refuse,
-    /// What is there gets the values of the row.
+    /// Updates the existing row with the input's values.
     Update,
-    /// What is there stays as it is.
+    /// Keeps the existing row.
     Ignore,
 }
 
 /// The options of a COPY, checked as PostgreSQL checks them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CopyOptions {
-    /// The form.
+    /// The data format.
     pub format: CopyFormat,
-    /// Between values.
+    /// The column separator.
     pub delimiter: u8,
-    /// What stands for null.
+    /// The text that represents null.
     pub null: String,
-    /// Whether there is a line of names.
+    /// Whether the data starts with a header line.
     pub header: CopyHeader,
-    /// Around CSV values.
+    /// The CSV quote character.
     pub quote: u8,
-    /// Before a quote within a CSV value.
+    /// The character that escapes a quote within a CSV value.
     pub escape: u8,
     /// Columns always quoted on output.
     pub force_quote: CopyColumns,
@@ -69,24 +69,24 @@ pub struct CopyOptions {
     pub force_not_null: CopyColumns,
     /// Columns whose quoted values may be null on input.
     pub force_null: CopyColumns,
-    /// The encoding of the text; none is the client's.
+    /// The text encoding. `None` selects the client encoding.
     pub encoding: Option<Encoding>,
-    /// What is done with rows that are there already, on input.
+    /// The action for input rows whose key already exists.
     pub on_conflict: CopyConflict,
-    /// How an SSIM file is taken.
+    /// The options for importing an SSIM file.
     pub ssim: SsimLoad,
 }
 
-/// How `COPY ssim` takes a file.
+/// The options of `COPY ssim FROM`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SsimLoad {
-    /// The last day of what the file leaves open, as it was written.
+    /// The end date for open-ended periods in the file, as unparsed text.
     pub horizon: Option<String>,
-    /// Whether the file counts also where it says what the last one did and planners have changed it.
+    /// Whether the file overwrites planners' edits even where its values have not changed since the previous import.
     pub overwrite: bool,
-    /// Whether legs of earlier loads that the file does not have are cancelled.
+    /// Whether to cancel previously imported legs that are missing from the file.
     pub replace: bool,
-    /// Whether a file is refused for deviations that do not change its meaning.
+    /// Whether to reject a file even for format deviations that do not change its meaning.
     pub strict: bool,
 }
 

@@ -1,18 +1,18 @@
-//! SQL, from text to a typed plan or a plain description of what to do.
+//! The SQL front end, which turns statement text into a typed plan or a utility command.
 //!
-//! # The life of a statement
+//! # Stages of a statement
 //!
-//! 1. [`parse`] splits a text into tokens once. The limits are checked here, before anything recursive runs, and
-//!    names are folded.
-//! 2. Each statement goes to the parser that knows it: `sqlparser` with our dialect for queries, INSERT, UPDATE and
-//!    DELETE, after some tokens have been rewritten; our own small parsers for all else.
-//! 3. [`bind`] looks names up in a [`Catalog`](crate::catalog::Catalog), chooses functions and casts, finds the types
-//!    of parameters, and makes a [`Bound`]: a plan, a change, or a utility statement.
+//! 1. [`parse`] tokenises the text once, folds the case of identifiers, and checks the size limits before any recursive
+//!    code runs.
+//! 2. `sqlparser` parses queries, INSERT, UPDATE and DELETE, with a custom dialect and after some token rewrites. Small
+//!    hand-written parsers handle all other statements.
+//! 3. [`bind`] resolves names in a [`Catalog`](crate::catalog::Catalog), chooses functions and casts, and infers
+//!    parameter types. It returns a [`Bound`]: a query plan, a write or a utility statement.
 //!
-//! Errors are PostgreSQL's: message, SQLSTATE, position, and hint where it gives one. Nothing that is written in a
-//! statement is ignored: what is not offered is refused with 0A000.
+//! Errors match PostgreSQL's in message, SQLSTATE, position and hint. No clause is silently ignored: unsupported syntax
+//! fails with SQLSTATE 0A000.
 //!
-//! This module must never know how plans are run or how commands reach their aggregates.
+//! This module does not execute plans or submit commands.
 
 mod bind;
 mod bound;

@@ -1,4 +1,4 @@
-//! The relations that a view's text names, and the text with their schemas.
+//! Finds the relations that a view definition refers to, and schema-qualifies their names for display.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -8,16 +8,16 @@ use sqlparser::ast::{ObjectName, Query, Visit, Visitor};
 use super::statement::Node;
 use crate::catalog::{Catalog, Entry, PG_CATALOG, quote};
 
-/// A relation where a text names it.
+/// A reference to a relation in the text of a query.
 #[derive(Clone, Debug)]
 pub(crate) struct Named {
-    /// What the name means.
+    /// The catalog entry that the name resolves to.
     pub(crate) entry: Entry,
-    /// Where a schema would stand, in bytes, if the name has none.
+    /// The byte offset at which to insert a schema, if the name is unqualified.
     bare_at: Option<usize>,
 }
 
-/// Gathers names, and those that `WITH` gives.
+/// An AST visitor that collects relation names and CTE names.
 #[derive(Default)]
 struct Names {
     relations: Vec<ObjectName>,
@@ -39,7 +39,8 @@ impl Visitor for Names {
     }
 }
 
-/// The relations that a query names, as the search path of its view has them. A text that is no query names none.
+/// Returns the relations that `query` refers to, resolved with the search path `path`. Returns an empty list if the
+/// text is not a single valid query.
 pub(crate) fn named_relations(catalog: &Catalog, query: &str, path: &[String]) -> Vec<Named> {
     let Ok(statements) = super::parse(query) else { return Vec::new() };
     let [statement] = statements.as_slice() else { return Vec::new() };
@@ -61,7 +62,8 @@ pub(crate) fn named_relations(catalog: &Catalog, query: &str, path: &[String]) -
     names.relations.iter().filter_map(found).collect()
 }
 
-/// A view's query with the schemas of relations that a session would not find by their names alone.
+/// Returns a view's query with a schema added to each unqualified relation whose schema is not in the session's search
+/// path, `searched`. `path` is the view's own search path.
 pub(crate) fn qualified(
     catalog: &Catalog,
     query: &str,

@@ -1,4 +1,5 @@
-//! A parsed statement: `sqlparser`'s tree where that knows the grammar, ours elsewhere, with its place in the text.
+//! A parsed statement and its location in the source text. The syntax tree is `sqlparser`'s for queries and writes, and
+//! this module's for other statements.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use super::parse::position::Positions;
 use super::utility::{ExplainOptions, Utility};
 use crate::error::{SqlError, SqlState};
 
-/// A parsed statement. Cheap to share; it is never changed.
+/// A parsed statement. It is immutable and can be shared.
 #[derive(Clone, Debug)]
 pub struct Statement {
     pub(super) node: Node,
@@ -20,15 +21,15 @@ pub struct Statement {
 /// The text that a statement was parsed from.
 #[derive(Clone, Debug)]
 pub(super) struct Source {
-    /// Everything that was sent.
+    /// The whole query string, which may contain several statements.
     pub(super) text: Arc<str>,
-    /// The statement's own bytes in it.
+    /// The byte range of this statement in `text`.
     pub(super) range: Range<usize>,
-    /// Where its tokens stand.
+    /// Converts token locations into offsets in `text`.
     pub(super) positions: Arc<Positions>,
 }
 
-/// The kinds of statements, before binding.
+/// The syntax tree of a statement, before binding.
 #[derive(Clone, Debug)]
 pub(super) enum Node {
     Empty,
@@ -61,7 +62,7 @@ pub(super) struct CopyNode {
     pub(super) subject: CopySubject,
     pub(super) from: bool,
     pub(super) options: CopyOptions,
-    /// Columns of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL`, by name; the options have no columns yet.
+    /// The column names of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL`. The binder resolves them into `options`.
     pub(super) force: [ForceColumns; 3],
     /// `WHERE`.
     pub(super) predicate: Option<ast::Expr>,
@@ -114,20 +115,21 @@ pub(super) struct TruncateNode {
     pub(super) cascade: bool,
 }
 
-/// `CREATE` or `DROP` of what cannot be made or dropped here: what there is to say is whether it is there.
+/// `CREATE` or `DROP` of a kind of object that users cannot create or drop, such as a table. The outcome depends only
+/// on whether the object exists.
 #[derive(Clone, Debug)]
 pub(super) struct DefinitionNode {
     pub(super) kind: &'static ObjectKind,
     /// `IF EXISTS`, `IF NOT EXISTS`.
     pub(super) conditional: bool,
     pub(super) definition: Definition,
-    /// What is said where something would have to be done.
+    /// The error to return if the statement would have to create or drop an object.
     pub(super) refusal: SqlError,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum Definition {
-    /// An index has a table.
+    /// `table` is set only for an index.
     Create {
         name: ast::ObjectName,
         table: Option<ast::ObjectName>,
@@ -143,33 +145,33 @@ pub(super) enum Definition {
 #[derive(Clone, Debug)]
 pub(super) struct DroppedFunction {
     pub(super) name: ast::ObjectName,
-    /// The types of its arguments; none if there is no list.
+    /// The argument types, or `None` if the statement has no argument list.
     pub(super) arguments: Option<Vec<ArgumentType>>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct ArgumentType {
     pub(super) ty: ast::DataType,
-    /// Whether it is a name, and no word of the grammar.
+    /// Whether the type is written as an identifier rather than with SQL keywords.
     pub(super) named: bool,
 }
 
-/// A kind of things that CREATE and DROP know.
+/// A kind of object that `CREATE` and `DROP` recognise.
 #[derive(Debug)]
 pub(super) struct ObjectKind {
-    /// The words that it is called by.
+    /// The keywords that introduce this kind.
     pub(super) words: &'static [&'static str],
-    /// The command tags.
+    /// The command tag of `CREATE`.
     pub(super) create: &'static str,
     pub(super) drop: &'static str,
-    /// What messages call it.
+    /// The name of this kind in messages.
     pub(super) noun: &'static str,
     pub(super) class: ObjectClass,
-    /// The code for one that does not exist.
+    /// The SQLSTATE for an object that does not exist.
     pub(super) missing: SqlState,
 }
 
-/// Where a thing is looked for.
+/// The namespace in which an object's name is looked up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ObjectClass {
     Relation,
@@ -177,9 +179,9 @@ pub(super) enum ObjectClass {
     Extension,
     Type,
     Function,
-    /// With a table: there is none of them.
+    /// Objects that belong to a table, such as triggers. None exist.
     OfTable,
-    /// By its name alone: there is none of them either.
+    /// Other objects that are identified by name only. None exist.
     Named,
 }
 
@@ -189,17 +191,17 @@ impl Statement {
         &self.source.text[self.source.range.clone()]
     }
 
-    /// The statement's bytes in the text that it was parsed from.
+    /// Returns the statement's byte range in the text that it was parsed from.
     pub fn range(&self) -> Range<usize> {
         self.source.range.clone()
     }
 
-    /// Whether there is nothing but spaces and comments.
+    /// Whether the statement has only whitespace and comments.
     pub fn is_empty(&self) -> bool {
         matches!(self.node, Node::Empty)
     }
 
-    /// Whether it ends a transaction block: it is carried out even when the block has failed.
+    /// Whether the statement is `COMMIT`, `ROLLBACK` or `ROLLBACK TO`, which may run in a failed transaction.
     pub fn ends_failed_block(&self) -> bool {
         matches!(
             self.node,
@@ -209,7 +211,8 @@ impl Statement {
         )
     }
 
-    /// Its command tag, before it is bound; of `EXECUTE`, its own.
+    /// Returns the command tag without binding the statement. For `EXECUTE`, this is not the tag of the prepared
+    /// statement.
     pub fn tag(&self) -> &'static str {
         match &self.node {
             Node::Empty => "",
@@ -234,12 +237,12 @@ impl Statement {
         }
     }
 
-    /// What it does to the database, as `log_statement` tells statements apart.
+    /// Classifies the statement for the `log_statement` setting.
     pub fn effect(&self) -> Effect {
         effect(&self.node)
     }
 
-    /// The name of the prepared statement that it runs, if it is an `EXECUTE`.
+    /// Returns the name of the prepared statement if this is an `EXECUTE`.
     pub fn executes(&self) -> Option<&str> {
         match &self.node {
             Node::Execute { name, .. } => Some(name),
@@ -256,18 +259,18 @@ impl Statement {
     }
 }
 
-/// What a statement does to the database.
+/// The kind of stored state that a statement changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
-    /// It changes nothing that is stored.
+    /// The statement changes no stored state.
     None,
-    /// It changes rows.
+    /// The statement changes rows.
     Change,
-    /// It changes roles, grants or views.
+    /// The statement changes roles, grants or views.
     Definition,
 }
 
-/// A `WITH` stands in front of changes, too.
+/// Returns the command tag of a `Query` node, which is also how `sqlparser` represents a write with a `WITH` clause.
 fn query_tag(query: &ast::Query) -> &'static str {
     match &*query.body {
         ast::SetExpr::Insert(_) => "INSERT",

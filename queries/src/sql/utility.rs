@@ -1,4 +1,5 @@
-//! Statements that need no binding: settings, transactions, cursors, roles and the like, as plain data.
+//! Utility statements, which need no binding: settings, transaction control, cursors, roles and grants. The parser
+//! produces these types and the session executes them.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use crate::types::PgType;
 /// A statement that needs no binding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Utility {
-    /// `BEGIN` (true) or `START TRANSACTION` (false).
+    /// `BEGIN` or `START TRANSACTION`.
     Begin(TransactionModes, BeginWord),
     /// `COMMIT`, `END`.
     Commit {
@@ -46,51 +47,51 @@ pub enum Utility {
     Fetch(Fetch),
     /// `MOVE`.
     Move(Fetch),
-    /// `CLOSE name`, or all.
+    /// `CLOSE name`, or `CLOSE ALL` if `None`.
     Close(Option<String>),
-    /// `DEALLOCATE name`, or all.
+    /// `DEALLOCATE name`, or `DEALLOCATE ALL` if `None`.
     Deallocate(Option<String>),
     /// `LISTEN`.
     Listen(String),
-    /// `UNLISTEN channel`, or all.
+    /// `UNLISTEN channel`, or `UNLISTEN *` if `None`.
     Unlisten(Option<String>),
     /// `NOTIFY`.
     Notify {
         /// The channel.
         channel: String,
-        /// The payload; empty without.
+        /// The payload, or an empty string if there is none.
         payload: String,
     },
     /// `CREATE ROLE`, `USER`, `GROUP`.
     CreateRole(CreateRole),
     /// `ALTER ROLE`, `USER`, `GROUP`.
     AlterRole {
-        /// Which role.
+        /// The role to alter.
         role: RoleName,
-        /// What changes.
+        /// The options to change.
         options: RoleOptions,
     },
-    /// `ALTER ROLE` and `ALTER DATABASE` with `SET` or `RESET`: what new sessions begin with.
+    /// `ALTER ROLE` or `ALTER DATABASE` with `SET` or `RESET`, which changes the default settings of new sessions.
     AlterDefaults {
-        /// Whose sessions; none is everybody's.
+        /// The role whose sessions are affected, or `None` for all roles.
         role: Option<RoleName>,
-        /// The database that is named, if one is.
+        /// The database, if the statement names one.
         database: Option<String>,
-        /// What changes.
+        /// The change to the defaults.
         change: DefaultsChange,
         /// The command tag.
         tag: &'static str,
     },
     /// `ALTER ROLE .. RENAME TO`.
     RenameRole {
-        /// Which role.
+        /// The role to rename.
         role: RoleName,
-        /// What it is called from then on.
+        /// The new name.
         name: String,
     },
     /// `DROP ROLE`, `USER`, `GROUP`.
     DropRole {
-        /// Which roles.
+        /// The roles to drop.
         roles: Vec<RoleName>,
         /// `IF EXISTS`.
         if_exists: bool,
@@ -101,18 +102,19 @@ pub enum Utility {
     GrantRole(GrantRole),
     /// `DROP VIEW`.
     DropView {
-        /// Schema, if given, and name of each.
+        /// The optional schema and the name of each view.
         views: Vec<(Option<String>, String)>,
         /// `IF EXISTS`.
         if_exists: bool,
         /// `CASCADE`.
         cascade: bool,
     },
-    /// Accepted, and nothing is to be done: `VACUUM`, `ANALYZE`, `CHECKPOINT`, `SET CONSTRAINTS`. The command tag.
+    /// A statement that is accepted as a no-op: `VACUUM`, `ANALYZE`, `CHECKPOINT` or `SET CONSTRAINTS`. Holds the
+    /// command tag.
     Nothing(&'static str),
 }
 
-/// The word that began a transaction; the command tag repeats it.
+/// The keyword that started a transaction, which determines the command tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are SQL's")]
 pub enum BeginWord {
@@ -120,7 +122,7 @@ pub enum BeginWord {
     StartTransaction,
 }
 
-/// The modes of a transaction, as far as they are said.
+/// The modes of a transaction. Unspecified modes are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransactionModes {
     /// `ISOLATION LEVEL`.
@@ -147,7 +149,7 @@ pub struct Set {
     /// The setting, in lower case. `TIME ZONE` is `timezone`, `NAMES` is `client_encoding`, `SCHEMA` is `search_path`,
     /// `ROLE` is `role`, `SESSION AUTHORIZATION` is `session_authorization`.
     pub name: String,
-    /// The values as text; none is `DEFAULT`. Only settings that are lists take more than one.
+    /// The values as text, or `None` for `DEFAULT`. Only list settings accept more than one.
     pub values: Option<Vec<String>>,
     /// `LOCAL`.
     pub local: bool,
@@ -168,24 +170,24 @@ pub enum Discard {
 pub struct Fetch {
     /// The cursor.
     pub cursor: String,
-    /// Where to.
+    /// The direction and distance.
     pub direction: FetchDirection,
 }
 
-/// Where a cursor goes. [`i64::MAX`] rows are all.
+/// The movement of a cursor. A count of [`i64::MAX`] means `ALL`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchDirection {
-    /// So many rows on; negative is back, 0 is the same row again.
+    /// Moves forward by this many rows. A negative count moves backward, and 0 fetches the current row again.
     Forward(i64),
-    /// So many rows back.
+    /// Moves backward by this many rows.
     Backward(i64),
-    /// To a row counted from 1, or from the end if negative.
+    /// Moves to a 1-based row number, counted from the end if negative.
     Absolute(i64),
-    /// To a row counted from the present one.
+    /// Moves to the row at this offset from the current row.
     Relative(i64),
 }
 
-/// The name of a role, or who is meant.
+/// A role specification: a name or a keyword.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RoleName {
     /// A name.
@@ -198,29 +200,29 @@ pub enum RoleName {
     Public,
 }
 
-/// A change of what new sessions begin with.
+/// A change to the default settings of new sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DefaultsChange {
-    /// A setting has these values from then on.
+    /// `SET name = values`.
     Set(String, Vec<String>),
-    /// It has the value that it has in this session.
+    /// `SET name FROM CURRENT`: uses the current session's value as the default.
     FromCurrent(String),
-    /// Nothing is said of it any more.
+    /// `RESET name`: removes the default for one setting.
     Reset(String),
-    /// Nor of any other.
+    /// `RESET ALL`: removes the defaults for all settings.
     ResetAll,
 }
 
 /// `CREATE ROLE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateRole {
-    /// Its name.
+    /// The role name.
     pub name: String,
-    /// Its options; `CREATE USER` has `login` set.
+    /// The role options. `CREATE USER` implies `LOGIN`.
     pub options: RoleOptions,
 }
 
-/// The options of a role, as far as they are said.
+/// The options of a role. Unspecified options are `None` or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RoleOptions {
     /// `SUPERUSER`.
@@ -239,28 +241,28 @@ pub struct RoleOptions {
     pub bypassrls: Option<bool>,
     /// `CONNECTION LIMIT`.
     pub connection_limit: Option<i32>,
-    /// `PASSWORD`; `NULL` takes it away.
+    /// `PASSWORD`. `Some(None)` is `PASSWORD NULL`, which removes the password.
     pub password: Option<Option<String>>,
     /// `VALID UNTIL`.
     pub valid_until: Option<String>,
-    /// `IN ROLE`: roles that it becomes a member of.
+    /// `IN ROLE`: the roles that this role becomes a member of.
     pub in_roles: Vec<RoleName>,
-    /// `ROLE`, `USER`: roles that become its members.
+    /// `ROLE` or `USER`: the roles that become members of this role.
     pub members: Vec<RoleName>,
-    /// `ADMIN`: roles that become its members and may grant it.
+    /// `ADMIN`: the roles that become members of this role with the admin option.
     pub admins: Vec<RoleName>,
 }
 
 /// `GRANT privileges ON objects TO roles` and `REVOKE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// `GRANT`, not `REVOKE`.
+    /// True for `GRANT`, false for `REVOKE`.
     pub grant: bool,
-    /// Which privileges; none is `ALL`.
+    /// The privileges, or `None` for `ALL`.
     pub privileges: Option<Vec<Privilege>>,
-    /// On what.
+    /// The objects that the privileges apply to.
     pub objects: GrantObjects,
-    /// To or from whom.
+    /// The roles that gain or lose the privileges.
     pub roles: Vec<RoleName>,
     /// `WITH GRANT OPTION`, `GRANT OPTION FOR`.
     pub grant_option: bool,
@@ -286,10 +288,10 @@ pub enum Privilege {
     Execute,
 }
 
-/// What privileges are granted on.
+/// The objects of a `GRANT` or `REVOKE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GrantObjects {
-    /// Tables and views: schema, if given, and name.
+    /// Tables and views, each with an optional schema and a name.
     Tables(Vec<(Option<String>, String)>),
     /// `ALL TABLES IN SCHEMA`.
     AllTablesInSchemas(Vec<String>),
@@ -302,11 +304,11 @@ pub enum GrantObjects {
 /// `GRANT role TO role` and `REVOKE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrantRole {
-    /// `GRANT`, not `REVOKE`.
+    /// True for `GRANT`, false for `REVOKE`.
     pub grant: bool,
     /// The roles granted.
     pub granted: Vec<String>,
-    /// To or from whom.
+    /// The roles that gain or lose membership.
     pub roles: Vec<RoleName>,
     /// `WITH ADMIN OPTION`, `ADMIN OPTION FOR`.
     pub admin_option: bool,
@@ -318,7 +320,7 @@ pub struct GrantRole {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 pub struct ExplainOptions {
-    /// Whether the statement is run.
+    /// `ANALYZE`: whether to execute the statement.
     pub analyze: bool,
     /// `VERBOSE`.
     pub verbose: bool,
@@ -350,11 +352,11 @@ pub enum ExplainFormat {
 }
 
 impl ExplainOptions {
-    /// The one column of the rows.
+    /// Returns the single result column, `QUERY PLAN`.
     pub fn columns(&self) -> Arc<[OutputColumn]> {
         let ty = match self.format {
             ExplainFormat::Json => PgType::Json,
-            // There is no `xml` here; its text is the same.
+            // Rotabase has no `xml` type. `text` has the same output.
             ExplainFormat::Text | ExplainFormat::Xml | ExplainFormat::Yaml => PgType::Text,
         };
         Arc::from([OutputColumn::computed("QUERY PLAN", ty)])
@@ -362,8 +364,8 @@ impl ExplainOptions {
 }
 
 impl Utility {
-    /// The columns of the rows that it gives, if it gives rows. `SHOW x` names its column as the setting is spelled
-    /// where it is defined; the session knows that, so here it is as it was asked for.
+    /// Returns the result columns, or `None` if the statement returns no rows. The column of `SHOW x` has the name as
+    /// written in the statement, because only the session knows the setting's canonical spelling.
     pub fn columns(&self) -> Option<Arc<[OutputColumn]>> {
         let text = |name: &str| OutputColumn::computed(name, PgType::Text);
         match self {
@@ -373,7 +375,7 @@ impl Utility {
         }
     }
 
-    /// Whether it may change views or roles.
+    /// Whether the statement may change views or roles.
     pub fn writes(&self) -> bool {
         matches!(
             self,

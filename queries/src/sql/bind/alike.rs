@@ -1,10 +1,11 @@
-//! Expressions that are written alike: what is grouped or ordered by is found again in what a query gives.
+//! Structural equality of bound expressions, used to match `GROUP BY`, `ORDER BY` and `DISTINCT ON` items with the
+//! select list.
 
 use crate::plan::{Expr, SetCall, walk};
 use crate::types::Datum;
 
-/// Whether two expressions over the same row are written alike. Types of columns do not count: they only say how the
-/// value is seen.
+/// Whether two expressions over the same row are structurally equal. The types of column references are ignored,
+/// because they only relabel the same value.
 pub(crate) fn same(left: &Expr, right: &Expr) -> bool {
     match (left, right) {
         (Expr::Column(a, _), Expr::Column(b, _))
@@ -44,7 +45,8 @@ pub(crate) fn same_set_call(left: &SetCall, right: &SetCall) -> bool {
     std::ptr::eq(left.function, right.function) && same_all(&left.arguments, &right.arguments)
 }
 
-/// Whether two expressions of the rarer kinds agree in everything but their parts.
+/// Whether two expressions are of the same kind and have equal attributes, ignoring their children. Covers the kinds
+/// that [`same`] does not compare directly.
 fn same_attributes(left: &Expr, right: &Expr) -> bool {
     use Expr as E;
     match (left, right) {

@@ -1,4 +1,4 @@
-//! What binding one statement goes by, and what it finds out.
+//! The [`Binder`], which holds the inputs and the accumulated state for binding one statement.
 
 use std::sync::Arc;
 
@@ -16,11 +16,11 @@ use crate::plan::{Plan, size};
 use crate::sql::parse::limits::{DEPTH_MAX, too_complex};
 use crate::types::functions::row_fields::RowFields;
 
-/// How deep views may use views.
+/// The maximum nesting depth of views.
 pub(crate) const VIEW_DEPTH_MAX: usize = 32;
 
-/// Binds one statement. Expressions, queries and changes are bound by methods in the files of their kind; what these
-/// find out and have in common has an owner each.
+/// The state for binding one statement. The methods that bind expressions, queries and writes are in the corresponding
+/// submodules.
 pub(crate) struct Binder<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) settings: &'a Settings,
@@ -28,45 +28,45 @@ pub(crate) struct Binder<'a> {
     pub(crate) budget: &'a PlanningBudget,
     /// The number of queries that enclose the one being bound.
     pub(crate) enclosing_queries: usize,
-    /// Where things stand, for errors.
+    /// The statement text, for error positions.
     pub(crate) text: StatementText,
     pub(crate) parameters: Parameters,
-    /// The rows in sight, and what is gathered over them.
+    /// The stack of name scopes, with the aggregates and window calls collected in each.
     pub(crate) scopes: Scopes,
-    /// The queries and changes of `WITH`.
+    /// The CTEs in scope, and the data-modifying statements of the `WITH` clause.
     pub(crate) with: WithQueries,
-    /// The view that this is in.
+    /// The view being expanded, if any.
     pub(crate) view: ViewContext,
-    /// The locking clause that was bound last.
+    /// The keywords of the most recently bound locking clause.
     pub(crate) locks: Option<&'static str>,
-    /// What is known of the columns of the query bound last.
+    /// Details about the output columns of the most recently bound query.
     pub(crate) last_columns: QueryColumns,
 }
 
-/// What binding a view depends on beside its text.
+/// The context in which a view's definition is bound.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ViewContext {
-    /// How many views this is in.
+    /// The number of enclosing views. 0 outside any view.
     pub(crate) depth: usize,
-    /// The instant that the view is read as of.
+    /// The `FOR SYSTEM_TIME AS OF` clause that applies to the view.
     pub(crate) instant: Option<Arc<Instant>>,
-    /// The view, if every database has it.
+    /// The view's definition, if it is a built-in view.
     pub(crate) built_in: Option<&'static PlanningView>,
     /// Records the relations that the view, or the statement outside any view, reads.
     pub(crate) privileges: PrivilegeRecorder,
 }
 
-/// What a plan does not say of a query's columns.
+/// Details about a query's output columns that its plan does not record.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct QueryColumns {
-    /// The fields of those that are records.
+    /// The field names and types of each column that is a record.
     pub(crate) fields: Vec<RowFields>,
-    /// Where they stand.
+    /// The position of each column in the statement text.
     pub(crate) positions: Vec<Option<usize>>,
 }
 
 impl QueryColumns {
-    /// Where a column stands.
+    /// Returns the position of a column in the statement text.
     pub(crate) fn position(&self, column: usize) -> Option<usize> {
         self.positions.get(column).copied().flatten()
     }
@@ -105,7 +105,7 @@ impl<'a> Binder<'a> {
         Ok(())
     }
 
-    /// Binds something in a clause of the present level.
+    /// Runs `bind` with the current clause of the innermost level set to `clause`.
     pub(crate) fn in_clause<T>(
         &mut self,
         clause: Clause,
@@ -117,7 +117,7 @@ impl<'a> Binder<'a> {
         bound
     }
 
-    /// Binds something over a row of its own, and gives the level back.
+    /// Runs `bind` with `level` pushed as the innermost scope. Returns the result and the popped level.
     pub(crate) fn with_level<T>(
         &mut self,
         level: Level,
@@ -129,7 +129,8 @@ impl<'a> Binder<'a> {
         Ok((bound?, level))
     }
 
-    /// Binds something, and tells whether it refers to a row outside of the levels that it pushes itself.
+    /// Runs `bind` and also returns whether it referred to a level that existed before the call, that is, whether it is
+    /// correlated.
     pub(crate) fn watching_outer<T>(
         &mut self,
         bind: impl FnOnce(&mut Self) -> Result<T>,
@@ -140,12 +141,12 @@ impl<'a> Binder<'a> {
     }
 }
 
-/// A feature that is not offered.
+/// Returns a "… is not supported" error (SQLSTATE 0A000).
 pub(crate) fn unsupported(what: impl AsRef<str>) -> SqlError {
     SqlError::unsupported(format!("{} is not supported", what.as_ref()))
 }
 
-/// A syntax error that only binding finds.
+/// Returns a syntax error, for cases that the parser accepts but PostgreSQL's grammar does not.
 pub(crate) fn syntax(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
 }

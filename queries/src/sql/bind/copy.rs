@@ -1,4 +1,4 @@
-//! `COPY`: what is copied, and the columns that its options are about.
+//! Binds `COPY`: resolves its source or target, its column list, its filter and the columns that its options name.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use crate::sql::copy_options::{CopyColumns, CopyConflict, CopyOptions, SsimLoad}
 use crate::sql::statement::{CopyNode, CopySubject, ForceColumns, Node};
 use crate::tables::Target;
 
-/// A table that is not there but can be copied to or from.
+/// A name that `COPY` accepts in place of a table, but that is not in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Special {
     Ssim,
@@ -30,7 +30,6 @@ enum Special {
 }
 
 impl Binder<'_> {
-    /// Binds a COPY.
     pub(crate) fn bind_copy(&mut self, node: &CopyNode) -> Result<Bound> {
         self.parameters = Parameters::forbidden();
         let mut options = node.options.clone();
@@ -86,7 +85,7 @@ impl Binder<'_> {
         }
     }
 
-    /// What a name means if no relation has it.
+    /// Returns the pseudo-table that `name` denotes, unless a real relation has that name.
     fn special(&self, name: &ast::ObjectName) -> Option<Special> {
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
         let special = match ident.value.as_str() {
@@ -181,7 +180,7 @@ impl Binder<'_> {
         let schema = Arc::clone(table.schema());
         self.check_options(name, &options)?;
         let places = if columns.is_empty() {
-            // Columns that take no value are not part of the input.
+            // The default column list omits generated columns.
             (0..schema.columns.len())
                 .filter(|place| check_insertable(&schema, *place).is_ok())
                 .collect()
@@ -211,7 +210,7 @@ impl Binder<'_> {
         }))
     }
 
-    /// The condition that chooses the legs of an SSIM file.
+    /// Binds the `WHERE` condition of `COPY ssim TO`, which selects the legs to export.
     fn bind_ssim_filter(&mut self, predicate: &ast::Expr) -> Result<Expr> {
         let legs = self.catalog.find(None, "legs", &self.settings.search_path);
         let Some(Entry::Relation(legs)) = legs else {
@@ -227,7 +226,7 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// Fails for options that are offered for other tables.
+    /// Rejects options that the target table does not support.
     fn check_options(&self, name: &ast::ObjectName, options: &CopyOptions) -> Result<()> {
         if options.ssim != SsimLoad::default() {
             let message =
@@ -237,7 +236,7 @@ impl Binder<'_> {
                 .at(self.text.at_name(name)));
         }
         let table = name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
-        // What is there already is no conflict for rotations of airplanes.
+        // An existing row is not a conflict in `airplane_rotations`.
         let offered = table.and_then(Target::of_table);
         let offered = offered.is_some_and(|target| target != Target::AirplaneRotations);
         if offered || options.on_conflict == CopyConflict::Refuse {
@@ -308,7 +307,7 @@ impl Binder<'_> {
     }
 }
 
-/// Finds the columns that the FORCE options name.
+/// Resolves the column names of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL` to positions in `names`.
 fn force(
     options: &mut CopyOptions,
     node: &CopyNode,

@@ -1,4 +1,7 @@
-//! Binds CREATE and DROP of what cannot be made or dropped here: whether it is there, in PostgreSQL's words.
+//! Binds `DROP VIEW`, and `CREATE` and `DROP` of objects that the fixed schema does not let users create or drop.
+//!
+//! A statement that `IF EXISTS` or `IF NOT EXISTS` turns into a no-op succeeds with PostgreSQL's notice. One that would
+//! have to create or drop such an object fails.
 
 use sqlparser::ast;
 
@@ -14,10 +17,10 @@ use crate::types::PgType;
 const DUPLICATE_SCHEMA: SqlState = SqlState("42P06");
 const DEPENDENT_OBJECTS: SqlState = SqlState("2BP01");
 
-/// The extensions that every PostgreSQL database has, which scripts therefore ask for.
+/// The extensions that count as installed. Every PostgreSQL database has them, so scripts refer to them.
 const EXTENSIONS: [&str; 1] = ["plpgsql"];
 
-/// A name with its schema, if it has one.
+/// An optional schema and an object name.
 pub(super) type Name<'a> = (Option<&'a str>, &'a str);
 
 impl Binder<'_> {
@@ -56,7 +59,7 @@ impl Binder<'_> {
         Ok(Bound::Skipped(Skipped { tag, notices, rest: None }))
     }
 
-    /// `DROP VIEW`, with the views that are there left to be dropped.
+    /// Binds `DROP VIEW`. Missing views become notices or errors, and the result drops the remaining ones.
     pub(super) fn bind_drop_view(
         &self,
         views: &[(Option<String>, String)],
@@ -89,7 +92,7 @@ impl Binder<'_> {
         Ok(Bound::Skipped(Skipped { tag: VIEW.drop, notices, rest }))
     }
 
-    /// That a thing is there which is to be made; none if it is not.
+    /// Returns the "already exists" error for an object to be created, or `None` if the object does not exist.
     fn existing(
         &self,
         kind: &ObjectKind,
@@ -136,7 +139,7 @@ impl Binder<'_> {
         }
     }
 
-    /// That a thing is not there which is to be dropped; none if it is.
+    /// Returns the "does not exist" error for an object to be dropped, or `None` if the object exists.
     fn missing(&self, kind: &ObjectKind, (schema, own): Name<'_>) -> Result<Option<SqlError>> {
         let missing = || {
             let message = format!("{} \"{own}\" does not exist", kind.noun);
@@ -176,7 +179,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Whether a name stands for a table, a view or an index.
+    /// Returns "table", "view" or "index" for the relation with this name, or `None` if there is none.
     fn relation_kind(&self, (schema, name): Name<'_>) -> Option<&'static str> {
         let path = &self.settings.search_path;
         if let Some(entry) = self.catalog.find(schema, name, path) {
@@ -201,7 +204,7 @@ impl Binder<'_> {
         entry.is_some_and(Entry::is_built_in)
     }
 
-    /// That there is no such trigger, rule or policy, or no such table.
+    /// Returns the "does not exist" error for a trigger, rule or policy, or for its table if that is missing.
     fn missing_of_table(
         &self,
         kind: &ObjectKind,
@@ -221,7 +224,7 @@ impl Binder<'_> {
         )
     }
 
-    /// That there is no such function; what is built in cannot be dropped.
+    /// Returns the "does not exist" error for a function to be dropped. Fails if the function is built in.
     fn missing_function(
         &self,
         kind: &ObjectKind,
@@ -259,19 +262,19 @@ impl Binder<'_> {
     }
 }
 
-/// Passes over something for a reason, which is an error unless the statement allows for it.
+/// Adds `reason` to `notices` as a "skipping" notice if `allowed`. Otherwise returns it as an error.
 fn skipped(reason: SqlError, allowed: bool, notices: &mut Vec<SqlError>) -> Result<()> {
     if !allowed {
         return Err(reason);
     }
-    // That something is there keeps its code; that it is not is as it should be.
+    // As in PostgreSQL, an "already exists" notice keeps its SQLSTATE, and a "does not exist" notice has 00000.
     let is_missing = reason.message.ends_with("does not exist");
     let state = if is_missing { SqlState("00000") } else { reason.state };
     notices.push(SqlError::new(state, format!("{}, skipping", reason.message)));
     Ok(())
 }
 
-/// A name and its schema.
+/// Splits a name into its optional schema and the object name.
 pub(super) fn parts(name: &ast::ObjectName) -> Result<Name<'_>> {
     let parts: Vec<&str> =
         name.0.iter().filter_map(|part| part.as_ident()).map(|it| it.value.as_str()).collect();
@@ -285,12 +288,12 @@ pub(super) fn parts(name: &ast::ObjectName) -> Result<Name<'_>> {
     }
 }
 
-/// 3F000.
+/// Returns the error for a missing schema (SQLSTATE 3F000).
 pub(super) fn no_schema(name: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
 }
 
-/// That a name stands for something of another kind.
+/// Returns the error for dropping a relation as the wrong kind, such as `DROP TABLE` of a view.
 fn wrong_kind(name: &str, wanted: &str, found: &str) -> SqlError {
     let article = |noun: &str| if noun.starts_with('i') { "an" } else { "a" };
     let message = format!("\"{name}\" is not {} {wanted}", article(wanted));

@@ -1,9 +1,9 @@
-//! PostgreSQL's guess at the column that was meant: `updateFuzzyAttrMatchState` in `parse_relation.c`.
+//! Suggests a column for a misspelled name, following `updateFuzzyAttrMatchState` in PostgreSQL's `parse_relation.c`.
 
-/// The largest distance that counts as alike.
+/// The maximum edit distance of a suggestion.
 pub(super) const DISTANCE_MAX: usize = 3;
 
-/// The columns found so far that are nearest to what was written: at most two equally near ones are named.
+/// The closest matching columns found so far. If more than two are equally close, none is suggested.
 #[derive(Debug)]
 pub(crate) struct Guess {
     distance: usize,
@@ -18,13 +18,14 @@ impl Default for Guess {
 }
 
 impl Guess {
-    /// Compares a relation's column with what was written. The penalty is the distance between the relation's names.
+    /// Considers a column as a candidate for the name `written`. `penalty` is the edit distance between the written
+    /// qualifier and the relation's name.
     pub(crate) fn consider(&mut self, penalty: usize, relation: &str, column: &str, written: &str) {
         if penalty > self.distance {
             return;
         }
         let columns = distance(column, written);
-        // More than half of it different is no likeness.
+        // Reject a candidate if more than half of the name differs.
         if columns > written.len() / 2 {
             return;
         }
@@ -44,7 +45,7 @@ impl Guess {
         }
     }
 
-    /// The hint, if there is a guess.
+    /// Returns the hint that suggests the closest columns, if there are any.
     pub(crate) fn hint(&self) -> Option<String> {
         let (relation, column) = self.first.as_ref()?;
         Some(match &self.second {

@@ -1,5 +1,5 @@
-//! What was probably meant: other words of planners for tables and columns, and where names stand that are given for
-//! ids. Only the hints of errors go by it.
+//! Error hints that are specific to the schedule. They map planners' synonyms to tables and columns, and point to the
+//! name columns when a name is used as an id. Name resolution itself ignores these synonyms.
 
 use sqlparser::ast;
 
@@ -11,7 +11,7 @@ use crate::error::{SqlError, SqlState};
 use crate::plan::Expr;
 use crate::types::PgType;
 
-/// Other words for relations, in the singular.
+/// Each relation with its synonyms, in the singular.
 const RELATIONS: &[(&str, &[&str])] = &[
     ("legs", &["leg", "flight", "flight_leg", "sector", "segment", "departure", "arrival"]),
     ("airplanes", &["airplane", "aeroplane", "plane", "aircraft", "airframe", "tail", "fleet"]),
@@ -22,7 +22,7 @@ const RELATIONS: &[(&str, &[&str])] = &[
     ("events", &["event", "change", "journal", "log", "audit"]),
 ];
 
-/// Other words for columns, and where it is that they mean.
+/// Synonyms for columns, each with the hint that names the real columns.
 const COLUMNS: &[(&[&str], &str)] = &[
     (
         &[
@@ -55,7 +55,7 @@ const COLUMNS: &[(&[&str], &str)] = &[
 const LEG_NAMES: &str = "Flights have their names in \"legs\": \"carrier\", \"flight_number\", \"suffix\" and \"day_of_origin\".";
 const ROTATION_NAMES: &str = "Rotations have their names in the column \"name\" of \"rotations\".";
 
-/// Which relation was meant by a name that stands for none, or which there are.
+/// Returns a hint for an unknown relation name: the likely intended relation, or else a list of the main tables.
 pub(super) fn relation_hint(
     catalog: &Catalog,
     schema: Option<&str>,
@@ -81,7 +81,7 @@ pub(super) fn relation_hint(
     {
         return Some(meant(&[shown(PUBLIC, table)]));
     }
-    // The same name elsewhere.
+    // Look for the same name in another schema.
     let elsewhere = catalog.schemas().find(|it| catalog.find(Some(it), name, &[]).is_some());
     if let Some(elsewhere) = elsewhere {
         return Some(meant(&[qualified(elsewhere, name)]));
@@ -113,7 +113,7 @@ pub(super) fn relation_hint(
 }
 
 impl Binder<'_> {
-    /// Where a column is that goes by another name, if tables of the schedule are in sight.
+    /// Returns a hint if an unknown column name is a known synonym and a schedule table is in scope.
     pub(super) fn column_hint(&self, column: &ast::Ident) -> Option<String> {
         let is_schedule = |schema: &str| schema == PUBLIC;
         let mut relations = self.scopes.relations().filter_map(|it| it.relation.as_ref());
@@ -124,7 +124,8 @@ impl Binder<'_> {
         Some((*hint).to_owned())
     }
 
-    /// Says where names stand, if a text that is compared with an id is none.
+    /// Adds a hint about the name columns if `error` is an invalid UUID literal that was compared with the id column
+    /// `other`.
     pub(super) fn hint_at_names(&self, error: SqlError, other: &Expr) -> SqlError {
         if error.state != SqlState::INVALID_TEXT_REPRESENTATION || other.ty() != PgType::Uuid {
             return error;
@@ -137,7 +138,7 @@ impl Binder<'_> {
     }
 }
 
-/// Says where names stand that were given for the id in a column of a table.
+/// Adds a hint about the name columns if `error` is an invalid literal for a leg or rotation id in `table.column`.
 pub(super) fn with_name_hint(mut error: SqlError, table: &str, column: &str) -> SqlError {
     if error.state != SqlState::INVALID_TEXT_REPRESENTATION || error.hint.is_some() {
         return error;

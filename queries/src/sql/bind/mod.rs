@@ -1,4 +1,7 @@
-//! The way from a parsed statement to a bound one.
+//! The binder, which turns a parsed [`Statement`] into a [`Bound`] by resolving names, types and functions.
+//!
+//! This file has the entry points and dispatches on the kind of statement. Submodules bind expressions, queries and
+//! writes.
 
 mod alike;
 mod binder;
@@ -44,9 +47,9 @@ use query::with_queries::WithPlace;
 use scope::{Clause, Level, NamedRelation, Namespace};
 use text::StatementText;
 
-/// Binds a statement: names to relations and columns, calls to functions, untyped parameters to types.
+/// Binds a statement: resolves relations, columns and functions, and infers parameter types.
 ///
-/// `declared` are the types that the client gave for its parameters; [`PgType::Unknown`] and missing ones are inferred.
+/// `declared` holds the parameter types that the client specified. Missing and [`PgType::Unknown`] types are inferred.
 pub fn bind(
     catalog: &Catalog,
     settings: &Settings,
@@ -77,7 +80,8 @@ pub fn bind_with_privileges(
     Ok((bound, required))
 }
 
-/// Binds the arguments of an EXECUTE to the types of the prepared statement's parameters. Their values need no row.
+/// Binds the arguments of an `EXECUTE` and coerces them to the prepared statement's parameter types. The resulting
+/// expressions refer to no columns.
 pub fn bind_arguments(
     catalog: &Catalog,
     settings: &Settings,
@@ -193,8 +197,8 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
     }
 }
 
-/// A statement that is bound, with what its binding has found out: the types of its parameters, and the statements of
-/// its WITH that change data.
+/// Completes a bound statement with its inferred parameter types and the data-modifying statements of its `WITH`
+/// clause.
 fn finished(binder: Binder<'_>, mut bound: Bound) -> Result<Bound> {
     let found = binder.parameters.finish()?;
     let writes = binder.with.into_writes();
@@ -225,7 +229,7 @@ fn bind_declare(mut binder: Binder<'_>, declare: &DeclareNode) -> Result<Bound> 
     Ok(Bound::DeclareCursor(DeclareCursor { name, binary, scroll, hold, query }))
 }
 
-/// Fails for a cursor that has to be READ ONLY and has a locking clause.
+/// Rejects the locking clause `lock` if the cursor must be read-only.
 fn check_read_only(declare: &DeclareNode, lock: &str) -> Result<()> {
     let (message, kind) = if declare.hold {
         (format!("DECLARE CURSOR WITH HOLD ... {lock} is not supported"), "Holdable")
@@ -244,7 +248,7 @@ fn check_read_only(declare: &DeclareNode, lock: &str) -> Result<()> {
     Err(SqlError::new(state, message).with_detail(format!("{kind} cursors must be READ ONLY.")))
 }
 
-/// `WITH .. INSERT`, `UPDATE`, `DELETE`: the expressions are in sight of the rows that the statement is about.
+/// Binds an INSERT, UPDATE or DELETE that has a `WITH` clause.
 fn bind_change_with(mut binder: Binder<'_>, query: &ast::Query) -> Result<Bound> {
     let ctes = match &query.with {
         Some(with) => binder.bind_with(with, WithPlace::Top)?,
@@ -312,7 +316,7 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
 }
 
 impl Binder<'_> {
-    /// Binds a statement that changes data, with common table expressions in sight.
+    /// Binds an INSERT, UPDATE or DELETE that can read `ctes`.
     pub(crate) fn bind_change(
         &mut self,
         body: &SetExpr,
@@ -356,7 +360,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds a subscription: a relation and a condition over its rows.
+    /// Binds `SUBSCRIBE`: resolves the relation and binds the `WHERE` condition.
     pub(crate) fn bind_subscribe(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
         if let [ObjectNamePart::Identifier(schema), ObjectNamePart::Identifier(name)] =
             node.relation.0.as_slice()
@@ -385,7 +389,7 @@ impl Binder<'_> {
             None => Ok(None),
         };
         let (predicate, _) = self.with_level(level, bind)?;
-        // A subscription goes on while rows change: there is no one state that a subquery could read.
+        // A subscription outlives any snapshot, so a subquery would have no consistent state to read.
         if predicate.as_ref().is_some_and(has_subquery) {
             return Err(unsupported("a subquery in the condition of SUBSCRIBE"));
         }

@@ -1,4 +1,5 @@
-//! Names of columns and of rows: how they are found in the rows in sight, and what is said when they are not.
+//! Resolves column and whole-row references in the current scopes, and builds the errors for unknown and ambiguous
+//! names.
 
 use sqlparser::ast;
 
@@ -11,7 +12,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::plan::Expr;
 
 impl Binder<'_> {
-    /// Binds `name`.
+    /// Binds an unqualified name as a column, a system column or a whole-row reference.
     pub(crate) fn bind_name(&mut self, ident: &ast::Ident) -> Result<Expr> {
         let found = self.scopes.find_column(&ident.value);
         let found = found.map_err(|Ambiguous| self.ambiguous(ident, ident))?;
@@ -75,7 +76,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Rejects a name that begins with another database.
+    /// Rejects a name that is qualified with a database other than the current one.
     pub(crate) fn check_database(&self, database: &ast::Ident, name: &[ast::Ident]) -> Result<()> {
         if database.value == self.settings.database {
             return Ok(());
@@ -85,7 +86,7 @@ impl Binder<'_> {
         Err(SqlError::unsupported(message).at(self.text.at_ident(database)))
     }
 
-    /// A value at a level as it is seen from the innermost one.
+    /// Converts `expr`, which is over the row of scope `level`, into a reference from the innermost scope.
     pub(crate) fn refer(&mut self, level: usize, expr: Expr, at: &ast::Ident) -> Expr {
         let position = self.text.at_ident(at);
         self.budget.count(crate::plan::size::of_expression(&expr) - 1);
@@ -97,7 +98,7 @@ impl Binder<'_> {
         SqlError::new(SqlState::AMBIGUOUS_COLUMN, message).at(self.text.at_ident(at))
     }
 
-    /// That there is no such relation to take a column from.
+    /// Returns the error for a column qualifier that matches no visible relation.
     pub(crate) fn no_such_relation(
         &self,
         schema: Option<&str>,
@@ -131,7 +132,7 @@ impl Binder<'_> {
             .with_hint(hint)
     }
 
-    /// That there is no such column, with PostgreSQL's guess at what was meant.
+    /// Returns the error for an unknown column, with a hint that suggests similar columns as PostgreSQL does.
     pub(crate) fn no_such_column(
         &self,
         relation: Option<&ast::Ident>,

@@ -1,27 +1,27 @@
-//! The types of `$1`, `$2` …: declared, or found from where they stand.
+//! Tracks the types of the parameters `$1`, `$2` and so on, which are either declared or inferred from context.
 //!
-//! A parameter without a type is `unknown` until something asks for a type; the first to ask decides. One that nothing
-//! asks is an error, as in PostgreSQL.
+//! An undeclared parameter has type `unknown` until its first coercion determines the type. As in PostgreSQL, a
+//! parameter whose type is never determined is an error.
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::types::PgType;
 
-/// The highest number that a parameter may have: as many as Bind can carry.
+/// The highest parameter number, which is the limit of the protocol's Bind message.
 pub(crate) const PARAMETERS_MAX: usize = 65535;
 
-/// A parameter whose uses want different types.
+/// The SQLSTATE for a parameter whose uses imply different types.
 const AMBIGUOUS_PARAMETER: SqlState = SqlState("42P08");
 
 /// The parameters of a statement.
 #[derive(Debug, Default)]
 pub(crate) struct Parameters {
-    /// The type of each, as far as it is known.
+    /// The type of each parameter, or `unknown` if it is not determined yet.
     types: Vec<PgType>,
-    /// How many references to each had no type when they were bound, less those that got one since.
+    /// For each parameter, the number of references that were bound as `unknown` and not coerced since.
     open: Vec<usize>,
-    /// Where the first reference without a type stands.
+    /// For each parameter, the text position of its first untyped reference.
     places: Vec<Option<usize>>,
-    /// Whether a statement of this kind may have parameters.
+    /// Whether this kind of statement must not have parameters.
     forbidden: bool,
 }
 
@@ -35,7 +35,7 @@ impl Parameters {
         parameters
     }
 
-    /// None may be used: definitions have no values to take.
+    /// Creates a tracker that rejects every parameter, for statements such as `CREATE VIEW` that receive no values.
     pub(crate) fn forbidden() -> Self {
         Self { forbidden: true, ..Self::default() }
     }
@@ -48,7 +48,8 @@ impl Parameters {
         }
     }
 
-    /// Refers to a parameter by its number, from 1. The type is `unknown` if it is not known yet.
+    /// Records a reference to the 1-based parameter `number`. Returns its 0-based index and its type, which may still
+    /// be `unknown`.
     pub(crate) fn refer(
         &mut self,
         number: usize,
@@ -70,7 +71,7 @@ impl Parameters {
         Ok((place, self.types[place]))
     }
 
-    /// Decides the type of a parameter that was bound as `unknown`. It cannot be decided in two ways.
+    /// Sets the type of a parameter that was bound as `unknown`. Fails if another use has set a different type.
     pub(crate) fn decide(&mut self, place: usize, ty: PgType) -> Result<()> {
         let known = self.types[place];
         if known != PgType::Unknown && known != ty {
@@ -84,12 +85,12 @@ impl Parameters {
         Ok(())
     }
 
-    /// The type of a parameter as far as it is known by now.
+    /// Returns the type determined so far for a parameter.
     pub(crate) fn known(&self, place: usize) -> PgType {
         self.types.get(place).copied().unwrap_or(PgType::Unknown)
     }
 
-    /// The types once everything is bound.
+    /// Returns the final types. Fails if a parameter, or a reference to one, is still untyped.
     pub(crate) fn finish(self) -> Result<Vec<PgType>> {
         for (place, ty) in self.types.iter().enumerate() {
             let message = || format!("could not determine data type of parameter ${}", place + 1);

@@ -1,4 +1,4 @@
-//! Binds CALL: a procedure is found as functions are, and its arguments become expressions over no row.
+//! Binds `CALL`. A procedure is resolved like a function, and its arguments cannot refer to columns.
 
 use sqlparser::ast::{self, FunctionArguments};
 
@@ -33,7 +33,7 @@ impl Binder<'_> {
         Ok(Bound::Call(CallProcedure { procedure, arguments, parameters }))
     }
 
-    /// The procedure of a call, and a value for each of its arguments.
+    /// Resolves the procedure and returns it with one expression per argument. Omitted arguments are null.
     fn bind_procedure(
         &mut self,
         name: &CallName<'_>,
@@ -65,7 +65,7 @@ impl Binder<'_> {
     }
 }
 
-/// What is said of a function that was not found, of a procedure.
+/// Rewords a "function does not exist" error for a procedure.
 fn of_procedure(mut error: SqlError) -> SqlError {
     if error.state == SqlState::UNDEFINED_FUNCTION {
         error.message = error.message.replacen("function", "procedure", 1);

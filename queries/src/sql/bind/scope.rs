@@ -1,8 +1,9 @@
-//! What names mean at a place in a statement: the rows in sight, and what is allowed there.
+//! Name scopes: the relations and columns that are visible at a point in a statement, and the kinds of calls allowed
+//! there.
 //!
-//! [`Scopes`] is a stack of [`Level`]s, the innermost last. The last one is the row that expressions are over;
-//! the one before it is `Outer` of depth 1, and so on. Besides queries, the left side of a join is a level while its
-//! right side is bound, because that may be lateral.
+//! [`Scopes`] is a stack of [`Level`]s with the innermost last. The innermost level is the input row of the expression
+//! being bound, the one before it is `Outer` with depth 1, and so on. Each query is a level. So is the left side of a
+//! join while its right side is bound, because the right side may be lateral.
 
 use std::sync::Arc;
 
@@ -13,65 +14,67 @@ use crate::relation::Relation;
 use crate::types::PgType;
 use crate::types::functions::row_fields::RowFields;
 
-/// Columns from here on stand for the aggregates of a level until the query's plan is made.
+/// The first placeholder column number for a level's aggregate calls. Placeholders are replaced when the query's plan
+/// is built.
 pub(crate) const AGGREGATES: usize = 1 << 28;
-/// Columns from here on stand for the window calls of a level.
+/// The first placeholder column number for a level's window calls.
 pub(crate) const WINDOWS: usize = 1 << 29;
-/// Columns from here on stand for the set-returning calls of a level.
+/// The first placeholder column number for a level's set-returning calls.
 pub(crate) const SETS: usize = 1 << 30;
 
-/// A column in sight.
+/// A column in scope.
 #[derive(Clone, Debug)]
 pub(crate) struct NamedColumn {
     pub(crate) name: String,
-    /// Its value over the level's row: a column, or for a merged one of a full join more.
+    /// The value over the level's row. This is a plain column, except for example for a merged column of a full join.
     pub(crate) expr: Expr,
     pub(crate) typmod: i32,
-    /// The table and column number that it is a plain column of, or zeros.
+    /// The table OID and column number if this is a plain table column, otherwise zeros.
     pub(crate) origin: (u32, i16),
-    /// Of a record, the names and types of its fields as far as they are known.
+    /// The known field names and types, if the column is a record.
     pub(crate) fields: RowFields,
-    /// Whether `*` includes it. The recursive term of a query does not expand the columns of `SEARCH` and `CYCLE`.
+    /// Whether `*` includes this column. In a recursive term, `*` omits the columns of `SEARCH` and `CYCLE`.
     pub(crate) in_star: bool,
 }
 
-/// A relation in sight: a table, a subquery, a function, by its alias.
+/// A table, subquery or function in scope, under its alias or its own name.
 #[derive(Clone, Debug)]
 pub(crate) struct NamedRelation {
     pub(crate) name: String,
-    /// Its schema and its own name, if it is a table; with an alias the table's name does not count.
+    /// The schema and real name, if this is a table. An alias hides the real name.
     pub(crate) table: Option<TableName>,
     pub(crate) columns: Vec<NamedColumn>,
-    /// The relation, for what follows from its primary key.
+    /// The underlying relation, for system columns and for functional dependencies on its primary key.
     pub(crate) relation: Option<Arc<dyn Relation>>,
-    /// A function with one unnamed column: the relation's name is that value, not a row.
+    /// Whether this is a function with one unnamed column. The relation's name then denotes that value instead of a
+    /// row.
     pub(crate) scalar: bool,
-    /// On the nullable side of an outer join: a column that is null exactly where the relation has no row.
+    /// On the nullable side of an outer join, a column that is null exactly when the row is null-extended.
     pub(crate) presence: Option<Expr>,
 }
 
-/// The schema and name of a table in sight.
+/// The schema and name of a table in scope.
 #[derive(Clone, Debug)]
 pub(crate) struct TableName {
     pub(crate) schema: String,
     pub(crate) name: String,
     pub(crate) aliased: bool,
-    /// The names of its first columns before an alias renamed them. The fields of its whole row keep these names.
+    /// The original names of the leading columns that an alias renamed. A whole-row reference keeps these field names.
     pub(crate) renamed: Vec<String>,
 }
 
-/// The rows in sight at one level.
+/// The relations and columns in scope at one level.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Namespace {
-    /// What a name before a point can mean.
+    /// The relations that can qualify a column name.
     pub(crate) relations: Vec<NamedRelation>,
-    /// What a bare name can mean, and `*`, in order.
+    /// The columns that unqualified names can refer to, in the order in which `*` expands them.
     pub(crate) columns: Vec<NamedColumn>,
-    /// How many columns the row has.
+    /// The number of columns in the level's row.
     pub(crate) width: usize,
 }
 
-/// A part of a statement that allows some kinds of calls and not others.
+/// The clause being bound, which determines whether aggregate, window and set-returning calls are allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Clause {
     Select,
@@ -102,7 +105,7 @@ pub(crate) enum Clause {
 }
 
 impl Clause {
-    /// Its name after "are not allowed in".
+    /// Returns the clause's name for errors of the form "… are not allowed in …".
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Select => "SELECT",
@@ -131,7 +134,7 @@ impl Clause {
         }
     }
 
-    /// Whether aggregates of the same level may stand in it.
+    /// Whether the clause may contain aggregates of its own query level.
     pub(crate) fn allows_aggregates(self) -> bool {
         matches!(
             self,
@@ -144,57 +147,57 @@ impl Clause {
         )
     }
 
-    /// Whether window functions may stand in it.
+    /// Whether the clause may contain window functions.
     pub(crate) fn allows_windows(self) -> bool {
         matches!(self, Self::Select | Self::DistinctOn | Self::OrderBy)
     }
 
-    /// Whether set-returning functions may stand in it.
+    /// Whether the clause may contain set-returning functions.
     pub(crate) fn allows_sets(self) -> bool {
         matches!(self, Self::Select | Self::DistinctOn | Self::OrderBy | Self::GroupBy)
     }
 }
 
-/// A row in sight with what is being gathered over it.
+/// One scope: the names of an input row, and the calls collected while binding expressions over it.
 #[derive(Debug)]
 pub(crate) struct Level {
     pub(crate) namespace: Namespace,
-    /// Names find it; the left side of a join is hidden from subqueries that are not lateral.
+    /// Whether name lookup searches this level. The left side of a join is hidden from non-lateral subqueries.
     pub(crate) visible: bool,
-    /// Something refers to it.
+    /// Whether any expression refers to this level.
     pub(crate) used: bool,
     pub(crate) clause: Clause,
-    /// A construct within the clause that allows no set-returning functions, `CASE` for example.
+    /// The enclosing construct that forbids set-returning functions, such as `CASE`.
     pub(crate) no_sets: Option<&'static str>,
     pub(crate) aggregates: Vec<AggregateCall>,
     pub(crate) windows: Vec<WindowCall>,
     pub(crate) sets: Vec<SetCall>,
     /// The named windows of the query.
     pub(crate) named_windows: Vec<NamedWindow>,
-    /// Columns referred to outside of aggregates, with places: for the errors of grouping.
+    /// The columns referenced outside aggregates, with their text positions, for grouping errors.
     pub(crate) uses: Vec<(usize, Option<usize>)>,
-    /// The arguments of `GROUPING`, checked when the groups are known.
+    /// The `GROUPING` calls, whose arguments are checked once the group expressions are known.
     pub(crate) groupings: Vec<Grouping>,
 }
 
-/// The rows in sight, innermost last, and how far out something has been referred to.
+/// The stack of scopes, innermost last. It also tracks outer references, to detect correlated subqueries.
 #[derive(Debug)]
 pub(crate) struct Scopes {
     levels: Vec<Level>,
-    /// The lowest place in the stack that was referred to.
+    /// The lowest stack index referenced since the last [`Self::watch`].
     lowest: usize,
-    /// Where the levels begin that belong to the `FROM` that is being bound.
+    /// The stack index of the first level that belongs to the `FROM` clause being bound.
     from: usize,
 }
 
-/// Where a name was found: the place of its level in the stack, and the column.
+/// A resolved column and the stack index of its level.
 pub(crate) type Found = (usize, NamedColumn);
 
-/// More than one column has a name.
+/// The error for a name that matches more than one column or relation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ambiguous;
 
-/// A `GROUPING(..)`, before its arguments are found among the group expressions.
+/// A `GROUPING(..)` call whose arguments are not yet matched with the group expressions.
 #[derive(Clone, Debug)]
 pub(crate) struct Grouping {
     pub(crate) arguments: Vec<Expr>,
@@ -215,7 +218,7 @@ impl Default for Scopes {
 }
 
 impl Scopes {
-    /// The row that expressions are over.
+    /// Returns the innermost level, and creates an empty one if there is none.
     pub(crate) fn level(&mut self) -> &mut Level {
         if self.levels.is_empty() {
             self.levels.push(Level::new(Namespace::default(), Clause::Arguments));
@@ -228,34 +231,34 @@ impl Scopes {
         self.levels.get(self.levels.len().checked_sub(1 + depth)?)
     }
 
-    /// How many rows are in sight.
+    /// Returns the number of levels.
     pub(crate) fn height(&self) -> usize {
         self.levels.len()
     }
 
-    /// Has expressions be over another row.
+    /// Makes `level` the innermost scope.
     pub(crate) fn push(&mut self, level: Level) {
         self.levels.push(level);
     }
 
-    /// Takes that back.
+    /// Removes and returns the innermost scope.
     pub(crate) fn pop(&mut self) -> Level {
-        self.levels.pop().expect("whoever pops has pushed")
+        self.levels.pop().expect("every pop follows a push")
     }
 
-    /// Begins to watch for references to the rows that are in sight now.
+    /// Starts tracking references to the levels that exist now. Pass the result to [`Self::went_below`].
     pub(crate) fn watch(&mut self) -> (usize, usize) {
         (std::mem::replace(&mut self.lowest, usize::MAX), self.levels.len())
     }
 
-    /// Whether there has been one since.
+    /// Ends the tracking that [`Self::watch`] started, and returns whether any of its levels was referenced.
     pub(crate) fn went_below(&mut self, (before, height): (usize, usize)) -> bool {
         let correlated = self.lowest < height;
         self.lowest = before.min(self.lowest);
         correlated
     }
 
-    /// A level that something refers to.
+    /// Marks the level at stack index `place` as referenced and returns it.
     pub(crate) fn touch(&mut self, place: usize) -> &mut Level {
         self.lowest = self.lowest.min(place);
         let level = &mut self.levels[place];
@@ -268,24 +271,24 @@ impl Scopes {
         self.levels[place].clause
     }
 
-    /// Begins to bind a `FROM`, and says where that of the query around it began.
+    /// Starts a `FROM` clause. Returns the start of the enclosing one, for [`Self::end_from`].
     pub(crate) fn begin_from(&mut self) -> usize {
         std::mem::replace(&mut self.from, self.levels.len())
     }
 
-    /// Takes that back.
+    /// Restores the enclosing `FROM` clause.
     pub(crate) fn end_from(&mut self, before: usize) {
         self.from = before;
     }
 
-    /// Hides the left sides of the joins around a place in the same `FROM`, and says which were visible.
+    /// Hides the left sides of the enclosing joins in the current `FROM` clause. Returns their previous visibility.
     pub(crate) fn hide_lateral(&mut self) -> Vec<bool> {
         let own = self.levels.get_mut(self.from..).unwrap_or_default();
         let lateral = own.iter_mut().rev().take_while(|it| it.clause == Clause::Lateral);
         lateral.map(|level| std::mem::replace(&mut level.visible, false)).collect()
     }
 
-    /// Takes that back.
+    /// Restores the visibility that [`Self::hide_lateral`] returned.
     pub(crate) fn show_lateral(&mut self, visible: Vec<bool>) {
         for (level, visible) in self.levels.iter_mut().rev().zip(visible) {
             level.visible = visible;
@@ -296,12 +299,12 @@ impl Scopes {
         self.levels.iter().enumerate().rev().filter(|(_, level)| level.visible)
     }
 
-    /// Every relation in sight or hidden, the innermost level first.
+    /// Returns the relations of all levels, including hidden ones, innermost first.
     pub(crate) fn relations(&self) -> impl Iterator<Item = &NamedRelation> {
         self.levels.iter().rev().flat_map(|level| &level.namespace.relations)
     }
 
-    /// The column that a bare name means: of the innermost level that has one.
+    /// Resolves an unqualified column name in the innermost visible level that has it.
     pub(crate) fn find_column(&self, name: &str) -> Result<Option<Found>, Ambiguous> {
         for (place, level) in self.visible() {
             let mut matching = level.namespace.columns.iter().filter(|it| it.name == name);
@@ -314,7 +317,7 @@ impl Scopes {
         Ok(None)
     }
 
-    /// The relation that a name before a point means, and the place of its level.
+    /// Resolves a column qualifier. Returns the relation and the stack index of its level.
     pub(crate) fn find_relation(
         &self,
         schema: Option<&str>,
@@ -332,8 +335,8 @@ impl Scopes {
         })
     }
 
-    /// The only relation of a kind that is in sight at the innermost level with one, and the place of that level, which
-    /// lies within another one if that is given.
+    /// Finds the innermost visible level with a relation that satisfies the predicate, and returns its stack index and
+    /// that relation. Fails if the level has several. With `within`, searches only the levels above that stack index.
     pub(crate) fn find_only(
         &self,
         within: Option<usize>,
@@ -353,7 +356,7 @@ impl Scopes {
         Ok(None)
     }
 
-    /// The column in sight that an expression is, if it is nothing more.
+    /// Returns the named column if `expr` is a plain column reference.
     pub(crate) fn plain_column(&self, expr: &Expr) -> Option<&NamedColumn> {
         let (depth, column) = match expr {
             Expr::Column(column, _) => (0, *column),
@@ -363,7 +366,8 @@ impl Scopes {
         self.enclosing(depth)?.namespace.column_at(column)
     }
 
-    /// A value at a level as it is seen from the innermost one, noted as used at a position.
+    /// Converts `expr`, which is over the row of `level`, into a reference from the innermost level. Records its
+    /// columns as used at the text position `position`.
     pub(crate) fn refer(&mut self, level: usize, mut expr: Expr, position: Option<usize>) -> Expr {
         let depth = self.levels.len() - 1 - level;
         let mut uses = Vec::new();
@@ -400,7 +404,7 @@ impl Level {
 }
 
 impl Namespace {
-    /// A namespace of one relation, whose row it is.
+    /// Creates a namespace whose row consists of one relation.
     pub(crate) fn of(relation: NamedRelation) -> Self {
         let columns = relation.columns.clone();
         Self { width: columns.len(), relations: vec![relation], columns }
@@ -412,7 +416,7 @@ impl Namespace {
         columns.find(|it| matches!(it.expr, Expr::Column(place, _) if place == offset))
     }
 
-    /// Moves everything that many columns to the right.
+    /// Adds `by` to all column numbers.
     pub(crate) fn shift(&mut self, by: usize) {
         if by == 0 {
             return;
@@ -428,7 +432,7 @@ impl Namespace {
 }
 
 impl NamedColumn {
-    /// A column of a level's row.
+    /// Creates a plain column at offset `place` of a level's row.
     pub(crate) fn new(name: impl Into<String>, place: usize, ty: PgType) -> Self {
         Self {
             name: name.into(),

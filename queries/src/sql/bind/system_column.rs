@@ -1,4 +1,4 @@
-//! System columns: what stands for `ctid`, `xmin` and the rest of a table's row.
+//! Emulates PostgreSQL's system columns, such as `ctid` and `xmin`, with expressions over a table's ordinary columns.
 
 use super::scope::NamedRelation;
 use crate::catalog::{CTID, SystemColumn, XMIN, is_table};
@@ -7,12 +7,12 @@ use crate::relation::Relation;
 use crate::types::functions::ScalarFunction;
 use crate::types::{Datum, PgType};
 
-/// Whether a relation in sight has system columns: tables do, views do not.
+/// Whether a relation in scope has system columns. Tables do, and views do not.
 pub(super) fn has_system_columns(relation: &NamedRelation) -> bool {
     relation.relation.as_ref().is_some_and(is_table)
 }
 
-/// The value of a system column over the row that a table in sight is part of.
+/// Returns the expression that computes a system column of the table `named`, or `None` if it is not a table.
 pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr> {
     let relation = named.relation.as_ref().filter(|it| is_table(it))?;
     let at = |place: usize| named.columns.get(place).map(|column| column.expr.clone());
@@ -32,7 +32,7 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
         }
         name => {
             let value = Datum::Oid(if name == "tableoid" { oid } else { 0 });
-            // An outer join may have no row here.
+            // The value must be null in a null-extended row of an outer join.
             let is_there = Expr::IsNotNull(Box::new(at(key[0])?));
             Some(Expr::Case {
                 branches: vec![(is_there, Expr::Literal(value, column.ty))],
@@ -43,7 +43,7 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
     }
 }
 
-/// The columns that tell a table's rows apart: its primary key, or else all.
+/// Returns the columns that identify a row: the primary key, or all columns if there is none.
 fn key(relation: &dyn Relation) -> Vec<usize> {
     let schema = relation.schema();
     let primary = schema.indexes.first().filter(|index| index.primary);

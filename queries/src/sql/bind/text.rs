@@ -1,4 +1,5 @@
-//! Where the parts of a statement stand in its text, for errors.
+//! Finds the positions of syntax elements in the statement text, for error reports. Positions are 1-based character
+//! offsets.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -12,39 +13,39 @@ use crate::sql::parse::position::Positions;
 use crate::sql::parse::token_cursor::{syntax_error_at, syntax_error_at_end};
 use crate::sql::parse::tokenize::each_token;
 
-/// The text that is bound; none within a view, whose text the client did not send.
+/// The text being bound. It is absent inside a view, because positions must refer to text that the client sent.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StatementText {
     positions: Option<Arc<Positions>>,
 }
 
 impl StatementText {
-    /// The text with these lines.
+    /// Creates a locator for the text that `positions` indexes.
     pub(crate) fn of(positions: &Arc<Positions>) -> Self {
         Self { positions: Some(Arc::clone(positions)) }
     }
 
-    /// The place of a location, in characters from 1.
+    /// Converts a line and column into a position.
     pub(crate) fn at(&self, location: Location) -> Option<usize> {
         self.positions.as_ref()?.character(location)
     }
 
-    /// The place where a name stands.
+    /// Returns the position of an identifier.
     pub(crate) fn at_ident(&self, ident: &ast::Ident) -> Option<usize> {
         self.at(ident.span.start)
     }
 
-    /// The place where an expression begins.
+    /// Returns the start position of an expression.
     pub(crate) fn at_expr(&self, expr: &ast::Expr) -> Option<usize> {
         self.at(expr.span().start)
     }
 
-    /// The place where a name of several parts begins.
+    /// Returns the start position of a qualified name.
     pub(crate) fn at_name(&self, name: &ast::ObjectName) -> Option<usize> {
         self.at(name.span().start)
     }
 
-    /// The place of an operator behind its left side, found by looking at the tokens again. Only errors need it.
+    /// Returns the position of the operator after `left`. This tokenises the text again, so call it only for an error.
     pub(crate) fn at_operator(&self, left: &ast::Expr, spellings: &[&str]) -> Option<usize> {
         let positions = self.positions.as_ref()?;
         let start = left.span().end;
@@ -57,7 +58,7 @@ impl StatementText {
         positions.character(found?.span.start)
     }
 
-    /// A syntax error at the token behind a location.
+    /// Returns a syntax error at the first token after `end`.
     pub(crate) fn syntax_error_behind(&self, end: Location) -> SqlError {
         let Some(positions) = &self.positions else { return syntax("syntax error") };
         match first_token(positions, end, |_| true) {
@@ -69,12 +70,12 @@ impl StatementText {
         }
     }
 
-    /// The place of a prefix operator before its operand.
+    /// Returns the position of the prefix operator before `operand`.
     pub(crate) fn at_prefix(&self, operand: &ast::Expr, spelling: &str) -> Option<usize> {
         self.at_before(operand.span().start, spelling)
     }
 
-    /// The place of the nearest token before a location that is spelled so. This reads the text from its start, so call
+    /// Returns the position of the last token with this spelling before `end`. This tokenises the text again, so call
     /// it only for an error.
     pub(crate) fn at_before(&self, end: Location, spelling: &str) -> Option<usize> {
         let positions = self.positions.as_ref()?;
@@ -93,7 +94,7 @@ impl StatementText {
     }
 }
 
-/// The first wanted token from a location on that is not whitespace.
+/// Returns the first non-whitespace token at or after `start` that satisfies `is_wanted`.
 fn first_token(
     positions: &Positions,
     start: Location,

@@ -1,4 +1,4 @@
-//! Binds TRUNCATE: a DELETE of all rows of each table.
+//! Binds `TRUNCATE` as one unconditional DELETE per table.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ impl Binder<'_> {
             notices.push(SqlError::new(SqlState("00000"), message));
             tables.push(referring);
         }
-        // Nothing is left that refers to a row when that is deleted.
+        // Delete from referencing tables first, so that no deleted row is still referenced.
         tables.sort_by_key(|table| table.schema().foreign_keys.is_empty());
         let deletes = tables.into_iter().map(|table| Delete {
             source: scan(&table).0,
@@ -72,12 +72,12 @@ impl Binder<'_> {
         }
     }
 
-    /// A table that refers to one of these and is none of them, and the one that it refers to.
+    /// Finds a table outside `tables` with a foreign key to one of them. Returns it with the referenced table's name.
     fn referring(&self, tables: &[Arc<dyn Relation>]) -> Option<(Arc<dyn Relation>, &'static str)> {
         self.catalog.entries(PUBLIC).find_map(|entry| {
             let Entry::Relation(relation) = entry else { return None };
             let schema = relation.schema();
-            // What goes with its other rows need not be named.
+            // A table with `ON DELETE CASCADE` need not be listed, because its rows are deleted anyway.
             let mut keys = schema.foreign_keys.iter().filter(|key| !key.cascades);
             let key = keys.find(|key| has(tables, key.table))?;
             (!has(tables, schema.name)).then(|| (Arc::clone(relation), key.table))

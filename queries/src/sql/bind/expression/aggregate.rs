@@ -1,4 +1,4 @@
-//! Calls of aggregates: their form, and the query whose rows they are over.
+//! Binds aggregate calls: validates their syntax and assigns each to the query level that it aggregates.
 
 use sqlparser::ast::{self, DuplicateTreatment, Expr as Ast, FunctionArgumentClause};
 
@@ -33,7 +33,7 @@ impl Binder<'_> {
         self.place_aggregate(call, name.position)
     }
 
-    /// Binds an aggregate with everything in its parentheses and behind them.
+    /// Binds an aggregate call with its arguments, `DISTINCT`, `ORDER BY`, `WITHIN GROUP` and `FILTER`.
     pub(crate) fn bind_aggregate(
         &mut self,
         name: &CallName<'_>,
@@ -100,7 +100,7 @@ impl Binder<'_> {
         })
     }
 
-    /// The row of a hypothetical-set aggregate gets the types of the rows that it is ranked among.
+    /// Coerces each direct argument of a hypothetical-set aggregate and its `WITHIN GROUP` column to a common type.
     fn unify_hypothetical(
         &mut self,
         name: &CallName<'_>,
@@ -170,7 +170,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// With DISTINCT an aggregate can be ordered by its arguments only.
+    /// Checks that an aggregate with `DISTINCT` is ordered only by its arguments.
     fn check_distinct_order(
         values: &[Expr],
         order: &[SortKey],
@@ -187,7 +187,7 @@ impl Binder<'_> {
         Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message).at(position))
     }
 
-    /// Puts an aggregate to the query whose rows it is over: that of the nearest row it refers to.
+    /// Adds an aggregate to the innermost query level that its arguments refer to, and returns its placeholder column.
     fn place_aggregate(
         &mut self,
         mut call: AggregateCall,

@@ -1,4 +1,5 @@
-//! Calls of functions, aggregates and set-returning functions, and the constructs that look like calls.
+//! Binds function calls, and constructs with call syntax such as `COALESCE`. Aggregate and window calls are passed on
+//! to their own modules.
 
 use std::ops::RangeBounds;
 
@@ -27,17 +28,17 @@ const ARGUMENTS_MAX: usize = 100;
 pub(super) const LATERAL_HINT: &str =
     "You might be able to move the set-returning function into a LATERAL FROM item.";
 
-/// A call's arguments, bound.
+/// The bound arguments of a call.
 pub(crate) struct BoundArguments<'e> {
     pub(crate) values: Vec<Expr>,
     pub(crate) origins: Vec<&'e Ast>,
-    /// The last one was given as `VARIADIC`.
+    /// Whether the last argument is marked `VARIADIC`.
     pub(crate) variadic: bool,
-    /// `(*)`.
+    /// Whether the argument list is `(*)`.
     pub(crate) star: bool,
 }
 
-/// A call's name.
+/// The function name of a call, with its text position.
 pub(crate) struct CallName<'e> {
     pub(crate) schema: Option<&'e str>,
     pub(crate) name: &'e str,
@@ -46,7 +47,7 @@ pub(crate) struct CallName<'e> {
 }
 
 impl Binder<'_> {
-    /// The name of a call.
+    /// Splits a function name into its schema and name.
     pub(crate) fn call_name<'e>(&self, name: &'e ast::ObjectName) -> Result<CallName<'e>> {
         let position = self.text.at_name(name);
         let (schema, ident) = match name.0.as_slice() {
@@ -59,7 +60,7 @@ impl Binder<'_> {
         Ok(CallName { schema, name: &ident.value, quoted: ident.quote_style.is_some(), position })
     }
 
-    /// Binds anything that is written like a call.
+    /// Binds any expression with call syntax.
     pub(crate) fn bind_function(&mut self, whole: &Ast, function: &ast::Function) -> Result<Expr> {
         let name = self.call_name(&function.name)?;
         let unsuitable =
@@ -95,7 +96,8 @@ impl Binder<'_> {
         self.bind_plain_call(&name, list, function)
     }
 
-    /// Constructs that look like calls but have rules of their own; none for a call.
+    /// Binds a construct with call syntax and special rules, such as `COALESCE`. Returns `None` for an ordinary
+    /// function.
     fn bind_construct(
         &mut self,
         name: &CallName<'_>,
@@ -156,7 +158,7 @@ impl Binder<'_> {
         }))
     }
 
-    /// Expressions brought to their common type.
+    /// Binds the arguments and coerces them to their common type.
     fn bind_alike(
         &mut self,
         arguments: &[&Ast],
@@ -175,7 +177,7 @@ impl Binder<'_> {
         self.unify(bound, construct, arguments)
     }
 
-    /// `NULLIF(a, b)`: null if they are equal, else a.
+    /// Binds `NULLIF(a, b)` as `CASE WHEN a = b THEN NULL ELSE a END`, evaluating `a` once.
     fn bind_nullif(&mut self, left_ast: &Ast, right_ast: &Ast) -> Result<Expr> {
         let bound = self.bind_expr(left_ast)?;
         let right = self.bind_expr(right_ast)?;
@@ -225,18 +227,18 @@ impl Binder<'_> {
         let level = self.scopes.level();
         level.uses.truncate(uses);
         level.groupings.push(Grouping { arguments, positions });
-        // The place among the groupings now; places among the group expressions once these are known.
+        // A placeholder for now. It is replaced by positions among the group expressions once these are known.
         Ok(Expr::Grouping(vec![AGGREGATES + level.groupings.len() - 1]))
     }
 
-    /// A call of a function, whatever kind the function turns out to be.
+    /// Binds a call of a scalar, aggregate, window or set-returning function.
     fn bind_plain_call(
         &mut self,
         name: &CallName<'_>,
         list: &ast::FunctionArgumentList,
         function: &ast::Function,
     ) -> Result<Expr> {
-        // The kind decides where the arguments are bound, so it is looked up by name before.
+        // The kind of function determines the clause in which the arguments are bound, so look it up by name first.
         if function.over.is_some() {
             return self.bind_window_call(name, list, function);
         }
@@ -295,7 +297,7 @@ impl Binder<'_> {
         self.bind_argument_list(&list.args, name)
     }
 
-    /// Binds arguments.
+    /// Binds an argument list and moves named arguments to their declared positions.
     pub(crate) fn bind_argument_list<'e>(
         &mut self,
         list: &'e [FunctionArg],
@@ -309,7 +311,7 @@ impl Binder<'_> {
         Ok(arguments)
     }
 
-    /// Binds arguments in the order in which they are written, with the names of the last ones.
+    /// Binds arguments in their written order. Also returns the names of the trailing named arguments.
     pub(crate) fn bind_unplaced_arguments<'e>(
         &mut self,
         list: &'e [FunctionArg],
@@ -368,7 +370,7 @@ impl Binder<'_> {
         Ok((arguments, names))
     }
 
-    /// Finds the function of a call.
+    /// Chooses the function overload for a call's argument types.
     pub(crate) fn resolve_call(
         &self,
         name: &CallName<'_>,
@@ -391,7 +393,7 @@ impl Binder<'_> {
         .map_err(|error| error.at(name.position))
     }
 
-    /// Brings the arguments to the types that the function wants.
+    /// Coerces the arguments to the resolved function's argument types.
     pub(crate) fn convert_arguments(
         &mut self,
         resolved: &ResolvedFunction,
@@ -460,7 +462,7 @@ impl Binder<'_> {
                 let message = format!("window function {} requires an OVER clause", name.name);
                 Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position))
             }
-            // Only a name that window functions have too gets here.
+            // An aggregate reaches this point only if it shares its name with a window function, as `rank` does.
             Callee::Aggregate(_) => {
                 let message =
                     format!("WITHIN GROUP is required for ordered-set aggregate {}", name.name);
@@ -488,7 +490,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Calls a scalar function that a form of the grammar stands for.
+    /// Binds a call of the scalar function that implements a special syntax, such as `EXTRACT`.
     pub(crate) fn call_scalar(
         &mut self,
         schema: Option<&str>,
@@ -505,7 +507,7 @@ impl Binder<'_> {
     }
 }
 
-/// Arguments that are nothing but expressions.
+/// Returns the argument expressions. Rejects `*`, named arguments, `DISTINCT` and `ORDER BY`.
 fn plain_arguments<'e>(
     list: &'e ast::FunctionArgumentList,
     name: &CallName<'_>,
@@ -525,7 +527,7 @@ fn plain_arguments<'e>(
         .collect()
 }
 
-/// 42809 for a procedure where a function has to be.
+/// Returns the error for calling a procedure as a function (SQLSTATE 42809).
 pub(crate) fn is_procedure(name: &CallName<'_>, types: &[PgType]) -> SqlError {
     let message = format!("{} is a procedure", signature(name.schema, name.name, types));
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
@@ -533,7 +535,7 @@ pub(crate) fn is_procedure(name: &CallName<'_>, types: &[PgType]) -> SqlError {
         .at(name.position)
 }
 
-/// Whether a name is that of an aggregate, so that its arguments are those of an aggregate.
+/// Whether an aggregate function has this name.
 fn is_aggregate(functions: &Functions, name: &CallName<'_>) -> bool {
     if name.schema.is_some_and(|schema| schema != "pg_catalog") {
         return false;
@@ -548,7 +550,8 @@ fn is_window(functions: &Functions, name: &CallName<'_>) -> bool {
     found.any(|it| matches!(it.callee, Callee::Window(_)))
 }
 
-/// Whether an expression contains a call that is only known by its place in its level.
+/// Whether an expression refers to a placeholder column in `columns`, that is, to an aggregate, window or set-returning
+/// call of its level.
 pub(crate) fn has_placeholder(expr: &Expr, columns: impl RangeBounds<usize>) -> bool {
     let mut found = false;
     visit(expr, 0, &mut |expr, level| {

@@ -1,4 +1,4 @@
-//! Brings expressions to types: literals are read, parameters get the type, values are converted.
+//! Type coercion: parses untyped literals, infers the types of parameters, and inserts casts for other expressions.
 
 use sqlparser::ast;
 
@@ -12,13 +12,13 @@ use crate::types::text::{self, ReadContext};
 use crate::types::typmod::IntervalFields;
 use crate::types::{Datum, PgType};
 
-/// Words in a date or time that mean the time of the transaction: such a text is read when the statement runs.
+/// Date and time keywords that depend on the transaction's start time. A literal that contains one is parsed at
+/// execution, not at binding.
 const RELATIVE_TIMES: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
 
 impl Binder<'_> {
-    /// Brings an expression to a type. `origin` is what it was bound from, for the place of an error.
-    ///
-    /// None if there is no such conversion in this context.
+    /// Coerces an expression to a type, or returns `None` if `context` allows no such cast. `origin` is the
+    /// expression's syntax, for error positions.
     pub(crate) fn try_coerce(
         &mut self,
         expr: Expr,
@@ -40,7 +40,7 @@ impl Binder<'_> {
                 self.parameters.decide(place, ty)?;
                 Ok(Some(Expr::Parameter(place, ty)))
             }
-            // The branches of a construct that has no type yet.
+            // Any other expression needs a cast. An `unknown` one is treated as text.
             expr => {
                 if matches!(to, PgType::Any) || to.is_polymorphic() {
                     return Ok(Some(expr));
@@ -54,7 +54,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Brings an expression to a type for which a resolution has said that it can be.
+    /// Coerces an expression implicitly, to a type that overload or common-type resolution has chosen.
     pub(crate) fn coerce(
         &mut self,
         expr: Expr,
@@ -69,7 +69,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Brings a value to a column's type, as storing does.
+    /// Coerces a value to a column's type with an assignment cast.
     pub(crate) fn assign(
         &mut self,
         expr: Expr,
@@ -90,7 +90,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Brings an expression to `bool`; the construct that wants it is named in the error.
+    /// Coerces an expression to `bool`. `construct` names the context in the error.
     pub(crate) fn as_boolean(
         &mut self,
         expr: Expr,
@@ -106,7 +106,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Brings an expression to a type that a construct wants: `argument of LIMIT must be type bigint`.
+    /// Coerces the argument of a construct to its required type, such as `bigint` for `LIMIT`.
     pub(crate) fn as_wanted(
         &mut self,
         expr: Expr,
@@ -122,7 +122,7 @@ impl Binder<'_> {
         })
     }
 
-    /// The common type of the branches of a construct, and the branches brought to it.
+    /// Coerces the branches of a construct to their common type. Returns them with that type.
     pub(crate) fn unify(
         &mut self,
         branches: Vec<Expr>,
@@ -141,7 +141,7 @@ impl Binder<'_> {
         Ok((unified, ty))
     }
 
-    /// Where the first branch stands that does not fit those before it.
+    /// Returns the text position of the first branch whose type conflicts with the earlier ones.
     pub(crate) fn mismatch_place(&self, types: &[PgType], origins: &[&ast::Expr]) -> Option<usize> {
         let mut distinct = Vec::new();
         let unfit = types.iter().position(|ty| {
@@ -153,8 +153,8 @@ impl Binder<'_> {
         self.text.at_expr(origins.get(unfit)?)
     }
 
-    /// A copy of an operand for another use of it: a parameter that has got a type since has it in the copy. The copy
-    /// counts against the budget. Share the operand first ([`super::operands`]), so that it is evaluated once.
+    /// Clones an operand for another use and counts the clone against the budget. A parameter gets any type that was
+    /// inferred in the meantime. Share the operand first ([`super::operands`]), so that it is evaluated once.
     pub(crate) fn again(&self, operand: &Expr) -> Expr {
         self.budget.count(size::of_expression(operand));
         match operand {
@@ -165,7 +165,7 @@ impl Binder<'_> {
         }
     }
 
-    /// A value whose type nothing has decided becomes text.
+    /// Coerces an expression of type `unknown` to `text`, and returns others unchanged.
     pub(crate) fn decided(&mut self, expr: Expr, origin: Option<&ast::Expr>) -> Result<Expr> {
         if expr.ty() == PgType::Unknown {
             self.coerce(expr, PgType::Text, origin)
@@ -174,7 +174,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Reads a literal as a value of a type.
+    /// Parses an untyped literal as a value of type `to`.
     pub(crate) fn read_literal(
         &mut self,
         literal: &str,
@@ -185,7 +185,7 @@ impl Binder<'_> {
             error.at(origin.and_then(|it| binder.text.at_expr(it)))
         };
         let context = ReadContext { settings: self.settings, now: 0 };
-        // Polymorphic and pseudo-types take the text as it is.
+        // For the pseudo-types `any` and `unknown`, the literal stays text.
         if to == PgType::Any || to == PgType::Unknown {
             return Ok(Expr::Literal(Datum::text(literal), PgType::Text));
         }
@@ -199,7 +199,7 @@ impl Binder<'_> {
         Ok(Expr::Literal(value, to))
     }
 
-    /// Reads an interval: the fields of its type say what a bare number counts.
+    /// Parses an interval literal. The fields in `typmod` determine the unit of a bare number.
     pub(crate) fn read_interval(
         &mut self,
         text: &str,
@@ -215,7 +215,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Casts, as `CAST` and `::` do.
+    /// Applies an explicit cast, as `CAST` and `::` do. `at` computes the error position.
     pub(crate) fn cast(
         &mut self,
         expr: Expr,
@@ -239,7 +239,7 @@ impl Binder<'_> {
     }
 }
 
-/// Whether a literal of a type means another time whenever it is read.
+/// Whether a date or time literal depends on the current time, as `'today'` does.
 fn is_relative(literal: &str, ty: PgType) -> bool {
     let base = ty.element().unwrap_or(ty);
     let timely = matches!(
@@ -252,14 +252,14 @@ fn is_relative(literal: &str, ty: PgType) -> bool {
     }
 }
 
-/// Calls a step of a conversion.
+/// Wraps an expression in the function call for one step of a cast.
 pub(crate) fn apply_step(expr: Expr, step: Step) -> Expr {
     let extra = step.extra.into_iter().map(|(value, ty)| Expr::Literal(value, ty));
     let arguments = std::iter::once(expr).chain(extra).collect();
     Expr::Call(Call { function: step.function, arguments, ty: step.result, position: None })
 }
 
-/// The same value seen as a type that has the same form.
+/// Relabels an expression with a binary-compatible type, without converting its value.
 pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
     match &mut expr {
         Expr::Literal(_, ty)

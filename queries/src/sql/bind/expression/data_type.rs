@@ -1,4 +1,5 @@
-//! Types as they are written: `varchar(3)`, `timestamp with time zone`, `pg_catalog.int4[]`.
+//! Resolves type names such as `varchar(3)`, `timestamp with time zone` and `pg_catalog.int4[]` to a type and a type
+//! modifier.
 
 use sqlparser::ast::{
     ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, IntervalFields, ObjectName,
@@ -9,13 +10,13 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::sql::bind::binder::{Binder, unsupported};
 use crate::types::{PgType, typmod};
 
-/// A type modifier that says nothing.
+/// The type modifier of a type without one.
 const NONE: i32 = -1;
-/// What PostgreSQL adds to lengths in type modifiers: the size of a header it once counted.
+/// PostgreSQL's `VARHDRSZ`, which it adds to lengths in type modifiers for historical reasons.
 const HEADER: i32 = 4;
 
 impl Binder<'_> {
-    /// The type and its modifier.
+    /// Resolves a type name to the type and its modifier.
     pub(crate) fn data_type(&self, data_type: &DataType) -> Result<(PgType, i32)> {
         use DataType as D;
         let plain = |ty: PgType| Ok((ty, NONE));
@@ -66,7 +67,7 @@ impl Binder<'_> {
             return Err(unsupported("this array type"));
         };
         let (element, typmod) = self.data_type(element)?;
-        // Several dimensions are the same type as one.
+        // The number of dimensions is not part of an array's type.
         if element.is_array() {
             return Ok((element, typmod));
         }
@@ -89,7 +90,7 @@ impl Binder<'_> {
         };
         let known_schema = schema.is_none_or(|schema| schema == "pg_catalog");
         let Some(ty) = found.filter(|_| known_schema) else {
-            // The rows of a table or a view are a type with its name.
+            // The name of a table or view also denotes its row type.
             let path = &self.settings.search_path;
             if self.catalog.find(schema, &ident.value, path).is_some() {
                 return Ok((PgType::Record, NONE));
@@ -128,9 +129,9 @@ impl Binder<'_> {
     }
 }
 
-/// The name that PostgreSQL gives a column that is nothing but a cast to a type.
+/// Returns the default name that PostgreSQL gives to an output column that is a cast to `ty`.
 pub(crate) fn type_column_name(ty: PgType) -> &'static str {
-    // The name of an array is that of its element: PostgreSQL's grammar keeps the brackets apart.
+    // An array cast is named after its element type, because PostgreSQL's grammar stores the brackets separately.
     ty.element().filter(|_| ty.is_array()).unwrap_or(ty).typname()
 }
 
@@ -183,7 +184,7 @@ fn numeric_modifier(info: ExactNumberInfo) -> Result<i32> {
     Ok(((precision << 16) | (scale & 0x7ff)) + HEADER)
 }
 
-/// `interval day to second(3)`.
+/// Resolves an interval type with fields or a precision, such as `interval day to second(3)`.
 fn interval_type(fields: Option<&IntervalFields>, precision: Option<u64>) -> Result<(PgType, i32)> {
     let fields = match fields {
         None => typmod::IntervalFields::FULL,

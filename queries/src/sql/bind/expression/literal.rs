@@ -1,4 +1,4 @@
-//! Constants and parameters.
+//! Binds literals and parameter references.
 
 use sqlparser::ast::{self, Expr as Ast, Value};
 
@@ -39,7 +39,7 @@ impl Binder<'_> {
         }
     }
 
-    /// A number: the smallest of `integer`, `bigint` and `numeric` that holds it.
+    /// Binds a numeric literal with the smallest of the types `integer`, `bigint` and `numeric` that can hold it.
     pub(crate) fn bind_number(&mut self, digits: &str, origin: &Ast) -> Result<Expr> {
         if let Ok(value) = digits.parse::<i32>() {
             return Ok(Expr::Literal(Datum::Int4(value), PgType::Int4));

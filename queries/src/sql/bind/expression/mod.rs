@@ -1,4 +1,5 @@
-//! Binds expressions: which form is bound by what.
+//! Binds scalar expressions. This file dispatches on the syntax and handles `CASE`, casts, subscripts and arrays.
+//! Submodules handle the other forms.
 
 mod aggregate;
 pub(crate) mod call;
@@ -27,7 +28,7 @@ use crate::types::{Datum, PgType};
 use operands::SharedOperands;
 
 impl Binder<'_> {
-    /// Binds an expression over the innermost row in sight.
+    /// Binds an expression in the innermost scope.
     pub(crate) fn bind_expr(&mut self, expr: &Ast) -> Result<Expr> {
         self.budget.charge(1)?;
         match expr {
@@ -80,7 +81,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds an expression that has to be a boolean.
+    /// Binds an expression and coerces it to `bool`. `construct` names the context in errors.
     pub(crate) fn bind_boolean(&mut self, expr: &Ast, construct: &str) -> Result<Expr> {
         let bound = self.bind_expr(expr)?;
         self.as_boolean(bound, construct, expr)
@@ -97,7 +98,7 @@ impl Binder<'_> {
         Ok(Expr::IsBool { input, value, negated })
     }
 
-    /// `AND`, `OR`, and chains of other operators from the left: without recursion along the chain.
+    /// Binds a left-associative chain of binary operators in a loop, so that long chains do not overflow the stack.
     fn bind_binary(&mut self, expr: &Ast) -> Result<Expr> {
         let mut chain = Vec::new();
         let mut leftmost = expr;
@@ -119,7 +120,7 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// A balanced tree of one connective, flattened.
+    /// Flattens a tree of `AND` or of `OR` operators into one node.
     fn bind_connective(&mut self, expr: &Ast, connective: &BinaryOperator) -> Result<Expr> {
         let construct = if *connective == BinaryOperator::And { "AND" } else { "OR" };
         let mut operands = Vec::new();
@@ -168,7 +169,7 @@ impl Binder<'_> {
         self.prefix_operator(name, bound, operand)
     }
 
-    /// `CASE`: the simple form compares its operand with each value.
+    /// Binds `CASE`. The simple form becomes equality tests of the operand against each value.
     fn bind_case(
         &mut self,
         operand: Option<&Ast>,
@@ -208,7 +209,7 @@ impl Binder<'_> {
             None => Expr::Literal(Datum::Null, PgType::Unknown),
         };
         self.scopes.level().no_sets = before;
-        // PostgreSQL looks at the type of ELSE first.
+        // PostgreSQL considers the type of `ELSE` first.
         let types: Vec<PgType> =
             std::iter::once(last.ty()).chain(results.iter().map(Expr::ty)).collect();
         let mut all_origins = origins.clone();
@@ -226,7 +227,7 @@ impl Binder<'_> {
         Ok(operands.around(Expr::Case { branches, otherwise, ty }))
     }
 
-    /// `x::type`, `CAST(x AS type)`, `type 'literal'`.
+    /// Binds `x::type`, `CAST(x AS type)` and `type 'literal'`.
     fn bind_cast(&mut self, expr: &Ast) -> Result<Expr> {
         match expr {
             Ast::TypedString(typed) => {
@@ -249,7 +250,7 @@ impl Binder<'_> {
                     _ => error,
                 };
                 let target = self.data_type(data_type).map_err(|error| at_type(error, self))?;
-                // An array's elements are cast one by one, so that literals among them are read.
+                // Cast each array element separately, so that untyped literals are parsed as the element type.
                 if let (Ast::Array(array), Some(element)) = (strip(inner), target.0.element()) {
                     let bound = self.bind_array(array, Some(element), inner)?;
                     return self
@@ -271,9 +272,9 @@ impl Binder<'_> {
         }
     }
 
-    /// `x[1]`, `x[1:2]`, `(x).field`, and chains of these.
+    /// Binds `x[1]`, `x[1:2]`, `(x).field` and chains of these.
     pub(crate) fn bind_access(&mut self, root: &Ast, chain: &[AccessExpr]) -> Result<Expr> {
-        // `table.column[1]` comes with the column in the chain.
+        // For `table.column[1]`, `sqlparser` puts the column name into the access chain.
         let mut names = Vec::new();
         let mut rest = chain;
         if let Ast::Identifier(first) = root {
@@ -314,7 +315,7 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// Subscripts of an array, all its dimensions at once; with one slice among them all are slices.
+    /// Binds consecutive array subscripts as one multidimensional access. If any of them is a slice, all are.
     fn bind_subscripts(
         &mut self,
         array: Expr,
@@ -329,7 +330,7 @@ impl Binder<'_> {
         if ty == PgType::Jsonb {
             return self.bind_jsonb_subscripts(array, root, subscripts);
         }
-        // A `name` is its letters, from 0.
+        // A `name` is subscripted as a zero-based array of `"char"`.
         let element = if ty == PgType::Name { Some(PgType::Char) } else { ty.element() };
         let Some(element) = element else {
             let message =
@@ -388,7 +389,7 @@ impl Binder<'_> {
         })
     }
 
-    /// `jsonb['key'][0]` follows a path of texts: each step is a key in an object and an index in an array.
+    /// Binds `jsonb['key'][0]` as a `#>` path lookup. Each step is an object key or an array index.
     fn bind_jsonb_subscripts<'s>(
         &mut self,
         value: Expr,
@@ -417,7 +418,7 @@ impl Binder<'_> {
         self.operator("#>", value, root, Expr::Array { elements, ty: PgType::TextArray }, root)
     }
 
-    /// `ARRAY[..]`; the elements are brought to a wanted type, or to what they have in common.
+    /// Binds `ARRAY[..]`. The elements are cast to `wanted` if it is given, and otherwise coerced to their common type.
     pub(crate) fn bind_array(
         &mut self,
         array: &ast::Array,
@@ -478,7 +479,7 @@ impl Binder<'_> {
     }
 }
 
-/// An expression without parentheses around it.
+/// Returns an expression without its enclosing parentheses.
 pub(crate) fn strip(expr: &Ast) -> &Ast {
     let mut inner = expr;
     while let Ast::Nested(next) = inner {
@@ -487,7 +488,7 @@ pub(crate) fn strip(expr: &Ast) -> &Ast {
     inner
 }
 
-/// `NOT`, if it is wanted.
+/// Wraps `expr` in `NOT` if `negated`.
 pub(crate) fn negate_if(expr: Expr, negated: bool) -> Expr {
     if negated { Expr::Not(Box::new(expr)) } else { expr }
 }

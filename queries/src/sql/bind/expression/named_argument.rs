@@ -1,7 +1,7 @@
-//! Calls with named arguments: `make_interval(days => 10)`.
+//! Binds calls with named arguments, such as `make_interval(days => 10)`.
 //!
-//! The names and defaults of PostgreSQL's functions stand in a table here. A call by name becomes one by place, with
-//! every default filled in, before its function is chosen as any other.
+//! A table in this module lists the parameter names and defaults of PostgreSQL's functions. A call with named arguments
+//! is converted into a positional call with all defaults filled in, and then resolved as usual.
 
 use super::call::{BoundArguments, CallName};
 use crate::error::{Result, SqlError, SqlState};
@@ -10,7 +10,7 @@ use crate::types::functions::registry::Registered;
 use crate::types::functions::{Callee, Functions};
 use crate::types::{Datum, PgType};
 
-/// What an argument is that is left out.
+/// The default value of an omitted argument.
 #[derive(Clone, Copy)]
 enum Default {
     Integer(i32),
@@ -38,7 +38,7 @@ impl Default {
     }
 }
 
-/// A function's name, the names of its arguments, and the defaults of the last ones.
+/// A function's name, its parameter names, and the defaults of its trailing parameters.
 type Signature = (&'static str, &'static [&'static str], &'static [Default]);
 
 const NO: &[Default] = &[];
@@ -89,16 +89,16 @@ static SIGNATURES: &[Signature] = &[
     ("pg_terminate_backend", &["pid", "timeout"], &[Default::Integer(0)]),
 ];
 
-/// The arguments of procedures that may be left out.
+/// The defaults for a procedure's optional parameters, which are all null.
 static NULLS: &[Default] = &[Default::Null; 8];
 
-/// The names of a procedure's arguments, and the defaults of the last ones.
+/// Returns a procedure's parameter names and trailing defaults, or `None` for a function.
 fn of_procedure(it: &Registered) -> Option<(&'static [&'static str], &'static [Default])> {
     let Callee::Procedure(procedure) = it.callee else { return None };
     Some((procedure.argument_names, &NULLS[..procedure.optional]))
 }
 
-/// Brings arguments, the last of which are named, to the places that they have without names.
+/// Reorders `arguments` into positional order and fills in defaults. `names` are the names of the trailing arguments.
 pub(crate) fn place(
     functions: &Functions,
     call: &CallName<'_>,
@@ -129,7 +129,8 @@ pub(crate) fn place(
     Ok(())
 }
 
-/// For each parameter the argument that it gets, or none for its default; nothing if they do not fit.
+/// Returns, for each parameter, the index of its argument, or `None` to use its default. Returns `None` overall if the
+/// arguments do not match the signature.
 fn places(
     count: usize,
     names: &[String],

@@ -5,7 +5,7 @@
 
 use crate::plan::{Expr, references, size};
 
-/// The most nodes of an operand that [`SharedOperands::share_unless_small`] leaves to be copied.
+/// The maximum size in nodes of an operand that [`SharedOperands::share_unless_small`] does not share.
 const SMALL_OPERAND_NODES_MAX: usize = 8;
 
 /// The shared operands of one construct.
@@ -35,8 +35,8 @@ impl SharedOperands {
         }
     }
 
-    /// Leaves a small operand without side effects as it is. The optimiser needs to see both comparisons of
-    /// `now() BETWEEN departure_time AND arrival_time` to use an index.
+    /// Shares an operand unless it is small and has no volatile call or subquery. The optimiser must see both
+    /// comparisons of `now() BETWEEN departure_time AND arrival_time` to use an index.
     pub(crate) fn share_unless_small(&mut self, operand: Expr) -> Expr {
         let is_small = size::of_expression(&operand) <= SMALL_OPERAND_NODES_MAX
             && references::is_repeatable(&operand)
@@ -44,7 +44,7 @@ impl SharedOperands {
         if is_small { operand } else { self.share_fields(operand) }
     }
 
-    /// The finished construct, whose `body` uses the references returned above.
+    /// Wraps `body` in an [`Expr::Let`] with the shared operands, if there are any.
     pub(crate) fn around(self, body: Expr) -> Expr {
         if self.0.is_empty() { body } else { Expr::Let { operands: self.0, body: Box::new(body) } }
     }

@@ -1,4 +1,4 @@
-//! Operators: which function they are, and comparisons of rows, which are comparisons of their fields.
+//! Resolves operators to their functions, and expands row comparisons into comparisons of their fields.
 
 use sqlparser::ast::{BinaryOperator, Expr as Ast};
 
@@ -9,7 +9,7 @@ use crate::sql::bind::binder::{Binder, unsupported};
 use crate::types::PgType;
 use crate::types::functions::{ScalarFunction, common_type, resolve_operator};
 
-/// The name in `pg_operator` of an operator that is written between its operands.
+/// Returns the `pg_operator` name of an infix operator, or `None` if the syntax is not such an operator.
 pub(crate) fn operator_name(op: &BinaryOperator) -> Option<String> {
     use BinaryOperator as B;
     Some(match op {
@@ -88,7 +88,7 @@ impl Binder<'_> {
         }))
     }
 
-    /// The place of an operator in the text; only errors look for it.
+    /// Returns the text position of an infix operator. This tokenises the text again, so call it only for an error.
     pub(crate) fn at_binary(&self, name: &str, left: &Ast) -> Option<usize> {
         let spellings: &[&str] = match name {
             "<>" => &["<>", "!="],
@@ -126,8 +126,7 @@ impl Binder<'_> {
         }))
     }
 
-    /// The function of an operator over values of one type, for constructs that compare: the operands are brought to
-    /// the type first.
+    /// Resolves the operator `name` for two operands of type `ty`. Returns its function and argument types.
     pub(crate) fn comparison_of(
         &self,
         name: &str,
@@ -139,7 +138,7 @@ impl Binder<'_> {
         Ok((resolved.function, [resolved.arguments[0], resolved.arguments[1]]))
     }
 
-    /// Brings two values to one type that has an equality operator.
+    /// Coerces two values to a common type that has an equality operator.
     pub(crate) fn comparable(
         &mut self,
         left: Expr,
@@ -153,7 +152,8 @@ impl Binder<'_> {
         Ok((self.coerce(left, ty, Some(left_ast))?, self.coerce(right, ty, Some(right_ast))?))
     }
 
-    /// `(a, b) op (c, d)`: equality of all fields, or the order of the first that differ.
+    /// Binds the row comparison `(a, b) op (c, d)`. `=` and `<>` compare all fields, and the other operators compare
+    /// lexicographically.
     pub(crate) fn compare_rows(
         &mut self,
         name: &str,
@@ -215,7 +215,7 @@ impl Binder<'_> {
         Err(SqlError::internal("a row comparison has no last field"))
     }
 
-    /// `(start, end) OVERLAPS (start, end)`.
+    /// Binds `(start, end) OVERLAPS (start, end)`.
     fn overlaps(
         &mut self,
         left: Expr,
@@ -250,7 +250,7 @@ impl Binder<'_> {
     }
 }
 
-/// A boolean `CASE`, or only its last result if it has no branches.
+/// Returns a boolean `CASE`, or just `otherwise` if there are no branches.
 fn first_decisive(branches: Vec<(Expr, Expr)>, otherwise: Expr) -> Expr {
     if branches.is_empty() {
         return otherwise;
@@ -262,7 +262,8 @@ fn is_comparison(name: &str) -> bool {
     matches!(name, "=" | "<>" | "<" | "<=" | ">" | ">=")
 }
 
-/// The expressions that a row was written as; the row itself where it was not written field by field.
+/// Returns the syntax of each field of a row, for error positions. If the row is not a tuple of `count` fields, repeats
+/// the row itself.
 pub(crate) fn parts(row: &Ast, count: usize) -> Vec<&Ast> {
     match super::strip(row) {
         Ast::Tuple(fields) if fields.len() == count => fields.iter().collect(),

@@ -1,4 +1,4 @@
-//! Predicates: `IN`, `BETWEEN`, `LIKE`, `IS DISTINCT FROM`, `ANY` and `ALL`.
+//! Binds the predicates `IN`, `BETWEEN`, `LIKE`, `SIMILAR TO`, `IS DISTINCT FROM`, `ANY` and `ALL`.
 
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast};
 
@@ -13,7 +13,7 @@ use crate::types::PgType;
 use crate::types::functions::{common_type, resolve_operator};
 
 impl Binder<'_> {
-    /// Binds a predicate; none if the expression is something else.
+    /// Binds a predicate, or returns `None` if the expression is not one.
     pub(crate) fn bind_predicate(&mut self, expr: &Ast) -> Result<Option<Expr>> {
         Ok(Some(match expr {
             Ast::IsDistinctFrom(left, right) => self.bind_distinct(left, right, false)?,
@@ -73,7 +73,8 @@ impl Binder<'_> {
                 (_, false) => Expr::Or(fields),
             });
         }
-        // Against NULL it is a test for null; but a row is something, whatever is null in it.
+        // A comparison with the NULL literal is a null test, except for records: a row whose fields are all null is
+        // still distinct from NULL.
         for (null, other) in [(&right, &left), (&left, &right)] {
             if matches!(null, Expr::Literal(crate::types::Datum::Null, _)) {
                 if other.ty() == PgType::Record {
@@ -89,7 +90,7 @@ impl Binder<'_> {
     }
 
     fn bind_in_list(&mut self, input_ast: &Ast, list: &[Ast], negated: bool) -> Result<Expr> {
-        // IN ((SELECT ..)) with nothing else is IN (SELECT ..).
+        // `IN ((SELECT ..))` with a single item means `IN (SELECT ..)`.
         if let [Ast::Subquery(query)] = list {
             let bound = self.bind_quantified_query(input_ast, "=", query, false)?;
             return Ok(negate_if(bound, negated));
@@ -122,7 +123,7 @@ impl Binder<'_> {
         Ok(Expr::InList { input: Box::new(input), items: converted, negated })
     }
 
-    /// `(a, b) IN ((..), (..))`.
+    /// Binds `(a, b) IN ((..), (..))` as an `OR` of row comparisons.
     fn bind_in_rows(
         &mut self,
         mut fields: Vec<Expr>,
@@ -148,7 +149,7 @@ impl Binder<'_> {
         Ok(operands.around(if matches.len() == 1 { matches.remove(0) } else { Expr::Or(matches) }))
     }
 
-    /// Items without a common type are compared one by one.
+    /// Binds an `IN` list whose items have no common type as separate comparisons.
     fn bind_in_mixed_list(
         &mut self,
         input: Expr,
@@ -213,7 +214,7 @@ impl Binder<'_> {
             return self.bind_quantified_named(input_ast, name, pattern_ast, false);
         }
         let input = self.bind_expr(input_ast)?;
-        // LIKE ALL (..) comes as a call of a function of that name.
+        // `sqlparser` parses the `ALL (..)` of `LIKE ALL (..)` as a function call.
         if let Some(array) = all_argument(pattern_ast) {
             return self.bind_quantified_array(input, input_ast, name, array, true);
         }
@@ -252,7 +253,7 @@ impl Binder<'_> {
         self.operator(if negated { "!~" } else { "~" }, input, input_ast, pattern, pattern_ast)
     }
 
-    /// `left op ANY (..)` and `ALL`.
+    /// Binds `left op ANY (..)` or `left op ALL (..)`.
     fn bind_quantified(
         &mut self,
         left: &Ast,
@@ -310,7 +311,7 @@ impl Binder<'_> {
             let message = format!("could not find array type for data type {element_type}");
             SqlError::new(SqlState::UNDEFINED_OBJECT, message).at(self.at_binary(name, left_ast))
         })?;
-        // A vector of oids or numbers is an array of them as it is.
+        // An `oidvector` or `int2vector` is already an array of its elements and needs no cast.
         let array = if array.ty().is_vector() && array.ty().element() == Some(element_type) {
             array
         } else {
@@ -320,7 +321,7 @@ impl Binder<'_> {
         Ok(Expr::Quantified { left, operator: resolved.function, array, all })
     }
 
-    /// `left op ANY (SELECT ..)`, `IN (SELECT ..)`.
+    /// Binds `left op ANY (SELECT ..)`, its `ALL` form, and `IN (SELECT ..)`.
     pub(crate) fn bind_quantified_query(
         &mut self,
         left_ast: &Ast,
@@ -367,7 +368,7 @@ impl Binder<'_> {
     }
 }
 
-/// The array of `ALL (array)` where the grammar took it for a call.
+/// Returns the array of an `ALL (array)` that `sqlparser` parsed as a function call.
 fn all_argument(pattern: &Ast) -> Option<&Ast> {
     let Ast::Function(function) = pattern else { return None };
     let [ast::ObjectNamePart::Identifier(name)] = function.name.0.as_slice() else { return None };

@@ -1,4 +1,5 @@
-//! Records: row constructors, whole-row references, and the fields that a record expression is known to have.
+//! Binds row constructors, whole-row references and field access, and infers the field names and types of record
+//! expressions.
 
 use std::sync::Arc;
 
@@ -57,12 +58,12 @@ impl Binder<'_> {
         Ok(values)
     }
 
-    /// The fields of a record or of an array of records, as far as they are known before execution.
+    /// Returns the fields of a record or an array of records, as far as they are known before execution.
     pub(crate) fn record_fields(&self, expr: &Expr) -> RowFields {
         self.fields_at(expr, 0)
     }
 
-    /// The fields of an expression over the row that is `base` levels outside the innermost one.
+    /// Like [`Self::record_fields`], for an expression over the level that is `base` levels outside the innermost one.
     fn fields_at(&self, expr: &Expr, base: usize) -> RowFields {
         if !has_fields(expr.ty()) {
             return RowFields::default();
@@ -110,7 +111,8 @@ impl Binder<'_> {
         }
     }
 
-    /// The fields of a result that passes on the records among its inputs, as every polymorphic function does.
+    /// Merges the fields of the records among `inputs`. This describes the result of a construct that returns one of
+    /// its inputs, as polymorphic functions do.
     pub(crate) fn common_fields<'e>(
         &self,
         inputs: impl IntoIterator<Item = &'e Expr>,
@@ -156,7 +158,7 @@ impl Binder<'_> {
         Ok(named)
     }
 
-    /// The relation's name, if an expression is nothing but a reference to a whole row.
+    /// Returns the relation's name if `expr` is a plain whole-row reference.
     pub(crate) fn whole_row_name<'e>(&self, expr: &'e Ast) -> Option<&'e ast::Ident> {
         let name = match super::strip(expr) {
             Ast::Identifier(name) if matches!(self.scopes.find_column(&name.value), Ok(None)) => {
@@ -169,7 +171,7 @@ impl Binder<'_> {
         (!relation.scalar).then_some(name)
     }
 
-    /// The table whose row type a type name refers to.
+    /// Returns the table whose row type a type name denotes, if any.
     pub(super) fn row_type(&self, data_type: &ast::DataType) -> Option<Arc<dyn Relation>> {
         let ast::DataType::Custom(name, _) = data_type else { return None };
         if !matches!(self.data_type(data_type), Ok((PgType::Record, _))) {
@@ -218,7 +220,7 @@ impl Binder<'_> {
         declare_fields(value, &fields)
     }
 
-    /// `(record).field`.
+    /// Binds `(record).field`.
     pub(super) fn bind_field(
         &mut self,
         record: Expr,
@@ -263,7 +265,7 @@ pub(crate) fn is_star(ident: &ast::Ident) -> bool {
     ident.quote_style == Some(MARK) && ident.value == ALL_FIELDS
 }
 
-/// A relation's row as one value, which is null where an outer join has no row of the relation.
+/// Returns a relation's row as one record value. The value is null in a null-extended row of an outer join.
 pub(crate) fn whole_row(relation: &NamedRelation) -> Result<Expr> {
     if let ([only], true) = (relation.columns.as_slice(), relation.scalar) {
         return Ok(only.expr.clone());
@@ -289,7 +291,7 @@ pub(crate) fn declare_fields(value: Expr, fields: &RowFields) -> Result<Expr> {
     annotate(&DECLARE_FIELDS, value, fields)
 }
 
-/// An expression without the calls that only carry field names.
+/// Returns an expression without the wrapper calls that only carry field names.
 pub(crate) fn unannotated(mut expr: &Expr) -> &Expr {
     while let Expr::Call(call) = expr
         && carries_field_names(call.function)
@@ -299,7 +301,7 @@ pub(crate) fn unannotated(mut expr: &Expr) -> &Expr {
     expr
 }
 
-/// A field that has no known fields of its own.
+/// Creates a field without known nested fields.
 pub(crate) fn plain_field(name: &str, ty: PgType) -> RowField {
     RowField { name: name.to_owned(), ty, fields: RowFields::default() }
 }

@@ -1,5 +1,5 @@
-//! Forms with a grammar of their own that are calls of functions: `EXTRACT`, `SUBSTRING`, `AT TIME ZONE`,
-//! `CURRENT_DATE` and the like.
+//! Binds SQL's special syntax for function calls, such as `EXTRACT`, `SUBSTRING`, `AT TIME ZONE` and `CURRENT_DATE`, as
+//! well as `COLLATE` and `INTERVAL`.
 
 use sqlparser::ast::{self, CeilFloorKind, DateTimeField, Expr as Ast, TrimWhereField};
 
@@ -13,7 +13,7 @@ use crate::types::{Datum, PgType};
 const CATALOG: Option<&str> = Some("pg_catalog");
 
 impl Binder<'_> {
-    /// Binds a form that is a call in disguise; everything else is not offered.
+    /// Binds an expression with special syntax. Rejects all remaining forms as unsupported.
     pub(crate) fn bind_special(&mut self, expr: &Ast) -> Result<Expr> {
         match expr {
             Ast::Extract { field, expr: value, .. } => {
@@ -85,7 +85,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds a call of a function over expressions.
+    /// Binds `arguments` and calls the `pg_catalog` function `name` with them.
     fn bind_call(&mut self, whole: &Ast, name: &str, arguments: &[&Ast]) -> Result<Expr> {
         let bound = arguments
             .iter()
@@ -94,7 +94,7 @@ impl Binder<'_> {
         self.call_scalar(CATALOG, name, bound, arguments, self.text.at_expr(whole))
     }
 
-    /// `SUBSTRING(x FROM a FOR b)`: without `FROM` it starts at 1; with a text after `FROM` it is a pattern.
+    /// Binds `SUBSTRING(x FROM a FOR b)`. The start defaults to 1, and a text after `FROM` is a pattern.
     fn bind_substring(
         &mut self,
         whole: &Ast,
@@ -112,7 +112,7 @@ impl Binder<'_> {
         origins.push(from.unwrap_or(value));
         if let Some(length) = length {
             let bound = self.bind_expr(length)?;
-            // Without FROM the length has to be a number.
+            // Without `FROM`, the length must be an integer.
             arguments.push(match from {
                 None => self.coerce(bound, PgType::Int4, Some(length))?,
                 Some(_) => bound,
@@ -122,7 +122,7 @@ impl Binder<'_> {
         self.call_scalar(CATALOG, name, arguments, &origins, self.text.at_expr(whole))
     }
 
-    /// Values are compared bytewise: only the collations that say so are accepted.
+    /// Binds `COLLATE`. Rotabase compares text bytewise, so it accepts only bytewise collations.
     fn bind_collate(&mut self, value: &Ast, collation: &ast::ObjectName) -> Result<Expr> {
         let bound = self.bind_expr(value)?;
         let parts: Vec<&str> = collation
@@ -152,7 +152,7 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// `INTERVAL '..'` with an optional field: a number alone counts in the last field.
+    /// Binds `INTERVAL '..'` with optional fields. The last field is the unit of a bare number.
     fn bind_interval(&mut self, interval: &ast::Interval) -> Result<Expr> {
         let literal = match &*interval.value {
             Ast::Value(value) => self.bind_value(value)?,
@@ -167,7 +167,8 @@ impl Binder<'_> {
         self.read_interval(&text, typmod, Some(&interval.value))
     }
 
-    /// Words that are calls without parentheses: `CURRENT_USER` and the like. None if the word is a name.
+    /// Binds a keyword that is a call without parentheses, such as `CURRENT_USER`. Returns `None` for an ordinary
+    /// identifier.
     pub(crate) fn bind_bare_word(&mut self, ident: &ast::Ident) -> Result<Option<Expr>> {
         if ident.quote_style.is_some() {
             return Ok(None);
@@ -180,7 +181,8 @@ impl Binder<'_> {
         self.bind_value_function(ident, None)
     }
 
-    /// `CURRENT_DATE`, `LOCALTIME(3)`, `CURRENT_USER` …; none for other names.
+    /// Binds an SQL value function such as `CURRENT_DATE`, `LOCALTIME(3)` or `CURRENT_USER`. Returns `None` for other
+    /// names.
     pub(crate) fn bind_value_function(
         &mut self,
         ident: &ast::Ident,
@@ -215,7 +217,7 @@ impl Binder<'_> {
     }
 }
 
-/// The name of a field of a date or time, as `extract` wants it.
+/// Returns the lower-case name of a date or time field, as `extract` expects it.
 pub(crate) fn field_name(field: &DateTimeField) -> String {
     match field {
         DateTimeField::Custom(ident) => ident.value.to_ascii_lowercase(),
@@ -231,7 +233,7 @@ fn interval_typmod(interval: &ast::Interval) -> Result<i32> {
     let invalid = |word: &str| syntax(format!("syntax error at or near \"{word}\""));
     let fields = IntervalFields::from_names(&first, last.as_deref())
         .ok_or_else(|| invalid(last.as_deref().unwrap_or(&first)))?;
-    // Only seconds have decimal places; `sqlparser` gives those of a field alone as the leading precision.
+    // Only seconds have a precision. For `SECOND(3)` on its own, `sqlparser` reports it as the leading precision.
     let places = match (interval.leading_precision, interval.fractional_seconds_precision) {
         (None, places) => places,
         (Some(places), None) if first == "second" => Some(places),
@@ -240,7 +242,7 @@ fn interval_typmod(interval: &ast::Interval) -> Result<i32> {
     fields.typmod(places.map(|it| i32::try_from(it).unwrap_or(i32::MAX)))
 }
 
-/// What a form is called when it is refused.
+/// Returns the name of an unsupported expression form, for the error message.
 fn form_name(expr: &Ast) -> &'static str {
     match expr {
         Ast::IsJson { .. } => "IS JSON",

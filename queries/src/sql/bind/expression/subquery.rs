@@ -1,4 +1,4 @@
-//! Subqueries in expressions.
+//! Binds subqueries in expressions: scalar subqueries, `EXISTS` and `ARRAY(..)`.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::types::PgType;
 
 impl Binder<'_> {
-    /// Binds a query that stands in an expression, and tells whether it refers to rows outside of it.
+    /// Binds the query of a subquery expression. Returns its plan and whether it is correlated.
     pub(crate) fn bind_subplan(&mut self, query: &ast::Query) -> Result<(Plan, bool)> {
         self.watching_outer(|binder| binder.bind_query(query, true))
     }
 
-    /// Binds a subquery that is made a value of a known type.
+    /// Binds a subquery whose result type is known in advance, such as `EXISTS`.
     pub(crate) fn bind_subquery(
         &mut self,
         query: &ast::Query,
@@ -27,7 +27,8 @@ impl Binder<'_> {
         Ok(Expr::Subquery(Box::new(Subquery { plan, kind, correlated, ty })))
     }
 
-    /// The right operand of an operator, where a subquery may have as many columns as a row on the left.
+    /// Binds the right operand of an operator. A comparison of a row with a multi-column subquery is valid SQL, so it
+    /// is reported as unsupported instead of as a syntax error.
     pub(super) fn bind_right_operand(&mut self, left: &Expr, right: &Ast) -> Result<Expr> {
         match (left, super::strip(right)) {
             (Expr::Row(fields), whole @ Ast::Subquery(query)) => {
@@ -43,7 +44,7 @@ impl Binder<'_> {
         }
     }
 
-    /// `(SELECT ..)` as a value.
+    /// Binds `(SELECT ..)` as a scalar value.
     pub(crate) fn bind_scalar_subquery(&mut self, query: &ast::Query, whole: &Ast) -> Result<Expr> {
         let (plan, correlated) = self.bind_subplan(query)?;
         self.scalar_subquery(plan, correlated, whole)
@@ -57,7 +58,7 @@ impl Binder<'_> {
         self.subquery_value(Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty })
     }
 
-    /// `ARRAY(SELECT ..)`.
+    /// Binds `ARRAY(SELECT ..)`.
     pub(crate) fn bind_array_subquery(&mut self, query: &ast::Query, whole: &Ast) -> Result<Expr> {
         let (plan, correlated) = self.bind_subplan(query)?;
         let [column] = plan.columns.as_ref() else {
@@ -72,18 +73,18 @@ impl Binder<'_> {
         self.subquery_value(Subquery { plan, kind: SubqueryKind::Array, correlated, ty })
     }
 
-    /// The value of the one-column subquery that was bound last, with the fields of that column.
+    /// Wraps the most recently bound one-column subquery in an expression that keeps the column's record fields.
     fn subquery_value(&mut self, subquery: Subquery) -> Result<Expr> {
         let fields = self.last_columns.fields.pop().unwrap_or_default();
         declare_fields(Expr::Subquery(Box::new(subquery)), &fields)
     }
 
-    /// The place of the parenthesis before a subquery.
+    /// Returns the text position of a subquery's opening parenthesis.
     fn before_query(&self, whole: &Ast) -> Option<usize> {
         self.text.at_prefix(whole, "(").or_else(|| self.text.at_expr(whole))
     }
 
-    /// A plan whose columns have been brought to types.
+    /// Coerces a plan's output columns to `types`, adding a projection if needed.
     pub(crate) fn coerce_plan(&mut self, plan: Plan, types: &[PgType]) -> Result<Plan> {
         if plan.columns.iter().zip(types).all(|(column, ty)| column.ty == *ty) {
             return Ok(plan);

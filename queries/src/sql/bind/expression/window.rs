@@ -1,4 +1,4 @@
-//! Window calls: their window, named or written out, and its frame.
+//! Binds window function calls, with their named or inline window definitions and frames.
 
 use sqlparser::ast::{
     self, Expr as Ast, FunctionArgumentClause, Spanned, WindowFrameBound, WindowFrameUnits,
@@ -19,13 +19,13 @@ use crate::types::PgType;
 use crate::types::functions::resolve::can_coerce;
 use crate::types::functions::{Callee, CoercionContext};
 
-/// A window with its names looked up.
+/// A bound window definition.
 #[derive(Clone)]
 struct Window {
     partition: Vec<Expr>,
     order: Vec<SortKey>,
     frame: Frame,
-    /// It has a frame of its own, so that it cannot be copied under another name.
+    /// Whether the window has an explicit frame, in which case other windows cannot copy it.
     framed: bool,
 }
 
@@ -34,7 +34,7 @@ fn windowing(message: impl Into<String>) -> SqlError {
 }
 
 impl Binder<'_> {
-    /// `function(..) OVER ..`.
+    /// Binds `function(..) OVER ..` and returns its placeholder column.
     pub(crate) fn bind_window_call(
         &mut self,
         name: &CallName<'_>,
@@ -168,7 +168,8 @@ impl Binder<'_> {
         Ok(Window { partition, order, frame, framed })
     }
 
-    /// A window that is copied from a named one may add an order, nothing else.
+    /// Combines a named base window with the clauses of a window that copies it. The copy cannot set `PARTITION BY` or
+    /// override `ORDER BY`.
     fn extend_window(
         &self,
         base: Window,
@@ -297,7 +298,8 @@ impl Binder<'_> {
     }
 }
 
-/// The window's base and what its frame leaves out, both of which may hide in its name.
+/// Returns the base window's name and the `EXCLUDE` option. The token rewriter encodes both in the window name, because
+/// `sqlparser` cannot parse `EXCLUDE`.
 pub(crate) fn base_and_exclusion(
     name: Option<&ast::Ident>,
 ) -> (Option<ast::Ident>, FrameExclusion) {
@@ -337,7 +339,7 @@ fn check_frame(start: &FrameBound, end: &FrameBound) -> Result<()> {
     Err(windowing(message))
 }
 
-/// The type of an offset in the order of values of a type.
+/// Returns the type of a `RANGE` offset for a sort key of type `ty`, or `None` if the type supports no offsets.
 fn range_offset_type(ty: PgType) -> Option<PgType> {
     match ty {
         PgType::Int2 | PgType::Int4 | PgType::Int8 => Some(PgType::Int8),
@@ -353,7 +355,7 @@ fn range_offset_type(ty: PgType) -> Option<PgType> {
     }
 }
 
-/// Refuses what a call with a window cannot have.
+/// Rejects `WITHIN GROUP`, `DISTINCT` and `ORDER BY` in a window call.
 fn check_form(
     name: &CallName<'_>,
     list: &ast::FunctionArgumentList,
@@ -379,7 +381,7 @@ fn ordered_set(name: &CallName<'_>) -> SqlError {
     SqlError::unsupported(format!("OVER is not supported for ordered-set aggregate {}", name.name))
 }
 
-/// What can be called over a window.
+/// Checks that `callee` is a window function or an aggregate that supports `OVER`.
 fn window_callee(name: &CallName<'_>, callee: Callee) -> Result<WindowCallee> {
     match callee {
         Callee::Window(window) => Ok(WindowCallee::Window(window)),

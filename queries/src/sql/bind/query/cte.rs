@@ -1,4 +1,5 @@
-//! `WITH`: common table expressions, recursive ones too.
+//! Binds `WITH` clauses: ordinary, recursive and data-modifying common table expressions (CTEs), and references to
+//! them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,8 +20,8 @@ use crate::types::PgType;
 const NOT_A_UNION: &str = "does not have the form non-recursive-term UNION [ALL] recursive-term";
 
 impl Binder<'_> {
-    /// Binds the expressions of a `WITH` and puts them in sight; whoever calls takes them out again. Those that change
-    /// data are gathered beside them.
+    /// Binds the CTEs of a `WITH` clause and adds them to the scope, from which the caller must remove them. Returns
+    /// the plans of the queries. Data-modifying statements are collected in `self.with` instead.
     pub(crate) fn bind_with(
         &mut self,
         with: &With,
@@ -72,7 +73,7 @@ impl Binder<'_> {
         Ok(plans)
     }
 
-    /// Binds a statement that changes data, over the expressions before it.
+    /// Binds a data-modifying CTE, which can read the CTEs in `before`.
     fn bind_writing_cte(&mut self, cte: &Cte, before: &[(usize, Arc<Plan>)]) -> Result<()> {
         let query = &cte.query;
         let height = self.with.height();
@@ -98,7 +99,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The columns with the names that were given to them.
+    /// Returns a CTE's output columns, renamed by its column list.
     fn cte_columns(&self, cte: &Cte, plan: &Plan) -> Result<Arc<[OutputColumn]>> {
         let mut columns = plan.columns.to_vec();
         let (available, given) = (columns.len(), cte.alias.columns.len());
@@ -117,7 +118,7 @@ impl Binder<'_> {
         Ok(Arc::from(columns))
     }
 
-    /// Binds an expression that may refer to itself.
+    /// Binds a CTE of a `WITH RECURSIVE` clause, which may refer to itself.
     fn bind_recursive(&mut self, cte: &Cte, traversal: Traversal<'_>) -> Result<Plan> {
         let query = unparenthesized(&cte.query);
         let body = match &*query.body {
@@ -187,7 +188,7 @@ impl Binder<'_> {
         Ok(Plan { node: PlanNode::RecursiveUnion { cte: number, start, step, distinct }, columns })
     }
 
-    /// Binds something where the expression must not refer to itself.
+    /// Runs `bind` in a context where a reference to `cte` is an error. `why` completes the error message.
     fn with_forbidden(
         &mut self,
         cte: &Cte,
@@ -202,7 +203,7 @@ impl Binder<'_> {
         bound
     }
 
-    /// The step's columns as those of the start.
+    /// Checks the recursive term's columns against those of the non-recursive term, and coerces them to the same types.
     fn match_step(
         &mut self,
         cte: &Cte,
@@ -234,7 +235,7 @@ impl Binder<'_> {
         self.retype_plan(step, &types)
     }
 
-    /// A reference to a common table expression by its name, if there is one of that name.
+    /// Binds a reference to a CTE, or returns `None` if no CTE in scope has this name.
     pub(crate) fn bind_cte_reference(
         &mut self,
         name: &ast::Ident,

@@ -41,8 +41,8 @@ pub(super) fn first_rows(
     (Plan { node: PlanNode::Distinct { input, on }, columns }, order)
 }
 
-/// Picks the rows before the targets are computed. The keys become columns behind the row, and their targets refer
-/// to these columns, so that each key is evaluated once.
+/// Applies `DISTINCT ON` before the select list is computed. The keys are appended to the input row and their targets
+/// are changed to refer to those columns, so that each key is evaluated once.
 pub(super) fn first_input_rows(
     plan: Plan,
     targets: &mut [Target],

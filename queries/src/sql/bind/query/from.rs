@@ -1,7 +1,8 @@
-//! `FROM`: tables, views, subqueries, common table expressions and joins.
+//! Binds `FROM` clauses: tables, views, subqueries, CTE references and joins.
 //!
-//! Each item gives a plan and the names over its row. While the right side of a join or of a comma is bound, the left
-//! side is in sight as a level of its own; if nothing refers to it, the level is taken out again.
+//! Each item yields a plan and a namespace for its row. While the right side of a join or comma is bound, the left side
+//! is in scope as its own level, for lateral references. If nothing refers to that level, outer references in the right
+//! side are adjusted to omit it.
 
 use std::sync::Arc;
 
@@ -27,14 +28,14 @@ use crate::sql::parse::rewrite::{MARK, ROWS_FROM};
 use crate::sql::statement::Node;
 use crate::types::functions::row_fields::RowFields;
 
-/// How many items a `FROM` may have between commas.
+/// The maximum number of comma-separated items in a `FROM` clause.
 const FROM_ITEMS_MAX: usize = 1000;
 
-/// A plan with the names over its row.
+/// A bound `FROM` item: its plan and the names of its columns.
 pub(crate) type FromItem = (Plan, Namespace);
 
 impl Binder<'_> {
-    /// Binds a list of items; none gives one row without columns.
+    /// Binds a `FROM` list. An empty list yields one row without columns.
     pub(crate) fn bind_from(&mut self, from: &[TableWithJoins]) -> Result<FromItem> {
         let Some((first, rest)) = from.split_first() else {
             let nothing = Plan::new(PlanNode::Values(vec![vec![]]), Vec::new());
@@ -58,7 +59,8 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// Binds something with the left side of a join in sight; whether it refers to that side.
+    /// Binds the right side of a join with the left side in scope. Returns both sides and whether the right side is
+    /// lateral.
     fn beside(
         &mut self,
         (plan, namespace): FromItem,
@@ -115,7 +117,7 @@ impl Binder<'_> {
         self.join(left, right, kind, lateral, constraint)
     }
 
-    /// Makes the join of two bound sides.
+    /// Joins two bound sides and binds the join constraint.
     pub(crate) fn join(
         &mut self,
         left: FromItem,
@@ -185,7 +187,7 @@ impl Binder<'_> {
         Ok((Plan { node: PlanNode::Join { left, right, kind, on, lateral }, columns }, namespace))
     }
 
-    /// Binds something that does not see the left sides of the joins around it.
+    /// Runs `bind` with the left sides of the enclosing joins hidden.
     pub(crate) fn without_lateral<T>(
         &mut self,
         bind: impl FnOnce(&mut Self) -> Result<T>,
@@ -339,7 +341,8 @@ impl Binder<'_> {
         })
     }
 
-    /// Binds a view's text, where nothing of the statement around it is in sight.
+    /// Expands a view: parses its definition and binds it with a new binder, which sees no names of the enclosing
+    /// statement.
     fn bind_view(&mut self, view: &Arc<View>, instant: Option<&Arc<Instant>>) -> Result<Plan> {
         if self.view.depth >= VIEW_DEPTH_MAX {
             return Err(too_complex(format!("Views may use views {VIEW_DEPTH_MAX} deep.")));
@@ -352,7 +355,7 @@ impl Binder<'_> {
         let Node::Query(query) = &statement.node else {
             return Err(SqlError::internal("a view's text is not a query"));
         };
-        // A view means what it meant where it was made, whatever this session's path is.
+        // Resolve names in the view's own schema, regardless of the session's search path.
         let mut settings = self.settings.clone();
         settings.search_path = vec![view.schema.clone(), PUBLIC.to_owned()];
         let mut inner = Binder::new(self.catalog, &settings, self.budget, StatementText::default());
@@ -401,7 +404,7 @@ impl Binder<'_> {
         self.finish(plan, relation, Some(alias))
     }
 
-    /// Gives a relation its alias and makes it a namespace.
+    /// Applies the alias to a relation and returns it as a `FROM` item.
     pub(crate) fn finish(
         &mut self,
         mut plan: Plan,
@@ -446,7 +449,7 @@ impl Binder<'_> {
     }
 }
 
-/// The plan of a whole relation, and its name.
+/// Returns a full scan of all columns of a relation, and its entry for a namespace.
 pub(crate) fn scan(relation: &Arc<dyn Relation>) -> (Plan, NamedRelation) {
     let schema = relation.schema();
     let named = NamedRelation::of_relation(relation);
@@ -467,7 +470,7 @@ pub(crate) fn scan(relation: &Arc<dyn Relation>) -> (Plan, NamedRelation) {
 }
 
 impl NamedRelation {
-    /// A table with all its columns.
+    /// Creates the entry for a table with all its columns.
     pub(crate) fn of_relation(relation: &Arc<dyn Relation>) -> Self {
         let schema = relation.schema();
         let columns = schema.columns.iter().enumerate().map(|(place, column)| {
@@ -493,7 +496,7 @@ impl NamedRelation {
         }
     }
 
-    /// What a plan gives, under a name.
+    /// Creates an entry with the output columns of a plan.
     pub(crate) fn of_plan(name: String, plan: &Plan) -> Self {
         let columns = plan.columns.iter().enumerate().map(|(place, column)| NamedColumn {
             typmod: column.typmod,
@@ -511,13 +514,13 @@ impl NamedRelation {
         self
     }
 
-    /// These columns, under a name.
+    /// Creates an entry with the given columns.
     pub(crate) fn of_columns(name: String, columns: Vec<NamedColumn>) -> Self {
         Self { name, table: None, columns, relation: None, scalar: false, presence: None }
     }
 }
 
-/// Two relations of a query cannot have one name, unless they are tables of different schemas.
+/// Rejects a relation name that occurs on both sides, unless it names unaliased tables in different schemas.
 fn check_names(left: &Namespace, right: &Namespace) -> Result<()> {
     for relation in &right.relations {
         let clash = left.relations.iter().any(|other| {
@@ -536,7 +539,7 @@ fn check_names(left: &Namespace, right: &Namespace) -> Result<()> {
 }
 
 impl Namespace {
-    /// Everything of both sides; the right one has been shifted.
+    /// Concatenates two namespaces. The column numbers of `right` must already be shifted.
     pub(crate) fn beside(mut self, right: Self) -> Self {
         self.width += right.width;
         self.relations.extend(right.relations);
@@ -545,7 +548,7 @@ impl Namespace {
     }
 }
 
-/// Whether a function's name stands for `ROWS FROM`.
+/// Whether a function name is the marker that the token rewriter substitutes for `ROWS FROM`.
 pub(crate) fn is_rows_from(name: &ast::ObjectName) -> bool {
     matches!(
         name.0.as_slice(),

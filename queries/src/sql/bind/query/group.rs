@@ -1,8 +1,7 @@
-//! `GROUP BY`, and what may stand beside aggregates.
+//! Binds `GROUP BY` and grouping sets, and builds the `Aggregate` node.
 //!
-//! Everything above the grouping is over groups: group expressions and aggregates. Expressions are matched with the
-//! group expressions as a whole; a column that is left over is an error, unless the primary key of its table is
-//! grouped by.
+//! Expressions above that node can use only grouping keys and aggregates. A subexpression that equals a key is replaced
+//! by a reference to it. Any remaining column is an error, unless the query groups by the primary key of its table.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,24 +32,24 @@ const GROUPING_SETS_MAX: usize = 4096;
 /// The keys of a grouping set that count as one node of the planning budget.
 const KEYS_PER_NODE: usize = 4;
 
-/// The group expressions and the sets of them.
+/// The grouping keys of a query, and its grouping sets as lists of key positions.
 #[derive(Debug)]
 pub(crate) struct Groups {
     expressions: Vec<Expr>,
-    /// For each expression, the target that it is. Two targets with equal expressions are separate keys, because a
-    /// grouping set can contain one without the other.
+    /// For each key, the position of the select-list target that it refers to, if any. Two targets with equal
+    /// expressions are separate keys, because a grouping set can contain one without the other.
     targets: Vec<Option<usize>>,
     sets: Vec<Vec<usize>>,
 }
 
 impl Groups {
-    /// The key that equals an expression. Of several keys, that of the first target.
+    /// Returns the key that satisfies `is_equal`. If several do, prefers the key of the earliest target.
     fn find(&self, is_equal: impl Fn(&Expr) -> bool) -> Option<usize> {
         let equal = (0..self.expressions.len()).filter(|key| is_equal(&self.expressions[*key]));
         equal.min_by_key(|key| self.targets[*key].unwrap_or(usize::MAX))
     }
 
-    /// The key that is a target.
+    /// Returns the key that refers to a target, if any.
     fn of_target(&self, target: usize) -> Option<usize> {
         self.targets.iter().position(|it| *it == Some(target))
     }
@@ -63,13 +62,13 @@ impl Groups {
 }
 
 impl Default for Groups {
-    /// All rows are one group.
+    /// One empty grouping set, which puts all rows into one group.
     fn default() -> Self {
         Self { expressions: Vec::new(), targets: Vec::new(), sets: vec![vec![]] }
     }
 }
 
-/// What grouping a query's rows needs to know.
+/// The inputs for rewriting a query's expressions to refer to the output of its `Aggregate` node.
 pub(crate) struct Regroup<'n> {
     pub(crate) names: &'n Namespace,
     pub(crate) groups: Groups,
@@ -79,7 +78,7 @@ pub(crate) struct Regroup<'n> {
 }
 
 impl Binder<'_> {
-    /// Binds the items of a `GROUP BY`; none without one.
+    /// Binds the items of a `GROUP BY`. Returns `None` if there are none.
     pub(crate) fn bind_groups(
         &mut self,
         items: &[Ast],
@@ -99,7 +98,7 @@ impl Binder<'_> {
         let mut groups = Groups::default();
         for item in items {
             let sets = self.bind_group_item(item, targets, &mut groups)?;
-            // Items multiply: each set of one with each set of the others.
+            // The grouping sets are the cross product of the sets of all items.
             if groups.sets.len() * sets.len() > GROUPING_SETS_MAX {
                 return Err(too_many_sets().at(self.text.at_expr(item)));
             }
@@ -124,7 +123,7 @@ impl Binder<'_> {
         Ok(Some(groups))
     }
 
-    /// The sets that an item stands for.
+    /// Returns the grouping sets that one `GROUP BY` item expands to.
     fn bind_group_item(
         &mut self,
         item: &Ast,
@@ -208,7 +207,8 @@ impl Binder<'_> {
         Ok(places)
     }
 
-    /// One group expression: a column in sight before a target's name, a target's number, or an expression.
+    /// Binds one grouping key and returns its position. The item is a target's number, a name or an expression. An
+    /// input column takes precedence over a target of the same name.
     fn bind_group(
         &mut self,
         item: &Ast,
@@ -251,8 +251,8 @@ impl Binder<'_> {
     }
 }
 
-/// Runs the set-returning calls that are grouped by before the rows are grouped: their values become columns behind
-/// the row. Calls elsewhere that are written alike are the same values.
+/// Evaluates the set-returning calls in `GROUP BY` below the grouping, with a `ProjectSet` that appends their values to
+/// the row. Equal calls elsewhere in the query are redirected to those columns.
 pub(crate) fn spread(
     plan: Plan,
     groups: &mut Groups,
@@ -281,7 +281,7 @@ pub(crate) fn spread(
         columns.push(OutputColumn::computed(call.function.name, set_type(call)));
         items.push(ProjectSetItem::Set(call.clone()));
     }
-    // Where each call's value is to be found from now on; those that stay move up.
+    // The new column of each call. The calls that remain placeholders are renumbered.
     let (mut moved, mut kept) = (Vec::with_capacity(sets.len()), Vec::new());
     for set in sets.iter() {
         let alike = |place: &usize| same_set_call(&sets[*place], set);
@@ -342,7 +342,8 @@ fn too_many_sets() -> SqlError {
     SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, message)
 }
 
-/// Groups a plan's rows, and makes everything above it refer to the groups.
+/// Adds the `Aggregate` node above `plan`, and rewrites the targets, `HAVING`, window calls and set-returning calls to
+/// refer to its output.
 pub(crate) fn aggregated(
     plan: Plan,
     mut regroup: Regroup<'_>,
@@ -384,7 +385,8 @@ pub(crate) fn aggregated(
 }
 
 impl Regroup<'_> {
-    /// Groups by the columns, too, that follow from a primary key that every grouping set has.
+    /// Adds the used columns that are functionally dependent on a grouped primary key as further keys. The primary key
+    /// must be in every grouping set.
     fn add_dependent(&mut self) {
         let is_group = |groups: &Groups, column: usize| {
             let found = groups
@@ -440,7 +442,8 @@ impl Regroup<'_> {
         .with_hint("Compute each grouping set in its own query, and combine them with UNION ALL."))
     }
 
-    /// Rewrites the expressions that `walk` visits.
+    /// Rewrites the expressions that `walk` visits to refer to the grouping keys and aggregates. Fails for an ungrouped
+    /// column.
     fn apply(
         &self,
         uses: &[(usize, Option<usize>)],
@@ -488,7 +491,7 @@ impl Regroup<'_> {
         failed.map_or(Ok(()), Err)
     }
 
-    /// The group expressions that the arguments of a `GROUPING` are.
+    /// Resolves a `GROUPING` placeholder to the key positions of its arguments.
     fn grouping(&self, places: &[usize]) -> Result<Vec<usize>> {
         let grouping =
             places.first().and_then(|place| self.groupings.get(place.checked_sub(AGGREGATES)?));
@@ -505,7 +508,7 @@ impl Regroup<'_> {
         Ok(found)
     }
 
-    /// That a column is neither grouped by nor aggregated.
+    /// Returns the error for a column that is neither grouped nor aggregated.
     fn ungrouped(&self, column: usize, level: usize, uses: &[(usize, Option<usize>)]) -> SqlError {
         let is_it = |expr: &Expr| matches!(expr, Expr::Column(place, _) if *place == column);
         let found = self.names.relations.iter().find_map(|relation| {
@@ -525,7 +528,8 @@ impl Regroup<'_> {
     }
 }
 
-/// `ROLLUP (..)`, `CUBE (..)` and `GROUPING SETS (..)` within `GROUPING SETS`, which the parser takes for calls of functions.
+/// Recognises a `ROLLUP`, `CUBE` or `GROUPING SETS` nested in `GROUPING SETS`, which `sqlparser` parses as a function
+/// call.
 fn nested_set(call: &ast::Function) -> Option<Ast> {
     let [ast::ObjectNamePart::Identifier(name)] = call.name.0.as_slice() else { return None };
     let ast::FunctionArguments::List(list) = &call.args else { return None };

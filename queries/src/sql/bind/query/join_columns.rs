@@ -1,4 +1,4 @@
-//! `JOIN .. USING` and `NATURAL JOIN`: columns of the same name become one.
+//! Binds `JOIN .. USING` and `NATURAL JOIN`, which merge the columns that have the same name on both sides.
 
 use sqlparser::ast;
 
@@ -10,8 +10,8 @@ use crate::sql::bind::scope::{NamedColumn, Namespace};
 use crate::types::functions::common_type;
 
 impl Binder<'_> {
-    /// Merges the named columns: the names over the join's row, and what has to be equal. The right side has been
-    /// shifted.
+    /// Merges the columns in `names`. Returns the join's namespace and its equality condition. The column numbers of
+    /// `right` must already be shifted.
     pub(crate) fn merge(
         &mut self,
         left: Namespace,
@@ -94,7 +94,7 @@ impl Binder<'_> {
     }
 }
 
-/// The one column of a name on a side of a join.
+/// Returns the column with this name on one side of a join. Fails unless there is exactly one.
 fn only_column(side: &Namespace, name: &ast::Ident, which: &str) -> Result<NamedColumn> {
     let mut found = side.columns.iter().filter(|column| column.name == name.value);
     match (found.next(), found.next()) {

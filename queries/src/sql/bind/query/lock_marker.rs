@@ -1,9 +1,10 @@
 //! Locking queries inside a statement: in a subquery, a view, a `WITH` query, a cursor or `COPY … TO`.
 //!
-//! The executor cannot wait for locks. The binder therefore marks each locking query with a filter that calls [`LOCK_ROWS`].
-//! Before the statement runs, the session takes the marked queries one by one ([`Bound::next_locking_query`]), locks their rows,
-//! and puts the rows in their place ([`Bound::resolve_locking_query`]). A marker that is still there at execution returns
-//! 0A000, so no locking clause is ignored.
+//! The executor cannot wait for locks. The binder therefore marks each locking query with a filter that calls
+//! [`LOCK_ROWS`]. Before the statement runs, the session takes each marked query in turn
+//! ([`Bound::next_locking_query`]), locks its rows, and replaces the query with those rows
+//! ([`Bound::resolve_locking_query`]). A marker that remains at execution fails with SQLSTATE 0A000, so no locking
+//! clause is ignored.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,7 +44,8 @@ type Ctes = Vec<(usize, Arc<Plan>)>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockingQueryId(usize);
 
-/// Marks a plan whose first `visible` columns are followed by the keys of `tables`. The result gives the visible columns.
+/// Wraps a locking query's plan in marker `number`. The resulting plan returns only the visible columns, without the
+/// appended keys.
 pub(super) fn mark(locking: RowLocking, number: usize) -> Plan {
     let RowLocking { plan, visible, tables, wait } = locking;
     let mut numbers = vec![number, WAITS.iter().position(|it| *it == wait).unwrap_or_default()];
@@ -92,7 +94,7 @@ impl<'p> Marker<'p> {
         Some(Self { id: LockingQueryId(*id), wait: WAITS[*wait], tables, input })
     }
 
-    /// The marked query with the `WITH` queries that it reads, so that it can run by itself.
+    /// Returns the marked query together with the CTEs that it reads, so that it can run on its own.
     fn standalone(self, in_scope: &Ctes) -> Result<(LockingQueryId, RowLocking)> {
         let (mut read, mut ctes) = (ctes_read(self.input), Ctes::new());
         for (number, cte) in in_scope.iter().rev() {
@@ -115,7 +117,7 @@ impl<'p> Marker<'p> {
     }
 }
 
-/// 0A000 for a locking query that cannot run before the rest of its statement.
+/// Returns the error (SQLSTATE 0A000) for a locking query that cannot run before the rest of its statement.
 pub(super) fn dependent_query() -> SqlError {
     SqlError::unsupported("FOR UPDATE and FOR SHARE are not supported in a dependent subquery")
         .with_detail(
@@ -217,14 +219,14 @@ impl Bound {
         found
     }
 
-    /// The statement with its locking queries as plain queries, for `EXPLAIN`.
+    /// Returns the statement with its lock markers removed, for `EXPLAIN`.
     #[must_use]
     pub fn without_locking(mut self) -> Self {
         self.each_plan_mut(&mut remove_markers);
         self
     }
 
-    /// The next locking query to run. Its rows go to [`Bound::resolve_locking_query`].
+    /// Returns the next locking query to run. Pass its rows to [`Bound::resolve_locking_query`].
     pub fn next_locking_query(&self) -> Result<Option<(LockingQueryId, RowLocking)>> {
         let mut found = Ok(None);
         self.each_source(&mut |plan| {
@@ -250,7 +252,7 @@ impl Bound {
         });
     }
 
-    /// Calls `visit` for each plan that gives the rows of the statement or of one of its parts.
+    /// Calls `visit` for the source plan of the statement and of each of its data-modifying CTEs.
     fn each_source(&self, visit: &mut dyn FnMut(&Plan)) {
         match self {
             Self::Query(query) => visit(&query.plan),
@@ -271,7 +273,7 @@ impl Bound {
         }
     }
 
-    /// Calls `edit` for the same plans, and for the `WITH` queries that `RETURNING` can read.
+    /// Calls `edit` for each plan that [`Self::each_source`] visits, and for the CTEs that `RETURNING` can read.
     fn each_plan_mut(&mut self, edit: &mut dyn FnMut(&mut Plan)) {
         let (plan, returning) = match self {
             Self::Query(query) => (&mut query.plan, None),

@@ -1,6 +1,6 @@
-//! `FOR UPDATE`, `FOR SHARE` and their weaker forms.
+//! Binds the locking clauses `FOR UPDATE`, `FOR SHARE` and their weaker forms.
 //!
-//! The clause is held to PostgreSQL's rules here; [`super::row_locking`] says which rows it locks.
+//! This module checks PostgreSQL's restrictions on them. [`super::row_locking`] determines which rows they lock.
 
 use sqlparser::ast::{self, LockClause, LockType, NonBlock, SetExpr, TableFactor, TableWithJoins};
 
@@ -91,7 +91,8 @@ fn not_allowed(name: &str, what: &str) -> SqlError {
     refused(format!("{name} is not allowed with {what}"))
 }
 
-/// What makes the rows of a query others than those of its tables.
+/// Returns the name of the construct, such as grouping, that prevents a query's rows from mapping to table rows, if
+/// there is one.
 fn combined(plan: &Plan) -> Option<&'static str> {
     match &plan.node {
         PlanNode::Aggregate { group, .. } if !group.is_empty() => Some("GROUP BY clause"),
@@ -107,7 +108,7 @@ fn combined(plan: &Plan) -> Option<&'static str> {
     }
 }
 
-/// Whether a table of `FROM` is called `wanted`.
+/// Whether a `FROM` item contains a relation whose alias or name is `wanted`.
 fn names(table: &TableWithJoins, wanted: &str) -> bool {
     let joined = table.joins.iter().map(|join| &join.relation);
     std::iter::once(&table.relation).chain(joined).any(|factor| is_called(factor, wanted))

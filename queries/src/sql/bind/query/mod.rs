@@ -1,4 +1,5 @@
-//! Queries: what stands around `SELECT` — `WITH`, set operations, `VALUES`, `ORDER BY`, `LIMIT`.
+//! Binds queries. This file handles `VALUES`, `ORDER BY` and `LIMIT`, and dispatches `WITH`, `SELECT` and set
+//! operations to submodules.
 
 mod cte;
 mod distinct_on;
@@ -38,31 +39,31 @@ use crate::types::{Datum, PgType};
 /// The cost of binding a query, apart from its expressions and columns, in nodes of the planning budget.
 const QUERY_NODES: usize = 32;
 
-/// What follows the body of a query.
+/// The clauses that follow a query's body: `ORDER BY`, `LIMIT`, `OFFSET` and `FETCH`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tail<'q> {
     pub(crate) order: &'q [OrderByExpr],
     pub(crate) limit: Option<&'q Ast>,
     pub(crate) offset: Option<&'q Ast>,
     pub(crate) fetch: Option<&'q Fetch>,
-    /// What becomes of columns that have no type.
+    /// How to type the output columns of type `unknown`.
     pub(crate) untyped: Untyped<'q>,
 }
 
-/// What becomes of a query's columns that have no type, as literals and parameters are at first.
+/// How to type a query's output columns of type `unknown`, that is, untyped literals and parameters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Untyped<'q> {
-    /// Whoever uses the query decides.
+    /// Leaves them `unknown` for the enclosing statement to resolve.
     #[default]
     Kept,
-    /// Text.
+    /// Coerces them to `text`.
     Text,
-    /// The types of the columns that an INSERT puts them into, unless the query compares their values.
+    /// Coerces them to the types of an INSERT's target columns, unless the query compares their values.
     Assigned(&'q [PgType]),
 }
 
 impl Tail<'_> {
-    /// Whether there is nothing that changes which rows come or in what order.
+    /// Whether none of the clauses is present.
     pub(crate) fn is_empty(&self) -> bool {
         self.order.is_empty()
             && self.limit.is_none()
@@ -76,13 +77,13 @@ impl Tail<'_> {
 }
 
 impl Binder<'_> {
-    /// Binds a query. With `decide_types` columns that have no type become text.
+    /// Binds a query. With `decide_types`, output columns of type `unknown` become `text`.
     pub(crate) fn bind_query(&mut self, query: &ast::Query, decide_types: bool) -> Result<Plan> {
         let untyped = if decide_types { Untyped::Text } else { Untyped::Kept };
         self.bind_query_typing(query, untyped)
     }
 
-    /// Binds a query, and decides on columns that have no type.
+    /// Binds a query and types its `unknown` output columns as `untyped` specifies.
     pub(crate) fn bind_query_typing(
         &mut self,
         query: &ast::Query,
@@ -144,7 +145,7 @@ impl Binder<'_> {
         Ok(Plan { node: PlanNode::With { ctes, body: Box::new(body) }, columns })
     }
 
-    /// `LIMIT` and `OFFSET`.
+    /// Returns the `LIMIT` and `OFFSET` expressions.
     fn limits<'q>(
         &self,
         clause: Option<&'q LimitClause>,
@@ -163,9 +164,9 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds a query's body and what follows it.
+    /// Binds a query's body together with its `ORDER BY` and limits.
     pub(crate) fn bind_body(&mut self, body: &SetExpr, tail: &Tail<'_>) -> Result<Plan> {
-        // Names are searched among all WITH queries in scope.
+        // Name lookup searches all CTEs in scope, so the cost grows with their number.
         self.budget.charge(QUERY_NODES + self.with.height() / QUERY_NODES)?;
         match body {
             SetExpr::Select(select) => self.bind_select(select, tail),
@@ -196,7 +197,8 @@ impl Binder<'_> {
         }
     }
 
-    /// `VALUES`: columns named `column1` …, each of the common type of its values.
+    /// Binds `VALUES`. The columns are named `column1`, `column2` and so on, and each has the common type of its
+    /// values.
     fn bind_values(&mut self, values: &ast::Values, decide_types: bool) -> Result<Plan> {
         let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
         let level = Level::new(Namespace::default(), Clause::Values);
@@ -248,14 +250,14 @@ impl Binder<'_> {
         Ok((bound, fields))
     }
 
-    /// Orders and limits rows that are finished already: only their columns can be ordered by.
+    /// Applies `ORDER BY` and limits to a complete plan. Sort keys can refer only to its output columns.
     fn order_and_limit(
         &mut self,
         mut plan: Plan,
         tail: &Tail<'_>,
         set_operation: bool,
     ) -> Result<Plan> {
-        // Subqueries in the keys and limits overwrite the description of the columns.
+        // Save `last_columns`, because subqueries in the keys and limits overwrite it.
         let described = std::mem::take(&mut self.last_columns);
         let mut keys = Vec::with_capacity(tail.order.len());
         for key in tail.order {
@@ -271,7 +273,7 @@ impl Binder<'_> {
         Ok(limits.of(plan, keys))
     }
 
-    /// A column of finished rows, by name or number.
+    /// Binds an `ORDER BY` key over a plan's output columns. A set operation allows only a column name or number.
     fn output_key(&mut self, plan: &Plan, key: &Ast, set_operation: bool) -> Result<Expr> {
         if let Some(place) = self.ordinal(key, plan.columns.len(), "ORDER BY")? {
             return Ok(Expr::Column(place, plan.columns[place].ty));
@@ -300,7 +302,8 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// The column that a number in `ORDER BY` or `GROUP BY` means, from 0; none if it is no constant.
+    /// Returns the 0-based output column that a number in `ORDER BY` or `GROUP BY` denotes, or `None` if `key` is not a
+    /// constant.
     pub(crate) fn ordinal(
         &mut self,
         key: &Ast,
@@ -332,7 +335,7 @@ impl Binder<'_> {
         Err(syntax(format!("non-integer constant in {clause}")).at(at))
     }
 
-    /// A sort key with its direction.
+    /// Builds a sort key with the direction and null ordering of `key`.
     pub(crate) fn sort_key(&mut self, expression: Expr, key: &OrderByExpr) -> Result<SortKey> {
         if key.with_fill.is_some() {
             return Err(unsupported("WITH FILL").at(self.text.at_expr(&key.expr)));
@@ -362,7 +365,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Binds `LIMIT`, `OFFSET` and `FETCH` over the innermost row, which they must not refer to.
+    /// Binds `LIMIT`, `OFFSET` and `FETCH`, which must not refer to columns of the innermost scope.
     pub(crate) fn bind_limits(&mut self, tail: &Tail<'_>) -> Result<Limits> {
         let offset =
             tail.offset.map(|offset| self.row_count(offset, Clause::Offset)).transpose()?;
@@ -396,7 +399,7 @@ impl Binder<'_> {
     }
 }
 
-/// Which of the rows in order a query gives.
+/// The bound `LIMIT`, `OFFSET` and `WITH TIES` of a query.
 #[derive(Debug)]
 pub(crate) struct Limits {
     limit: Option<Expr>,
@@ -405,7 +408,7 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// Takes these of a plan's rows, which are in the order of keys.
+    /// Adds a `Limit` node above `plan` if needed. `keys` are the plan's sort keys, for `WITH TIES`.
     pub(crate) fn of(self, plan: Plan, keys: Vec<SortKey>) -> Plan {
         let Self { limit, offset, with_ties } = self;
         if limit.is_none() && offset.is_none() {
@@ -417,7 +420,7 @@ impl Limits {
     }
 }
 
-/// Rows in the order of keys.
+/// Adds a `Sort` node above `plan`.
 pub(crate) fn sorted(plan: Plan, keys: Vec<SortKey>) -> Plan {
     let columns = Arc::clone(&plan.columns);
     Plan { node: PlanNode::Sort { input: Box::new(plan), keys }, columns }
@@ -431,7 +434,7 @@ fn order_keys(order: Option<&OrderBy>) -> Result<&[OrderByExpr]> {
     }
 }
 
-/// Whether values of a type have an order, or at least an equality.
+/// Checks that a type has the operator that `what` names: "ordering" or "equality".
 pub(crate) fn check_ordered(ty: PgType, what: &str) -> Result<()> {
     let base = ty.element().unwrap_or(ty);
     let unordered = matches!(base, PgType::Json | PgType::Void | PgType::AclItem);

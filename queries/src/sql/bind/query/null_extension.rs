@@ -1,4 +1,5 @@
-//! The nullable side of an outer join. A missing row is null as a whole, unlike a row whose columns are all null.
+//! Detects null-extended rows on the nullable side of an outer join. A whole-row reference to such a row is null,
+//! unlike one to a real row whose columns are all null.
 
 use std::sync::Arc;
 
@@ -7,9 +8,9 @@ use crate::plan::{Expr, OutputColumn, Plan, PlanNode};
 use crate::sql::bind::scope::{NamedColumn, NamedRelation};
 use crate::types::{Datum, PgType};
 
-/// Gives each relation of the side a column that is null only where the join has no row of the relation.
+/// Gives each relation on a join's nullable side a column that is null only in null-extended rows.
 ///
-/// A table uses one of its NOT NULL columns. Other relations share a constant column, which the optimizer removes
+/// A table uses one of its `NOT NULL` columns. Other relations share a constant column, which the optimiser removes
 /// unless the query refers to a whole row.
 pub(super) fn mark_presence((plan, mut names): FromItem) -> FromItem {
     let mut needs_marker = false;
@@ -37,7 +38,8 @@ pub(super) fn mark_presence((plan, mut names): FromItem) -> FromItem {
 }
 
 impl NamedRelation {
-    /// The alias of a join. As in PostgreSQL 15, its whole row is never null, even where an outer join has no row.
+    /// Creates the entry for a join's alias. As in PostgreSQL 15, its whole-row value is never null, even in a
+    /// null-extended row.
     pub(super) fn of_join(name: String, columns: Vec<NamedColumn>) -> Self {
         let presence = Some(Expr::Literal(Datum::Bool(true), PgType::Bool));
         Self { presence, ..Self::of_columns(name, columns) }

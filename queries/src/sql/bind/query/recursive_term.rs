@@ -1,7 +1,7 @@
-//! The positions in a recursive term where the query may not refer to itself.
+//! Rejects self-references in the parts of a recursive term where PostgreSQL forbids them.
 //!
-//! Each iteration reads only the rows of the previous iteration. That is correct only if every input row contributes
-//! to the output independently of the other rows.
+//! Each iteration reads only the rows of the previous iteration. That is correct only if every input row contributes to
+//! the output independently of the other rows.
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::ctes_read;

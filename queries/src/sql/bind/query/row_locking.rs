@@ -1,7 +1,7 @@
-//! The rows that a query with `FOR UPDATE` or a weaker clause locks.
+//! Determines which rows a query with `FOR UPDATE` or a weaker locking clause locks.
 //!
-//! The keys of the locked tables are appended to the rows of the query's plan, through its joins, views and subqueries in
-//! `FROM`. Derived relations, `WITH` queries and past states have no rows to lock.
+//! The keys of the locked tables are appended to the query's output rows, and passed up through its joins, views and
+//! subqueries in `FROM`. Read-only relations, CTEs and past snapshots have no rows to lock.
 
 use std::sync::Arc;
 
@@ -17,27 +17,27 @@ use crate::plan::{Expr, OutputColumn, Plan, PlanNode, walk};
 use crate::tables::Target;
 use crate::types::Datum;
 
-/// What a query does about rows that others have locked.
+/// The action for a row that another transaction has locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LockWait {
-    /// It waits for them.
+    /// Waits for the lock.
     Wait,
-    /// It fails: `NOWAIT`.
+    /// Fails the statement (`NOWAIT`).
     Fail,
-    /// It passes over them: `SKIP LOCKED`.
+    /// Skips the row (`SKIP LOCKED`).
     Skip,
 }
 
-/// The rows that a query locks.
+/// A locking query, extended to return the keys of the rows that it must lock.
 #[derive(Clone, Debug)]
 pub struct RowLocking {
-    /// The query, with the keys of these rows behind its columns.
+    /// The query's plan, with the keys of the locked rows appended to its columns.
     pub plan: Plan,
-    /// How many columns it gives without them.
+    /// The number of output columns without the keys.
     pub visible: usize,
     /// The tables whose rows are locked.
     pub tables: Vec<LockedTable>,
-    /// What it does about rows that others have locked.
+    /// The action for rows that another transaction has locked.
     pub wait: LockWait,
 }
 
@@ -46,17 +46,17 @@ pub struct RowLocking {
 pub struct LockedTable {
     /// The table.
     pub target: Target,
-    /// Whether others may lock them in the same way: `FOR SHARE`.
+    /// Whether the lock is shared (`FOR SHARE`) instead of exclusive.
     pub shared: bool,
-    /// The first of its columns in the plan's rows.
+    /// The position of the table's first key column in the plan's rows.
     pub(super) first: usize,
 }
 
-/// The columns that tell a table's rows apart, and say which aggregate each is of.
+/// Returns the columns that identify a table's row for locking and determine its aggregate.
 fn keys(target: Target) -> &'static [&'static str] {
     match target {
         Target::Airports => &["code"],
-        // Its rotations are the airplane's.
+        // Rotation assignments belong to the airplane's aggregate.
         Target::Airplanes | Target::AirplaneRotations => &["registration"],
         Target::Rotations => &["id"],
         Target::Legs => &["id", "rotation_id", "carrier", "flight_number", "suffix"],
@@ -64,12 +64,13 @@ fn keys(target: Target) -> &'static [&'static str] {
 }
 
 impl LockedTable {
-    /// The key of a row of the table; null where an outer join has none.
+    /// Returns this table's key in a result row. The key is null in a null-extended row of an outer join.
     pub fn key<'r>(&self, row: &'r [Datum]) -> &'r Datum {
         &row[self.first]
     }
 
-    /// The aggregate of the row, and which part of it the row is.
+    /// Returns the lock target in a result row: the aggregate, and the leg id or 0 for tables other than `legs`.
+    /// Returns `None` for a null-extended row.
     pub fn row(&self, row: &[Datum]) -> Result<Option<(AggregateId, u128)>> {
         let values = &row[self.first..];
         let strange =
@@ -109,7 +110,7 @@ impl LockedTable {
 }
 
 impl RowLocking {
-    /// The plan without some rows of its tables, given by their keys, table after table.
+    /// Returns the plan with some rows filtered out. `others` holds the keys to exclude, as one list per locked table.
     pub fn plan_without(&self, others: &[Vec<Datum>]) -> Plan {
         let mut plan = self.plan.clone();
         for (table, keys) in self.tables.iter().zip(others) {
@@ -121,7 +122,7 @@ impl RowLocking {
     }
 }
 
-/// Removes the rows that have one of the keys in a column, before they count towards a `LIMIT`.
+/// Filters out the rows whose `column` is in `keys`, below any `LIMIT` so that they do not count towards it.
 fn pass_over(plan: &mut Plan, column: usize, keys: &[Datum]) {
     match &mut plan.node {
         PlanNode::Project { input, expressions } => {
@@ -138,25 +139,25 @@ fn pass_over(plan: &mut Plan, column: usize, keys: &[Datum]) {
     let key = || Box::new(Expr::Column(column, ty));
     let items = keys.iter().map(|key| Expr::Literal(key.clone(), ty)).collect();
     let is_free = Expr::InList { input: key(), items, negated: true };
-    // An outer join gives null where the table has no row.
+    // Keep the null-extended rows of an outer join.
     let predicate = Expr::Or(vec![Expr::IsNull(key()), is_free]);
     let columns = Arc::clone(&plan.columns);
     *plan = Plan { node: PlanNode::Filter { input: Box::new(take(plan)), predicate }, columns };
 }
 
-/// Takes a plan out, and leaves an empty one.
+/// Moves a plan out of a reference and leaves an empty plan in its place.
 pub(super) fn take(plan: &mut Plan) -> Plan {
     std::mem::replace(plan, Plan::new(PlanNode::Values(Vec::new()), Vec::new()))
 }
 
-/// A plan that gives some columns of another one.
+/// Returns a projection of `input` onto the columns at `positions`.
 pub(super) fn select_columns(input: Plan, positions: impl Iterator<Item = usize>) -> Plan {
     let column = |at: usize| (Expr::Column(at, input.columns[at].ty), input.columns[at].clone());
     let (expressions, columns): (Vec<Expr>, Vec<OutputColumn>) = positions.map(column).unzip();
     Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
 }
 
-/// The items of `FROM` that locking clauses apply to. It has the shape of the joins in the plan.
+/// The `FROM` items that the locking clauses apply to, as a tree with the same shape as the plan's joins.
 #[derive(Debug)]
 pub(super) enum LockedItems {
     /// No clause applies to this item.
@@ -169,7 +170,7 @@ pub(super) enum LockedItems {
 }
 
 impl LockedItems {
-    /// The items of a query's body.
+    /// Builds the tree for a query's body.
     pub(super) fn of(body: &SetExpr, locks: &[LockClause]) -> Self {
         match body {
             SetExpr::Select(select) => {
@@ -210,7 +211,7 @@ impl LockedItems {
     }
 }
 
-/// The table whose current rows a plan scans.
+/// Returns the table if `plan` scans its current rows, as opposed to a past snapshot.
 fn scanned_table(plan: &Plan) -> Option<Target> {
     let PlanNode::Scan { relation, .. } = &plan.node else { return None };
     let schema = relation.schema();
@@ -261,7 +262,7 @@ pub(super) fn append_keys(
     }
 }
 
-/// The same for a join. The keys of the left side move behind the columns of the right side.
+/// Implements [`append_keys`] for a join. The keys of the left side move after the columns of the right side.
 fn append_join_keys(
     plan: &mut Plan,
     items: &LockedItems,
@@ -292,7 +293,7 @@ fn append_join_keys(
     Ok(tables)
 }
 
-/// Returns 0A000 for a view or subquery whose rows combine rows of tables, so that they cannot be traced back.
+/// Rejects a view or subquery whose rows combine table rows and so cannot be traced back to them (SQLSTATE 0A000).
 fn refuse_combined(plan: &Plan, clause: &str) -> Result<()> {
     let construct = match &plan.node {
         PlanNode::Aggregate { group, .. } if !group.is_empty() => "GROUP BY clause",
@@ -313,7 +314,8 @@ fn refuse_combined(plan: &Plan, clause: &str) -> Result<()> {
         .with_hint(format!("Name the tables to lock with {clause} OF.")))
 }
 
-/// Whether the clauses lock a table's rows, and then whether only so that others may do the same.
+/// Returns `None` if no locking clause applies to the relation `name`. Otherwise returns whether all that apply are
+/// `FOR SHARE`.
 fn strength(locks: &[LockClause], name: Option<&Ident>) -> Option<bool> {
     let is_meant = |lock: &&LockClause| {
         let of = lock.of.as_ref().and_then(|of| of.0.last()).and_then(|part| part.as_ident());

@@ -1,7 +1,7 @@
-//! The `SEARCH` and `CYCLE` clauses of a recursive query.
+//! Binds the `SEARCH` and `CYCLE` clauses of a recursive CTE.
 //!
-//! Both add columns to the query. The recursive term returns the previous row's values of these columns behind its
-//! own columns, and a projection computes the next values from them.
+//! Both clauses add columns to the CTE. The recursive term is extended to return the previous row's values of these
+//! columns after its own columns, and a projection computes the next values from them.
 
 use std::sync::Arc;
 
@@ -19,14 +19,14 @@ use crate::sql::parse::rewrite::MARK;
 use crate::types::functions::row_fields::{RowField, RowFields};
 use crate::types::{Datum, PgType};
 
-/// The two clauses of one query, in the form that [`crate::sql::parse::clauses`] gives them.
+/// The unbound `SEARCH` and `CYCLE` clauses of one CTE, which [`crate::sql::parse::clauses`] encodes as pseudo-CTEs.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Traversal<'q> {
     search: Option<&'q Cte>,
     cycle: Option<&'q Cte>,
 }
 
-/// The bound clauses.
+/// The bound `SEARCH` and `CYCLE` clauses of one CTE.
 #[derive(Default)]
 pub(super) struct Tracking {
     search: Option<Search>,
@@ -48,7 +48,7 @@ struct Cycle {
     open: Expr,
 }
 
-/// Pairs each query of a `WITH` with its clauses.
+/// Pairs each CTE of a `WITH` clause with its `SEARCH` and `CYCLE` clauses.
 pub(super) fn split_clauses(entries: &[Cte]) -> Vec<(&Cte, Traversal<'_>)> {
     let mut queries: Vec<(&Cte, Traversal<'_>)> = Vec::with_capacity(entries.len());
     for entry in entries {
@@ -67,8 +67,8 @@ impl Tracking {
         self.added.len()
     }
 
-    /// The recursive term with the added columns of the previous row at the end of its list. None if there are no
-    /// added columns, or if the term is not a `SELECT` with the recursive reference in its own `FROM`.
+    /// Returns the recursive term with the previous row's added columns appended to its select list. Returns `None` if
+    /// there are no added columns, or if the term is not a `SELECT` with the recursive reference in its own `FROM`.
     pub(super) fn extend_term(&self, cte: &Cte, term: &SetExpr) -> Option<SetExpr> {
         if self.added.is_empty() {
             return None;
@@ -89,7 +89,7 @@ impl Tracking {
 }
 
 impl Binder<'_> {
-    /// Rejects the clauses of a query that does not refer to itself.
+    /// Rejects `SEARCH` and `CYCLE` on a CTE that is not recursive.
     pub(super) fn reject_traversal(&self, cte: &Cte, clauses: Traversal<'_>) -> Result<()> {
         if clauses.search.is_none() && clauses.cycle.is_none() {
             return Ok(());
@@ -136,7 +136,7 @@ impl Binder<'_> {
         Ok(tracking)
     }
 
-    /// The constants of `TO .. DEFAULT ..`, converted to their common type.
+    /// Binds the constants of `TO .. DEFAULT ..` and coerces them to their common type.
     fn bind_marks(&mut self, clause: &Cte) -> Result<[Expr; 2]> {
         let malformed = || SqlError::internal("a CYCLE clause does not have two mark values");
         let SetExpr::Values(values) = &*clause.query.body else { return Err(malformed()) };
@@ -222,7 +222,8 @@ impl Binder<'_> {
     }
 }
 
-/// The key columns of a clause, the same as fields of a record, and the names of the `N` columns that it adds.
+/// Splits a clause's column list. Returns the key expressions, the keys as record fields, and the names of the `N`
+/// added columns.
 fn split_columns<'q, const N: usize>(
     clause: &'q Cte,
     kind: &str,
@@ -273,7 +274,7 @@ fn check_cycle_names(
     Err(syntax(format!("{first} column name and {second} column name are the same")))
 }
 
-/// The name under which an item of `FROM` refers to a query.
+/// Returns the alias or name under which a `FROM` item refers to the CTE `query`.
 fn reference_name<'q>(item: &'q ast::TableWithJoins, query: &Ident) -> Option<&'q Ident> {
     let mut factors =
         std::iter::once(&item.relation).chain(item.joins.iter().map(|it| &it.relation));

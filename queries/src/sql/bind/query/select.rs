@@ -1,8 +1,8 @@
-//! `SELECT`: its clauses are bound over the rows of `FROM`, and then put together as a plan.
+//! Binds `SELECT`: binds its clauses over the rows of `FROM`, and then assembles the plan.
 //!
-//! Calls that are computed by operators of their own — aggregates, window calls, set-returning calls — are bound to
-//! columns far behind the row's last one ([`crate::sql::bind::scope`]). Each operator of the plan then replaces its kind by the
-//! columns that it adds.
+//! Aggregate, window and set-returning calls need their own plan nodes. They are first bound to placeholder column
+//! numbers ([`crate::sql::bind::scope`]). When such a node is added, its placeholders are replaced with the columns
+//! that it outputs.
 
 use std::sync::Arc;
 
@@ -27,16 +27,16 @@ use crate::sql::bind::expression::window::base_and_exclusion;
 use crate::sql::bind::scope::{Clause, Level, NamedWindow, SETS, WINDOWS};
 use crate::types::PgType;
 
-/// The clauses of a `SELECT`, bound.
+/// The bound clauses of a `SELECT`.
 pub(crate) struct SelectClauses {
-    /// What it gives, and behind that what it is only ordered by.
+    /// The select list, followed by the hidden targets of `ORDER BY` and `DISTINCT ON`.
     pub(crate) targets: Vec<Target>,
-    /// How many of the targets it gives.
+    /// The number of targets that are not hidden.
     pub(crate) visible: usize,
     pub(crate) filter: Option<Expr>,
     pub(crate) having: Option<Expr>,
     pub(crate) groups: Option<Groups>,
-    /// The targets that it is ordered by.
+    /// The sort keys, which refer to targets by position.
     order: Vec<SortKey>,
     distinct: Distinction,
     limits: Limits,
@@ -50,7 +50,7 @@ enum Distinction {
 }
 
 impl Binder<'_> {
-    /// Binds a `SELECT` with what follows it.
+    /// Binds a `SELECT` with its `ORDER BY` and limits.
     pub(crate) fn bind_select(&mut self, select: &Select, tail: &Tail<'_>) -> Result<Plan> {
         check_select(select)?;
         let (from, namespace) = self.bind_from(&select.from)?;
@@ -58,7 +58,7 @@ impl Binder<'_> {
         level.named_windows = self.named_windows(select)?;
         let (parts, mut level) =
             self.with_level(level, |binder| binder.bind_parts(select, tail))?;
-        // Each of these calls is compared with all others, as each target is.
+        // Limit these calls like targets, because they are also compared pairwise.
         check_count(level.sets.len().max(level.windows.len()))?;
         let names = std::mem::take(&mut level.namespace);
         self.assemble((from, names), parts, level)
@@ -128,7 +128,7 @@ impl Binder<'_> {
         Ok(SelectClauses { targets, visible, filter, having, groups, order, distinct, limits })
     }
 
-    /// Decides on the targets that have no type.
+    /// Coerces the targets of type `unknown` as `untyped` specifies.
     fn type_targets(&mut self, targets: &mut [Target], untyped: Untyped<'_>) -> Result<()> {
         for (place, target) in targets.iter_mut().enumerate() {
             let ty = match untyped {
@@ -144,7 +144,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The target that an item of `ORDER BY` or `DISTINCT ON` means: by name, by number, or as an expression.
+    /// Resolves an `ORDER BY` or `DISTINCT ON` item to a target by number, name or equal expression. Adds a hidden
+    /// target if none matches.
     fn output_target(
         &mut self,
         key: &Ast,
@@ -174,7 +175,7 @@ impl Binder<'_> {
         Ok(place)
     }
 
-    /// The target with a name; targets of one name have to be one value.
+    /// Returns the target that `key` names, if any. Fails if different expressions have that name.
     pub(crate) fn named_target(
         &self,
         key: &Ast,
@@ -241,7 +242,7 @@ impl Binder<'_> {
         Ok(Distinction::On(places))
     }
 
-    /// What is distinct has to be what the rows are ordered by first.
+    /// Checks that the `DISTINCT ON` expressions match the leading `ORDER BY` keys.
     fn check_distinct_on(&self, on: &[Ast], places: &[usize], order: &[SortKey]) -> Result<()> {
         let mut skipped = false;
         let mut matched = vec![false; places.len()];
@@ -249,7 +250,7 @@ impl Binder<'_> {
         for key in order {
             let Expr::Column(target, _) = key.expression else { continue };
             match places.iter().position(|place| *place == target) {
-                // What is ordered by twice is ordered by where it stands first.
+                // Only the first occurrence of a repeated sort key matters.
                 Some(place) if matched[place] => {}
                 Some(place) if skipped => return Err(distinct_on_mismatch(at(place))),
                 Some(place) => matched[place] = true,
@@ -262,7 +263,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Puts the plan together.
+    /// Builds the plan from the `FROM` item and the bound clauses.
     fn assemble(
         &mut self,
         (from, names): FromItem,
@@ -321,7 +322,7 @@ impl Binder<'_> {
     }
 }
 
-/// Drops the columns behind the visible ones.
+/// Projects away the hidden columns after the visible ones.
 fn first_columns(plan: Plan, visible: &[OutputColumn]) -> Plan {
     if plan.columns.len() == visible.len() {
         return plan;
@@ -331,7 +332,7 @@ fn first_columns(plan: Plan, visible: &[OutputColumn]) -> Plan {
     Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, visible.to_vec())
 }
 
-/// `DISTINCT`, `ORDER BY` and `LIMIT` over the targets.
+/// Applies `DISTINCT`, `ORDER BY` and `LIMIT` to a plan that returns the targets.
 fn arranged(
     mut plan: Plan,
     distinct: Distinction,
@@ -342,7 +343,7 @@ fn arranged(
     match distinct {
         Distinction::None => {}
         Distinction::Rows => {
-            debug_assert!(plan.columns.len() == visible, "nothing hidden is ordered by");
+            debug_assert!(plan.columns.len() == visible, "SELECT DISTINCT has no hidden targets");
             plan = distinct_rows(plan);
         }
         Distinction::On(places) => {
@@ -361,7 +362,7 @@ fn distinct_on_mismatch(at: Option<usize>) -> SqlError {
     SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message).at(at)
 }
 
-/// Rows for which a predicate holds.
+/// Adds a `Filter` node above `plan`.
 pub(crate) fn filtered(plan: Plan, predicate: Expr) -> Plan {
     let columns = Arc::clone(&plan.columns);
     Plan { node: PlanNode::Filter { input: Box::new(plan), predicate }, columns }
@@ -372,7 +373,7 @@ fn distinct_rows(plan: Plan) -> Plan {
     Plan { node: PlanNode::Distinct { input: Box::new(plan), on: None }, columns }
 }
 
-/// Makes the references to calls of a kind references to the columns that an operator adds.
+/// Replaces the `count` placeholder columns that start at `from` with the real columns that start at `to`.
 fn replace_calls(expr: &mut Expr, from: usize, to: usize, count: usize) {
     transform(expr, 0, &mut |expr, level| {
         if let Some((column, _)) = column_at(expr, level)
@@ -410,7 +411,7 @@ fn name_of(call: &WindowCall) -> &'static str {
     }
 }
 
-/// The targets over the rows, with set-returning calls run before or among them.
+/// Adds the nodes that compute the targets, including a `ProjectSet` for each nesting level of set-returning calls.
 fn projected(
     mut plan: Plan,
     mut targets: Vec<Target>,
@@ -439,7 +440,7 @@ fn projected(
         let items = items.collect();
         return Plan::new(PlanNode::ProjectSet { input: Box::new(plan), items }, columns);
     }
-    // Calls within calls come first; each round adds its calls' columns behind the row.
+    // Evaluate inner calls first. Each round appends the columns of its calls to the row.
     let mut done = vec![false; sets.len()];
     while let Some(round) = next_round(&sets, &done) {
         let width = plan.columns.len();
@@ -474,7 +475,7 @@ pub(crate) fn set_type(set: &SetCall) -> PgType {
     }
 }
 
-/// The calls that are not done and wait for no other.
+/// Returns the pending set-returning calls whose arguments contain no other pending call.
 fn next_round(sets: &[SetCall], done: &[bool]) -> Option<Vec<usize>> {
     let ready =
         |set: &SetCall| !set.arguments.iter().any(|argument| has_placeholder(argument, SETS..));
@@ -483,7 +484,7 @@ fn next_round(sets: &[SetCall], done: &[bool]) -> Option<Vec<usize>> {
     (!round.is_empty()).then_some(round)
 }
 
-/// Refuses what `sqlparser` knows of other dialects.
+/// Rejects `SELECT INTO`, and clauses that `sqlparser` accepts for other SQL dialects.
 fn check_select(select: &Select) -> Result<()> {
     let Select {
         select_token: _,
@@ -534,7 +535,7 @@ fn check_select(select: &Select) -> Result<()> {
     }
 }
 
-/// Rewrites the expressions of window calls.
+/// Applies `visit` top-down to all expressions of the window calls.
 pub(crate) fn each_window(
     windows: &mut [WindowCall],
     visit: &mut dyn FnMut(&mut Expr, usize) -> bool,

@@ -1,7 +1,6 @@
-//! `UNION`, `INTERSECT` and `EXCEPT`.
+//! Binds `UNION`, `INTERSECT` and `EXCEPT`.
 //!
-//! A chain of one operation becomes a balanced tree where the operation is associative, so that a thousand branches
-//! are ten levels deep.
+//! A chain of one associative operation becomes a balanced tree, so that a thousand branches nest only ten levels deep.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::types::PgType;
 use crate::types::functions::common_type;
 
-/// Branches of the same operation, not put together yet.
+/// Consecutive branches of the same set operation that are not yet combined.
 struct Run {
     branches: Vec<Plan>,
     kind: SetOperationKind,
@@ -22,8 +21,8 @@ struct Run {
 }
 
 impl Binder<'_> {
-    /// Binds a set operation and everything in its chain. A column without a type on both sides of an operation is
-    /// text, even if a later branch has a type.
+    /// Binds a left-associative chain of set operations. A column that is untyped on both sides of an operation becomes
+    /// `text`, even if a later branch has a type.
     pub(crate) fn bind_set_operation(&mut self, body: &SetExpr) -> Result<Plan> {
         let mut chain = Vec::new();
         let mut leftmost = body;
@@ -58,13 +57,13 @@ impl Binder<'_> {
         Ok(plan)
     }
 
-    /// One branch, whose untyped literals wait for the type of the column.
+    /// Binds one branch, and leaves its untyped literals `unknown` until the column types are resolved.
     fn bind_branch(&mut self, branch: &SetExpr) -> Result<Plan> {
         let (plan, _) = self.watching_outer(|binder| binder.bind_body(branch, &Tail::default()))?;
         Ok(plan)
     }
 
-    /// The types of the columns with one branch more.
+    /// Updates `columns` to the common types of the branches so far and `right`.
     fn unify_columns(
         &self,
         columns: &mut [OutputColumn],
@@ -95,7 +94,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Puts branches together, each brought to the columns' types.
+    /// Coerces the branches of a run to the column types and combines them into one plan.
     fn combine(&mut self, run: Run, columns: &[OutputColumn]) -> Result<Plan> {
         let types: Vec<PgType> = columns.iter().map(|column| column.ty).collect();
         let mut branches = Vec::with_capacity(run.branches.len());
@@ -128,7 +127,8 @@ impl Binder<'_> {
         combined.ok_or_else(|| SqlError::internal("a set operation without branches"))
     }
 
-    /// Brings a plan's columns to types: where its expressions stand, so that literals are read as what they are.
+    /// Coerces a plan's columns to `types`. Where possible it coerces the expressions in place, so that untyped
+    /// literals are parsed as the target type.
     pub(crate) fn retype_plan(&mut self, mut plan: Plan, types: &[PgType]) -> Result<Plan> {
         if plan.columns.iter().zip(types).all(|(column, ty)| column.ty == *ty) {
             return Ok(plan);

@@ -1,4 +1,4 @@
-//! `FOR SYSTEM_TIME AS OF`: the instant that a table or a view is read as of.
+//! Binds `FOR SYSTEM_TIME AS OF`, which reads a table or view at a past point in time.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::sql::bind::scope::{Clause, Level, Namespace};
 use crate::types::PgType;
 
 impl Binder<'_> {
-    /// Binds the clause behind a table's name: a constant of the statement.
+    /// Binds the clause's expression, which must not contain columns or subqueries.
     pub(crate) fn bind_instant(
         &mut self,
         version: &TableVersion,
@@ -43,7 +43,7 @@ impl Binder<'_> {
         Ok(Arc::new(Instant { expression, position }))
     }
 
-    /// A relation as of the instant that is asked for: its own, or that of the view it stands in.
+    /// Applies time travel to a relation, using its `own` clause or else that of the enclosing view.
     pub(crate) fn as_of(
         &self,
         relation: &Arc<dyn Relation>,
@@ -60,15 +60,15 @@ impl Binder<'_> {
                 let detail = "It describes the database as it is now.";
                 Err(SqlError::unsupported(message).with_detail(detail).at(self.text.at_name(name)))
             }
-            // What describes the database has no past, in a view as outside.
+            // Either there is no clause, or it belongs to an enclosing view and this relation has no history. Read the
+            // current state.
             _ => Ok(Arc::clone(relation)),
         }
     }
 }
 
-/// The instant with its literal as `timestamptz`: PostgreSQL's `timestamp` drops a time zone that is written in the
-/// literal without a word, and would read another instant than the one that stands there. Without a zone both mean
-/// the session's.
+/// Changes `timestamp` literals in the expression to `timestamptz`. PostgreSQL's `timestamp` silently drops a time zone
+/// in the literal, which would select the wrong point in time. Without a zone, both types mean the session's time zone.
 fn zoned(instant: &Ast) -> Ast {
     let with_zone = |data_type: &DataType| match data_type {
         DataType::Timestamp(precision, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {

@@ -1,4 +1,4 @@
-//! Functions in `FROM`.
+//! Binds functions in `FROM`, including `UNNEST`, `ROWS FROM` and column definition lists.
 
 use sqlparser::ast::{
     self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionArguments, TableAlias,
@@ -18,16 +18,16 @@ use crate::types::functions::row_fields::{RowField, RowFields};
 use crate::types::functions::{Callee, ResolvedFunction};
 use crate::types::{ArrayValue, Datum, PgType};
 
-/// A function in `FROM`, bound.
+/// A bound function call in `FROM`.
 enum Item {
     Set(SetCall),
     /// A function that returns records in one column, such as `unnest`. Each field becomes a column.
     Records(SetCall, Vec<RowField>),
-    /// A function that returns one value is one row of it.
+    /// A scalar function, which yields one row.
     Value(Expr),
 }
 
-/// A column that an alias defines.
+/// An entry of a column definition list.
 struct Defined {
     name: String,
     ty: PgType,
@@ -36,7 +36,7 @@ struct Defined {
 }
 
 impl Binder<'_> {
-    /// `name(arguments) [WITH ORDINALITY]`, and `ROWS FROM (..)`.
+    /// Binds `name(arguments) [WITH ORDINALITY]` or `ROWS FROM (..)`.
     pub(crate) fn bind_table_function(
         &mut self,
         name: &ast::ObjectName,
@@ -81,7 +81,7 @@ impl Binder<'_> {
         self.finish_table_function(items, ordinality, &default_name.unwrap_or_default(), alias)
     }
 
-    /// `UNNEST(a, b)`: one function for each array, side by side.
+    /// Binds `UNNEST(a, b)` as one `unnest` call per array, advancing in lockstep.
     pub(crate) fn bind_unnest(
         &mut self,
         arrays: &[Ast],
@@ -103,7 +103,8 @@ impl Binder<'_> {
         self.finish_table_function(items, ordinality, "unnest", untyped(alias).as_ref())
     }
 
-    /// The columns that an alias defines: `AS x(a int, b text)`. None if it only names them.
+    /// Returns an alias's column definition list, as in `AS x(a int, b text)`. The list is empty if the alias has no
+    /// types.
     fn column_definition(
         &self,
         alias: Option<&TableAlias>,
@@ -226,7 +227,8 @@ impl Binder<'_> {
         }
     }
 
-    /// A function over the schedule is a scan of a relation that its argument finds rows of.
+    /// Binds a table function that reads the schedule as a scan of its backing relation, with the arguments as the
+    /// index key.
     fn finish_relation_call(
         &mut self,
         relation: &Arc<dyn Relation>,
@@ -240,7 +242,7 @@ impl Binder<'_> {
         self.view.privileges.call(relation.schema().name);
         let (mut plan, mut named) = scan(relation);
         if let PlanNode::Scan { access, columns, .. } = &mut plan.node {
-            // The first column is the argument.
+            // The relation's first column holds the argument and is not part of the result.
             columns.remove(0);
             if !arguments.is_empty() {
                 let (prefix, lower, upper) = (arguments.to_vec(), None, None);
@@ -314,7 +316,7 @@ impl Binder<'_> {
     }
 }
 
-/// Computes the columns over a plan, and makes each of them a plain column of the result.
+/// Adds a projection that computes the `named` columns, and changes each to a plain reference to its result.
 fn projected(input: Plan, named: &mut [NamedColumn]) -> Plan {
     let (mut expressions, mut columns) = (Vec::new(), Vec::new());
     for (place, column) in named.iter_mut().enumerate() {
@@ -325,7 +327,7 @@ fn projected(input: Plan, named: &mut [NamedColumn]) -> Plan {
     Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
 }
 
-/// An alias without the types of its column definitions.
+/// Returns a copy of an alias without the types of its column definitions.
 fn untyped(alias: Option<&TableAlias>) -> Option<TableAlias> {
     let mut alias = alias?.clone();
     for column in &mut alias.columns {
@@ -370,7 +372,7 @@ fn record_columns(
     Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail))
 }
 
-/// Column definitions as arguments: names, types and type modifiers.
+/// Encodes a column definition list as three array arguments: names, types and type modifiers.
 fn definition_literals(definition: &[Defined]) -> [Expr; 3] {
     let literal = |ty: PgType, value: &dyn Fn(&Defined) -> Datum| {
         let array = ArrayValue {
@@ -387,7 +389,7 @@ fn definition_literals(definition: &[Defined]) -> [Expr; 3] {
     ]
 }
 
-/// The plan of functions side by side.
+/// Returns the plan node that evaluates the functions in lockstep.
 fn table_node(items: Vec<Item>, ordinality: bool) -> Result<PlanNode> {
     let alone = items.len() == 1;
     let mut calls = Vec::with_capacity(items.len());

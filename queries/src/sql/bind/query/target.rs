@@ -1,4 +1,5 @@
-//! The list of what a query gives: `*` written out, and the names that PostgreSQL gives to columns.
+//! Binds the select list, whose entries are called targets. Expands `*` and derives default column names as PostgreSQL
+//! does.
 
 use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
@@ -13,10 +14,11 @@ use crate::sql::parse::rewrite::{MARK, NOTHING};
 use crate::types::PgType;
 use crate::types::functions::row_fields::{RowField, RowFields};
 
-/// The most columns that a query may give, as in PostgreSQL.
+/// The maximum number of targets, as in PostgreSQL.
 const TARGETS_MAX: usize = 1664;
 
-/// Refuses more than [`TARGETS_MAX`]. What is grouped or ordered by counts, too, since each is compared with all others.
+/// Rejects a count above [`TARGETS_MAX`]. The limit also applies to grouping and sort keys, because they are compared
+/// pairwise.
 pub(crate) fn check_count(targets: usize) -> Result<()> {
     if targets <= TARGETS_MAX {
         return Ok(());
@@ -25,25 +27,25 @@ pub(crate) fn check_count(targets: usize) -> Result<()> {
     Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message))
 }
 
-/// A column of a query's result while the query is being bound.
+/// An entry of the select list during binding.
 #[derive(Clone, Debug)]
 pub(crate) struct Target {
     pub(crate) expr: Expr,
     pub(crate) name: String,
     pub(crate) typmod: i32,
     pub(crate) origin: (u32, i16),
-    /// Of a record, its fields.
+    /// The field names and types, if the value is a record.
     pub(crate) fields: RowFields,
-    /// Whether it only serves `ORDER BY` or `DISTINCT ON`, and has neither a name nor a number.
+    /// Whether the target exists only for `ORDER BY` or `DISTINCT ON`. It then cannot be referenced by name or number.
     pub(crate) hidden: bool,
-    /// Which references to columns it made, as a range of the level's uses.
+    /// The target's column references, as a range in the level's `uses`.
     pub(crate) uses: std::ops::Range<usize>,
-    /// Where it stands.
+    /// The position in the statement text.
     pub(crate) position: Option<usize>,
 }
 
 impl Target {
-    /// What RowDescription says of it.
+    /// Returns the description of the target as a result column.
     pub(crate) fn column(&self) -> OutputColumn {
         let name = self.name.clone();
         OutputColumn { name, ty: self.expr.ty(), typmod: self.typmod, origin: self.origin }
@@ -51,7 +53,7 @@ impl Target {
 }
 
 impl Binder<'_> {
-    /// Binds the list of what a query gives.
+    /// Binds a select list or a `RETURNING` list.
     pub(crate) fn bind_targets(&mut self, items: &[SelectItem]) -> Result<Vec<Target>> {
         let mut targets = Vec::with_capacity(items.len());
         for item in items {
@@ -125,7 +127,7 @@ impl Binder<'_> {
         })
     }
 
-    /// `*`.
+    /// Expands `*`.
     fn expand_all(&mut self, options: &WildcardAdditionalOptions) -> Result<Vec<Target>> {
         let at = self.text.at(options.wildcard_token.0.span.start);
         let level = self.scopes.level();
@@ -136,7 +138,7 @@ impl Binder<'_> {
         Ok(self.column_targets(self.scopes.height() - 1, columns, at))
     }
 
-    /// The targets that `relation.*` or `(record).*` expands to; none for any other expression.
+    /// Expands `relation.*` or `(record).*`. Returns `None` for any other expression.
     pub(crate) fn expand_star(&mut self, expr: &Ast) -> Result<Option<Vec<Target>>> {
         match strip(expr) {
             Ast::CompoundIdentifier(parts) if parts.last().is_some_and(is_star) => {
@@ -156,7 +158,7 @@ impl Binder<'_> {
         }
     }
 
-    /// `relation.*`.
+    /// Expands `relation.*`.
     fn expand_relation(&mut self, parts: &[ast::Ident]) -> Result<Vec<Target>> {
         let at = self.text.at_ident(&parts[0]);
         let (schema, relation) = match parts {
@@ -174,7 +176,7 @@ impl Binder<'_> {
         Ok(self.column_targets(level, found.columns, at))
     }
 
-    /// `(record).*`.
+    /// Expands `(record).*`.
     fn expand_record(&self, record: &Expr, position: Option<usize>) -> Result<Vec<Target>> {
         let fields = self.record_fields(record);
         if record.ty() != PgType::Record || !fields.has_fixed_types() {
@@ -235,12 +237,13 @@ fn check_wildcard(options: &WildcardAdditionalOptions) -> Result<()> {
     if plain { Ok(()) } else { Err(unsupported("an option of *")) }
 }
 
-/// The name of an expression's column: `FigureColname` in `parse_target.c`.
+/// Returns the default column name of an expression, following `FigureColname` in PostgreSQL's `parse_target.c`.
 pub(crate) fn column_name(expr: &Ast) -> String {
     name_and_strength(expr).map_or_else(|| "?column?".to_owned(), |(name, _)| name)
 }
 
-/// A name, and whether it is a good one; the name of a type is not, and a better one inside wins.
+/// Returns a column name and whether it is strong. A weak name, such as a cast's type name, yields to a strong name of
+/// the operand.
 fn name_and_strength(expr: &Ast) -> Option<(String, bool)> {
     let good = |name: &str| Some((name.to_owned(), true));
     match expr {
@@ -311,7 +314,7 @@ fn query_column_name(query: &ast::Query) -> Option<String> {
     }
 }
 
-/// The name of a type as the grammar turns it into one of `pg_type`.
+/// Returns the `pg_type` name that PostgreSQL's grammar maps a type to, such as `int4` for `integer`.
 fn type_name(data_type: &ast::DataType) -> String {
     use ast::DataType as D;
     let ty = match data_type {

@@ -7,41 +7,41 @@ use crate::plan::OutputColumn;
 use crate::sql::bound::WritingCte;
 use crate::types::functions::row_fields::RowFields;
 
-/// The `WITH` clauses of a statement.
+/// The binder's state for the `WITH` clauses of a statement.
 #[derive(Debug, Default)]
 pub(crate) struct WithQueries {
-    /// The common table expressions in sight, innermost last.
+    /// The CTEs in scope, innermost last.
     pub(super) in_sight: Vec<CteEntry>,
-    /// The next number of a common table expression.
+    /// The number to assign to the next CTE.
     next_number: usize,
-    /// The position of the next clause, which determines whether it can change data.
+    /// The context of the next `WITH` clause, which determines whether it may modify data.
     place: WithPlace,
-    /// The statements that change data of the outermost clause.
+    /// The data-modifying statements of the top-level `WITH` clause.
     pub(super) writes: Vec<WritingCte>,
 }
 
 impl WithQueries {
-    /// Sets the position of the next clause.
+    /// Sets the context of the next `WITH` clause.
     pub(crate) fn expect(&mut self, place: WithPlace) {
         self.place = place;
     }
 
-    /// Where it stands; all within it is nested.
+    /// Returns the context of the current clause, and resets it to `Nested` for the clauses inside it.
     pub(super) fn take_place(&mut self) -> WithPlace {
         std::mem::take(&mut self.place)
     }
 
-    /// How many expressions are in sight.
+    /// Returns the number of CTEs in scope.
     pub(super) fn height(&self) -> usize {
         self.in_sight.len()
     }
 
-    /// Hides all expressions after the first `height`.
+    /// Removes all CTEs after the first `height` from the scope.
     pub(super) fn hide_beyond(&mut self, height: usize) {
         self.in_sight.truncate(height);
     }
 
-    /// Returns the state for a query that sees none of these expressions but continues their numbering.
+    /// Returns the state for a view's query, which sees none of these CTEs but continues their numbering.
     pub(super) fn apart(&self) -> Self {
         Self { next_number: self.next_number, ..Self::default() }
     }
@@ -51,7 +51,7 @@ impl WithQueries {
         self.next_number = other.next_number;
     }
 
-    /// The statements that change data.
+    /// Returns the collected data-modifying statements.
     pub(crate) fn into_writes(self) -> Vec<WritingCte> {
         self.writes
     }
@@ -66,24 +66,24 @@ impl WithQueries {
     }
 }
 
-/// Where a WITH stands: only the outermost one may change data.
+/// The context of a `WITH` clause. Only a top-level clause may contain data-modifying statements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum WithPlace {
-    /// The outermost one of a query or of a statement that changes data.
+    /// At the top level of a query, INSERT, UPDATE or DELETE.
     Top,
-    /// One within something else.
+    /// Inside another query.
     #[default]
     Nested,
-    /// That of a cursor's query.
+    /// In the query of `DECLARE CURSOR`.
     Cursor,
-    /// That of a view's query.
+    /// In the query of `CREATE VIEW`.
     View,
-    /// That of a query that is copied.
+    /// In the query of `COPY .. TO`.
     Copy,
 }
 
 impl WithPlace {
-    /// Fails where no data may be changed.
+    /// Fails unless this context allows data-modifying statements.
     pub(super) fn check(self, at: Option<usize>) -> Result<()> {
         let message = match self {
             Self::Top => return Ok(()),
@@ -99,29 +99,30 @@ impl WithPlace {
     }
 }
 
-/// A common table expression in sight.
+/// A CTE in scope.
 #[derive(Debug)]
 pub(crate) struct CteEntry {
     pub(super) name: String,
     pub(super) state: CteState,
-    /// How often it is read.
+    /// The number of references to the CTE so far.
     pub(super) reads: usize,
 }
 
 #[derive(Debug)]
 pub(super) enum CteState {
-    /// Its rows can be read as those of a number.
+    /// The CTE is bound and can be scanned under `number`.
     Ready {
         number: usize,
         columns: Arc<[OutputColumn]>,
         fields: Vec<RowFields>,
-        /// How many of the last columns `*` leaves out.
+        /// The number of trailing columns that `*` omits.
         unexpanded: usize,
     },
-    /// It follows the query that is being bound in a `WITH RECURSIVE`, and hides tables of its name.
+    /// The CTE is defined later in the same `WITH RECURSIVE`. It cannot be read yet, but it hides tables of the same
+    /// name.
     Later,
-    /// It changes data and returns nothing.
+    /// The CTE is a data-modifying statement without `RETURNING`.
     Silent,
-    /// It is being bound, at a place where it must not refer to itself.
+    /// The CTE is being bound, in a part where it must not refer to itself.
     Forbidden { why: &'static str, position: Option<usize> },
 }

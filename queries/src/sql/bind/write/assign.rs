@@ -1,4 +1,4 @@
-//! The assignments of `UPDATE` and of `ON CONFLICT DO UPDATE`.
+//! Binds the `SET` assignments of `UPDATE` and `ON CONFLICT DO UPDATE`.
 
 use std::sync::Arc;
 
@@ -12,17 +12,18 @@ use crate::relation::RelationSchema;
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
 use crate::sql::bind::expression::strip;
 
-/// What a column is set to.
+/// The right-hand side of an assignment.
 enum Value {
     Expr(Expr),
     Default,
 }
 
-/// Columns, and what they are set to.
+/// Column positions with their new values.
 type Assigned = Vec<(usize, Expr)>;
 
 impl Binder<'_> {
-    /// Binds assignments, with the defaults where these are asked for; and which columns that are.
+    /// Binds assignments and substitutes the column default for `DEFAULT`. Also returns the columns that were set to
+    /// `DEFAULT`.
     pub(super) fn bind_all_assigned(
         &mut self,
         assignments: &[Assignment],
@@ -42,7 +43,8 @@ impl Binder<'_> {
         Ok((assigned, defaulted))
     }
 
-    /// Binds assignments over the innermost row: each column once, each value of its column's type.
+    /// Binds assignments in the innermost scope and coerces each value to its column's type. Rejects a column that is
+    /// assigned twice.
     fn bind_assignments(
         &mut self,
         assignments: &[Assignment],
@@ -75,7 +77,7 @@ impl Binder<'_> {
                 }
             };
             for ((place, _), value) in columns.into_iter().zip(values) {
-                // The default of what is maintained is what it is.
+                // Setting a generated column to `DEFAULT` is a no-op.
                 if matches!(value, Value::Default) && is_maintained(schema, place) {
                     continue;
                 }
@@ -95,7 +97,7 @@ impl Binder<'_> {
                 Ok((self.column_place(schema, ident)?, ident.clone()))
             }
             [ObjectNamePart::Identifier(first), ..] => {
-                // PostgreSQL takes `table.column` for a field of a column `table`.
+                // PostgreSQL interprets `table.column` here as a field of a column named `table`.
                 let place = self.column_place(schema, first);
                 Err(place.err().unwrap_or_else(|| {
                     unsupported("a field of a column").at(self.text.at_name(name))
@@ -119,7 +121,7 @@ impl Binder<'_> {
         Ok(Value::Expr(self.assign(bound, column.ty, column.name, Some(value))?))
     }
 
-    /// `(a, b) = (x, y)`, `= ROW(x, y)`, `= (SELECT ..)`.
+    /// Binds a multi-column assignment: `(a, b) = (x, y)`, `= ROW(x, y)` or `= (SELECT ..)`.
     fn assigned_values(
         &mut self,
         value: &Ast,
@@ -152,7 +154,7 @@ impl Binder<'_> {
         SqlError::unsupported(message).at(self.text.at_expr(value))
     }
 
-    /// Each column takes its part of the one row of a subquery.
+    /// Binds `(a, b) = (SELECT ..)` as one scalar subquery per column.
     fn assigned_query(
         &mut self,
         query: &ast::Query,
@@ -183,7 +185,7 @@ impl Binder<'_> {
     }
 }
 
-/// The fields of `ROW(..)`.
+/// Returns the arguments if the call is `ROW(..)`.
 fn row_fields(function: &ast::Function) -> Option<Vec<&Ast>> {
     let [ObjectNamePart::Identifier(name)] = function.name.0.as_slice() else { return None };
     let ast::FunctionArguments::List(list) = &function.args else { return None };

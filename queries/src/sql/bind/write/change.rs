@@ -1,4 +1,5 @@
-//! `UPDATE` and `DELETE`: the rows they change, and the version that these must have.
+//! Binds `UPDATE` and `DELETE`: builds the plan that finds the target rows, and extracts the expected version for
+//! optimistic locking.
 
 use std::sync::Arc;
 
@@ -18,11 +19,11 @@ use crate::sql::bind::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::sql::bound::{Delete, Update};
 use crate::types::PgType;
 
-/// The rows that a statement changes.
+/// The target table, joined with the relations of `FROM` or `USING`.
 struct Victims {
     plan: Plan,
     names: Namespace,
-    /// Other relations take part, so that one row may come several times.
+    /// Whether other relations are joined, so that a target row may appear several times.
     joined: bool,
 }
 
@@ -115,7 +116,7 @@ impl Binder<'_> {
         self.in_clause(Clause::Where, |binder| binder.bind_boolean(condition, "WHERE")).map(Some)
     }
 
-    /// The table to change, joined with the other relations of the statement.
+    /// Binds the target table and joins it with the relations in `others`.
     fn bind_victims(
         &mut self,
         table: &TableWithJoins,
@@ -158,10 +159,11 @@ impl Binder<'_> {
         Ok((relation, Victims { plan, names, joined: true }))
     }
 
-    /// Applies the condition, and takes out of it the version that the row's aggregate must have.
+    /// Applies the `WHERE` condition to `plan`, and extracts the expected version from a `version = ..` conjunct.
     ///
-    /// The aggregate itself compares the version when it decides. Where the condition names one row by its key, the
-    /// comparison with the projection's version is left out: that may be older than what the client has seen.
+    /// The aggregate checks that version when it handles the command. If the condition identifies one row by a unique
+    /// key, the conjunct is dropped from the filter, because the projection may lag behind the version that the client
+    /// has seen.
     fn conditioned(
         &mut self,
         plan: Plan,
@@ -202,7 +204,7 @@ fn rename(named: &mut NamedRelation, alias: &str) {
     named.table.iter_mut().for_each(|table| table.aliased = true);
 }
 
-/// What a conjunct says that a column equals, if that does not depend on the row.
+/// Returns `value` if the conjunct is `column = value` and the value does not depend on the row.
 fn equal_to(conjunct: &Expr, column: usize) -> Option<&Expr> {
     let Expr::Call(call) = conjunct else { return None };
     let [left, right] = call.arguments.as_slice() else { return None };
@@ -224,7 +226,7 @@ fn names_one_row(conjuncts: &[Expr], schema: &RelationSchema) -> bool {
     schema.indexes.iter().filter(|index| index.unique).any(|index| index.columns.iter().all(given))
 }
 
-/// Each row of the table once, whatever it was joined with: the first one counts, as in PostgreSQL.
+/// Removes duplicate target rows after a join. As in PostgreSQL, only the first match of each row is used.
 fn once(plan: Plan, schema: &RelationSchema, joined: bool) -> Plan {
     let Some(key) = schema.indexes.iter().find(|index| index.primary).filter(|_| joined) else {
         return plan;
@@ -240,7 +242,7 @@ fn once(plan: Plan, schema: &RelationSchema, joined: bool) -> Plan {
     Plan { node: PlanNode::Distinct { input, on: Some(columns) }, columns: output }
 }
 
-/// The rows with the new values behind them.
+/// Adds a projection that appends the new column values to each row.
 fn with_values(plan: Plan, values: Vec<Expr>) -> Plan {
     let rows = plan.columns.iter().enumerate();
     let mut expressions: Vec<Expr> =

@@ -1,4 +1,4 @@
-//! `INSERT`.
+//! Binds `INSERT` with its `ON CONFLICT` clause, and the `RETURNING` clause of all writes.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::sql::bind::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::sql::bound::{ConflictAction, Insert, OnConflict, Returning};
 use crate::types::PgType;
 
-/// What an INSERT gives: as [`Insert`] has it.
+/// The bound source of an INSERT. The fields match those of [`Insert`].
 struct Given {
     columns: Vec<usize>,
     source: Plan,
@@ -72,7 +72,7 @@ impl Binder<'_> {
         Ok(Insert { table, columns, source, defaulted, on_conflict, returning, parameters })
     }
 
-    /// The rows to insert, of exactly the columns' types, and the columns that they have.
+    /// Binds the source of an INSERT and coerces its rows to the types of the target columns.
     fn bind_source(
         &mut self,
         query: &ast::Query,
@@ -105,8 +105,8 @@ impl Binder<'_> {
         Ok(Given::by(places, plan))
     }
 
-    /// `VALUES`: each value is brought to its column's type at once. A column whose values are all `DEFAULT` is left
-    /// out.
+    /// Binds a `VALUES` source, coercing each value directly to its column's type. Omits a column whose values are all
+    /// `DEFAULT`.
     fn bind_rows(
         &mut self,
         rows: &[&[Ast]],
@@ -164,7 +164,7 @@ impl Binder<'_> {
         Ok(Given { columns, source, defaulted })
     }
 
-    /// Brings a plan's columns to those of a table.
+    /// Coerces a plan's output to the types of the table columns at `places`, with assignment casts.
     fn assign_plan(
         &mut self,
         mut plan: Plan,
@@ -223,7 +223,7 @@ impl Binder<'_> {
                 .with_hint("For example, ON CONFLICT (column_name).")
                 .at(at));
         }
-        // Bare names are the row that is there; the new one is `excluded`.
+        // Unqualified names refer to the existing row, and `excluded` to the proposed row.
         let mut rows = Namespace::of(named.clone());
         let mut excluded =
             Namespace::of(NamedRelation::of_columns("excluded".to_owned(), named.columns.clone()));
@@ -245,7 +245,7 @@ impl Binder<'_> {
         Ok(OnConflict { index, action })
     }
 
-    /// The index that a conflict target means.
+    /// Returns the position of the unique index that a conflict target specifies.
     fn conflict_index(&self, target: &ConflictTarget, schema: &RelationSchema) -> Result<usize> {
         match target {
             ConflictTarget::Columns(idents) => {
@@ -287,7 +287,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds a `RETURNING` over names.
+    /// Binds a `RETURNING` list over the columns in `names`.
     pub(crate) fn bind_returning(
         &mut self,
         items: Option<&[SelectItem]>,
@@ -313,7 +313,7 @@ pub(crate) fn is_default(value: &Ast) -> bool {
     matches!(strip(value), Ast::Identifier(ident) if ident.quote_style.is_none() && ident.value == "default")
 }
 
-/// Refuses what `sqlparser` knows of other dialects.
+/// Rejects clauses that `sqlparser` accepts for other SQL dialects.
 fn check_insert(insert: &ast::Insert) -> Result<()> {
     let foreign = insert.or.is_some()
         || insert.ignore

@@ -1,4 +1,4 @@
-//! Statements that change rows: `INSERT`, `UPDATE` and `DELETE`.
+//! Binds the statements that change rows: `INSERT`, `UPDATE` and `DELETE`.
 
 mod assign;
 mod change;
