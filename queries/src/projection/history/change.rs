@@ -1,4 +1,4 @@
-//! Reading changes: who has stored what together, and where it stands.
+//! Looks up changes (committed transactions): their metadata, their log entries, and whether they were undone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -18,17 +18,17 @@ use super::transactions::{
     Countings, EARLY, LATE, Touched, TransactionRow, count, made_at, undone,
 };
 
-/// The log positions of one change that are read at a time.
+/// The number of a change's entry locations read at a time.
 const PLACES_TOGETHER: usize = 1024;
 
-/// A change: all that one statement or one block has stored.
+/// A committed transaction: its id, timestamp and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Its id, which all its events name as their transaction.
+    /// The transaction id, which all of its events carry.
     pub id: Uuid,
-    /// The time of all its events.
+    /// The timestamp of all of its events.
     pub timestamp: Timestamp,
-    /// Who did it, and why.
+    /// The user, application, note and other metadata of the transaction.
     pub metadata: Metadata,
 }
 
@@ -41,13 +41,13 @@ impl Change {
     }
 }
 
-/// Where an entry stands, by its timestamp.
+/// A row of the changes table: the timestamp and location of a log entry.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     timestamp: Timestamp,
     shard: ShardId,
     index: LogIndex,
-    /// The large transaction that all of it belongs to.
+    /// The transaction id, if the entry is large and belongs to a single transaction.
     of: Option<Uuid>,
 }
 
@@ -62,14 +62,14 @@ impl Place {
         })
     }
 
-    /// Reads the entry.
+    /// Reads the entry from the log.
     fn read(&self, feed: &dyn Feed) -> Result<CommittedEntry> {
         let entry = feed.entry(self.shard, self.index)?;
         entry.ok_or_else(|| corrupted("changes name an entry that is not in the log"))
     }
 }
 
-/// The keys of entries from one timestamp to before another.
+/// Returns the key range of the changes table for timestamps in `from..to`.
 pub(crate) fn between(from: Timestamp, to: Option<Timestamp>) -> Range {
     let key = |timestamp: Timestamp| Key::table(table::CHANGES).uint8(timestamp.0);
     let end = || Key::table(table::CHANGES).successor();
@@ -77,7 +77,7 @@ pub(crate) fn between(from: Timestamp, to: Option<Timestamp>) -> Range {
 }
 
 impl Snapshot {
-    /// The change with an id, if there is one.
+    /// Returns the change with this id, if it exists in this snapshot.
     pub fn change(&self, id: Uuid) -> Result<Option<Change>> {
         let found = match TransactionRow::read(self, id)? {
             Some(TransactionRow { timestamp, large: Some((_, metadata)) }) => {
@@ -98,7 +98,7 @@ impl Snapshot {
         Ok(found.map(|(timestamp, metadata)| Change { id, timestamp, metadata }))
     }
 
-    /// The change with an id whose timestamp is known.
+    /// Returns the change with this id, given its timestamp.
     pub(crate) fn change_at(&self, id: Uuid, timestamp: Timestamp) -> Result<Option<Change>> {
         let found = match TransactionRow::read(self, id)?.and_then(|row| row.large) {
             Some((_, metadata)) => Some((timestamp, metadata)),
@@ -113,7 +113,7 @@ impl Snapshot {
         self.visit(&range, Direction::Forward, &mut |key, value| {
             let place = Place::decode(key, value)?;
             if place.of.is_some() {
-                // A large one has a row of its own.
+                // Skip it: a large transaction would have been found through its own row.
                 return Ok(ControlFlow::Continue(()));
             }
             let entry = place.read(&**feed)?.entry;
@@ -124,7 +124,8 @@ impl Snapshot {
         Ok(found)
     }
 
-    /// Visits the entries that hold a change, those of each shard in order; there may be events of others in them.
+    /// Visits the log entries that contain a change's events, in log order per shard. The entries may also contain
+    /// events of other changes.
     pub fn visit_change(
         &self,
         change: &Change,
@@ -153,8 +154,8 @@ impl Snapshot {
         Ok(())
     }
 
-    /// The changes of the entries that come next within a range, which shrinks to what is left, each with what it has
-    /// touched: those of one timestamp at least, in its order.
+    /// Returns all changes with the next timestamp in `left`, each with its counts of affected rows, and removes that
+    /// timestamp from the range. Changes are ordered by id in the scan direction.
     pub(crate) fn next_changes(
         &self,
         left: &mut Range,
@@ -199,7 +200,7 @@ impl Snapshot {
         Ok(changes)
     }
 
-    /// The change that has taken another one back, unless that was taken back itself.
+    /// Returns the newest change that undid change `id` and has not itself been undone.
     pub fn undone_by(&self, id: Uuid) -> Result<Option<Uuid>> {
         let mut known: BTreeMap<Uuid, Option<Uuid>> = BTreeMap::new();
         let mut asked = vec![id];

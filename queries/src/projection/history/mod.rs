@@ -1,19 +1,21 @@
-//! What has happened to each leg, rotation, airplane and airport: where its events stand in the log.
+//! The history indexes: the log positions of the events of each *subject*, which is a leg, rotation, airplane, airport
+//! or flight filing.
 //!
-//! It serves people (`leg_history` and its kin) and the past: the events of a subject up to an instant say what the
-//! subject was then, so they are its row versions. What the events of other aggregates have to do with it (violations,
-//! numbers of legs) is not kept, because it would depend on the order in which shards were folded.
+//! They serve `leg_history` and the other history relations, and time travel: a subject's events up to a timestamp
+//! determine its row at that time. Values that depend on other aggregates, such as violations and leg counts, are not
+//! recorded, because their history would depend on the order in which shards were applied.
 //!
-//! # The rows
+//! # Rows
 //!
-//! - For each event a [`Row`] without a value, by subject, timestamp, shard and position. The order of keys is the
-//!   order in which one aggregate's events happened.
-//! - For legs' events in a rotation a row below the rotation too: one for as many as follow each other in an entry.
-//! - The *changes*: each entry by its timestamp. They say what is to be put back to see an instant, for as long as the
-//!   [`Retention`] says, and who has stored what together ([`Change`]).
+//! - Each event has a [`Row`] without a value, keyed by subject, timestamp, shard and position. Within one aggregate,
+//!   key order is event order.
+//! - Leg events of a rotation are also indexed under the rotation, with one row per run of consecutive events in an
+//!   entry.
+//! - The *changes* table indexes every log entry by timestamp. It finds the events of a transaction ([`Change`]), and
+//!   the entries that time travel must revert within the [`Retention`] period.
 //!
-//! [`Historian`] writes them in the batch of the fold. The events themselves are in the log and nowhere else:
-//! [`read`](mod@read) fetches those of many rows together, and [`state`] folds them.
+//! [`Historian`] writes these rows in the same batch as the projection rows. The events themselves are stored only in
+//! the log: [`read`](mod@read) fetches them in batches, and [`state`] replays them.
 
 mod change;
 pub(crate) mod read;

@@ -1,4 +1,4 @@
-//! Reading the events that histories name from the log.
+//! Fetches the events that history rows refer to from the log.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -16,10 +16,10 @@ use super::super::rows::{Direction, Range, ReadRows, Result};
 use super::state::{Then, until};
 use super::{EventPlace, Row, Subject};
 
-/// The events that are read together: the more, the fewer times one entry is read for them.
+/// The maximum number of history rows per batch of reads. Larger batches read the same log entry less often.
 pub(crate) const TOGETHER_MAX: usize = 1 << 16;
 
-/// An event, and who caused it.
+/// A decoded event with its aggregate, version and transaction metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
     pub(crate) timestamp: Timestamp,
@@ -51,8 +51,8 @@ fn misled() -> StoreError {
     corrupted("a history names an event that is not in the log")
 }
 
-/// The events of some rows, in their order, each with the number of its row. What stands side by side in histories
-/// stands anywhere in the log, so entries are read in its order, and each once.
+/// Returns the events of `rows` in row order, each with the index of its row. Adjacent history rows can point anywhere
+/// in the log, so the entries are read in log order, once each.
 pub(crate) fn records(feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Record)>> {
     let numbered = rows.iter().enumerate();
     let places: Vec<(usize, EventPlace)> =
@@ -74,7 +74,7 @@ pub(crate) fn records(feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Recor
     Ok(rows.zip(records).filter_map(|(row, record)| Some((row, record?))).collect())
 }
 
-/// What each of some subjects was at an instant. Stops with none when `stopped` says so.
+/// Returns the state of each subject at time `at`, or `None` if `stopped` returns true.
 pub(crate) fn states(
     rows: &impl ReadRows,
     feed: &dyn Feed,
@@ -115,7 +115,7 @@ pub(crate) fn states(
     Ok(Some(states))
 }
 
-/// The events of a rotation itself, which are few, without those of its legs.
+/// Returns the history rows of a rotation's own events, excluding those of its legs. There are few of them.
 pub(crate) fn own_rows(rows: &impl ReadRows, range: &Range) -> Result<Vec<Row>> {
     let mut own = Vec::new();
     rows.visit(range, Direction::Forward, &mut |key, value| {

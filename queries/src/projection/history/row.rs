@@ -1,4 +1,4 @@
-//! A row of a history: where events stand.
+//! The encoding of history rows, which point to events in the log.
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
@@ -9,7 +9,7 @@ use super::super::row::{Fields, corrupted};
 use super::super::rows::Result;
 use super::Subject;
 
-/// Where an event stands in the history of its subject, and in the log.
+/// An event's timestamp and log position. The order of these values is the order of a subject's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EventPlace {
     pub(crate) timestamp: Timestamp,
@@ -18,42 +18,42 @@ pub(crate) struct EventPlace {
 }
 
 impl EventPlace {
-    /// Where an entry's event stands.
+    /// Returns the location of event `ordinal` of an entry.
     pub(crate) fn of(entry: &CommittedEntry, ordinal: usize) -> Self {
         let position = Position::new(entry.index, ordinal);
         Self { timestamp: entry.entry.timestamp, shard: entry.shard, position }
     }
 
-    /// Where the event stands that is so many events further on in the same entry.
+    /// Returns the location `events` events later in the same entry.
     pub(crate) fn further(self, events: usize) -> Self {
         let Self { position, .. } = self;
         Self { position: Position::new(position.index(), position.ordinal() + events), ..self }
     }
 
-    /// The key of a subject's event.
+    /// Returns the event's key in the history of `subject`.
     pub(crate) fn key(self, subject: Subject) -> Key {
         let key = subject.key().uint8(self.timestamp.0);
         key.bytes(&self.shard.0.to_be_bytes()).bytes(&self.position.to_i64().to_be_bytes())
     }
 }
 
-/// Events in the history of a subject.
+/// A history row: a reference to one event, or to a run of leg events in a rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) subject: Subject,
-    /// Where the first stands.
+    /// The location of the first event.
     pub(crate) first: EventPlace,
-    /// In the history of a rotation: how many events of legs in it follow each other. None: one event of the subject.
+    /// The number of consecutive leg events, in a rotation's history. `None` means one event of the subject itself.
     pub(crate) legs: Option<usize>,
 }
 
-/// The value of a row of so many events of legs.
+/// Encodes the value of a rotation history row that covers `events` leg events.
 pub(crate) fn of_legs(events: usize) -> [u8; 4] {
     u32::try_from(events).expect("below ENTRY_EVENTS_MAX").to_be_bytes()
 }
 
 impl Row {
-    /// Reads a row of a history.
+    /// Decodes a history row.
     pub(crate) fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
         let mut fields = Fields(key);
         let subject = Subject::read(&mut fields)?;
@@ -71,7 +71,7 @@ impl Row {
         Ok(Self { subject, first: EventPlace { timestamp, shard, position }, legs })
     }
 
-    /// Where each of its events stands.
+    /// Returns the location of each event that the row covers.
     pub(crate) fn places(&self) -> impl Iterator<Item = EventPlace> + use<> {
         let first = self.first;
         (0..self.legs.unwrap_or(1)).map(move |number| first.further(number))

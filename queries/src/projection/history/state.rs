@@ -1,4 +1,4 @@
-//! What a subject was at an instant, from its history.
+//! Reconstructs the state of a leg, rotation, airplane, airport or filing at a point in time by replaying its events.
 
 use std::collections::BTreeMap;
 
@@ -9,25 +9,25 @@ use super::super::row::{AirplaneRow, AirportRow, LegOwner};
 use super::super::rows::Range;
 use super::{Record, Subject};
 
-/// The aggregates that hold a leg, each with when it came to hold it and what the leg is there.
+/// The aggregates that hold a leg, each with the time at which it acquired the leg and its version of the leg.
 pub(crate) type Claims = BTreeMap<LegOwner, (Timestamp, Leg)>;
 
-/// What a rotation is without its legs.
+/// A rotation's own fields, without its legs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NamedRotation {
     pub(crate) name: Option<String>,
     pub(crate) revision: i64,
 }
 
-/// An airplane with the rotations that it flies.
+/// An airplane with its assigned rotations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FlyingAirplane {
     pub(crate) row: AirplaneRow,
-    /// In the order in which it got them.
+    /// In order of assignment.
     pub(crate) rotations: Vec<RotationId>,
 }
 
-/// What a subject was at an instant; nothing if there was no such thing.
+/// The state of a subject at a point in time. The contents are `None` or empty if the subject did not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Then {
     Airport(Option<AirportRow>),
@@ -38,7 +38,7 @@ pub(crate) enum Then {
 }
 
 impl Then {
-    /// A subject without events.
+    /// Returns the state of a subject before its first event.
     pub(crate) fn unknown(subject: Subject) -> Self {
         match subject {
             Subject::Airport(_) => Self::Airport(None),
@@ -67,7 +67,7 @@ impl Then {
     }
 }
 
-/// Applies an event to the claims to its leg.
+/// Applies a leg event to the claims on that leg.
 pub(crate) fn claim(
     claims: &mut Claims,
     aggregate: &AggregateId,
@@ -94,13 +94,13 @@ pub(crate) fn claim(
     }
 }
 
-/// The claim that counts: the newest.
+/// Returns the newest claim, which is the visible one.
 pub(crate) fn newest(claims: &Claims) -> Option<(LegOwner, Timestamp, Leg)> {
     let newest = claims.iter().max_by_key(|(owner, (claimed, _))| (*claimed, **owner));
     newest.map(|(owner, (claimed, leg))| (*owner, *claimed, *leg))
 }
 
-/// Applies an event to its airport.
+/// Applies an event to an airport's state.
 fn change_airport(airport: &mut Option<AirportRow>, record: &Record) {
     match (&record.event, airport.as_mut(), &record.aggregate) {
         (Event::AirportRegistered { minimum_ground_time }, _, AggregateId::Airport(code)) => {
@@ -112,7 +112,7 @@ fn change_airport(airport: &mut Option<AirportRow>, record: &Record) {
     }
 }
 
-/// Applies an event to its airplane.
+/// Applies an event to an airplane's state.
 fn change_airplane(
     airplane: &mut Option<FlyingAirplane>,
     registration: Registration,
@@ -143,7 +143,7 @@ fn change_airplane(
     }
 }
 
-/// Applies an event to the name of its rotation.
+/// Applies an event to a rotation's name and revision.
 fn change_rotation(rotation: &mut Option<NamedRotation>, record: &Record) {
     match (&record.event, rotation.as_mut()) {
         (Event::RotationCreated { name }, _) => {
@@ -167,7 +167,7 @@ fn owner(aggregate: &AggregateId) -> Option<LegOwner> {
     }
 }
 
-/// The keys of a subject's history up to an instant.
+/// Returns the key range of a subject's history up to and including time `at`.
 pub(crate) fn until(subject: Subject, at: Timestamp) -> Range {
     let key = subject.key();
     let to = match at.0.checked_add(1) {

@@ -1,4 +1,4 @@
-//! What a history is of.
+//! The entities that have a history, and the key prefixes of their history rows.
 
 use std::fmt;
 
@@ -10,14 +10,14 @@ use super::super::key::{FLIGHT_BYTES, Key, REGISTRATION_BYTES, table};
 use super::super::row::{Fields, corrupted};
 use super::super::rows::Result;
 
-/// What a history is of.
+/// An entity that has a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     Airport(AirportCode),
     Airplane(Registration),
     Rotation(RotationId),
     Leg(LegId),
-    /// What was filed of a flight.
+    /// A flight's filing: the values from its latest SSIM import.
     Filing(FlightId),
 }
 
@@ -34,12 +34,12 @@ impl fmt::Display for Subject {
 }
 
 impl Subject {
-    /// What an event of `aggregate` changes.
+    /// Returns the subject that an event of `aggregate` changes.
     pub(crate) fn of(aggregate: &AggregateId, event: &Event) -> Self {
         event.leg_id().map_or_else(|| Self::of_aggregate(aggregate), Self::Leg)
     }
 
-    /// What an event of `aggregate` changes that is not about a leg.
+    /// Returns the subject of the aggregate's own events, as opposed to its leg events.
     pub(crate) fn of_aggregate(aggregate: &AggregateId) -> Self {
         match aggregate {
             AggregateId::Airport(code) => Self::Airport(*code),
@@ -49,7 +49,7 @@ impl Subject {
         }
     }
 
-    /// The table of its history.
+    /// Returns the table that stores this subject's history.
     pub(crate) fn table(self) -> u8 {
         match self {
             Self::Airport(_) => table::AIRPORT_HISTORY,
@@ -60,7 +60,7 @@ impl Subject {
         }
     }
 
-    /// The beginning of the keys of its history; alone, it stands for the subject.
+    /// Returns the key prefix of this subject's history rows.
     pub(crate) fn key(self) -> Key {
         let key = Key::table(self.table());
         match self {
@@ -71,7 +71,7 @@ impl Subject {
         }
     }
 
-    /// The bytes of [`Self::key`] without the table.
+    /// Returns the length of [`Self::key`] in a table, in bytes, excluding the table prefix.
     pub(crate) fn width(table: u8) -> usize {
         match table {
             table::AIRPORT_HISTORY => 3,
@@ -81,7 +81,7 @@ impl Subject {
         }
     }
 
-    /// The subject that a key begins with.
+    /// Decodes the subject at the start of a history key.
     pub(crate) fn read(fields: &mut Fields<'_>) -> Result<Self> {
         Ok(match fields.byte()? {
             table::AIRPORT_HISTORY => Self::Airport(fields.code(3)?),

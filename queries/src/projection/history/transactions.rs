@@ -1,12 +1,12 @@
-//! Transactions by their ids, while they are folded: what one statement or block has stored, wherever it stands in the log.
+//! Maintains the index that finds a transaction in the log by its id.
 //!
-//! All entries are there by their timestamps ([`table::CHANGES`]), and the id of a transaction says when it was made. Most
-//! are committed within a moment of that, so they need no row of their own: who looks for one reads the few entries of
-//! that moment ([`super::change`]). Rows are written only for
+//! [`table::CHANGES`] indexes every entry by timestamp, and a transaction id contains its creation time. Most
+//! transactions commit shortly after that time and need no row of their own: a lookup reads the few entries around it
+//! ([`super::change`]). Rows are written only for:
 //!
-//! - transactions that took longer, or whose ids were made by another clock;
-//! - large ones, with what they have touched: to count that takes as long as to read them;
-//! - what others take back.
+//! - transactions that took longer, or whose id came from a skewed clock;
+//! - large transactions, with their counts of affected rows, because counting requires reading all their events;
+//! - transactions that were undone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,37 +20,39 @@ use super::super::key::{Key, table};
 use super::super::row::{Fields, corrupted, undecoded};
 use super::super::rows::{ReadRows, Result, Rows};
 
-/// How long before and after its id was made a transaction is committed that has no row of its own, in microseconds.
+/// A transaction needs no index row if it commits between `EARLY` microseconds before and `LATE` microseconds after the
+/// time in its id.
 pub(super) const EARLY: i64 = 100_000;
 pub(super) const LATE: i64 = 500_000;
 
-/// The events from which on it is written what a transaction has touched.
+/// The number of events at which a transaction is large, and its counts of affected rows are stored.
 const LARGE_EVENTS: usize = 2048;
 
-/// The changes of legs of one transaction that are told apart; beyond that, a leg that it has changed twice may count twice.
+/// The maximum number of leg ids per transaction that are deduplicated. Beyond it, a leg changed twice may be counted
+/// twice.
 const LEGS_TOLD_APART_MAX: usize = 1 << 22;
 
-/// From the first day that ids count from to that of timestamps.
+/// The offset from the Unix epoch, which UUIDs use, to the year 2000 epoch of timestamps.
 const UNIX_TO_2000_MILLISECONDS: i64 = 946_684_800_000;
 
-/// How many of each kind a transaction has touched.
+/// The number of legs, rotations, airplanes and airports that a transaction affected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Touched {
-    /// Legs that it added, changed, moved or removed.
+    /// The legs added, changed, moved or removed.
     pub legs: u64,
-    /// Rotations that it changed, or whose legs it did.
+    /// The rotations that changed or whose legs changed.
     pub rotations: u64,
-    /// Airplanes.
+    /// The airplanes added, changed or removed.
     pub airplanes: u64,
-    /// Airports.
+    /// The airports added, changed or removed.
     pub airports: u64,
 }
 
-/// What a row says of a transaction.
+/// A row of the transaction index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct TransactionRow {
     pub(super) timestamp: Timestamp,
-    /// Of a large one.
+    /// The counts and metadata, stored only for a large transaction.
     pub(super) large: Option<(Touched, Metadata)>,
 }
 
@@ -80,7 +82,7 @@ impl TransactionRow {
         if let Some((touched, metadata)) = &self.large {
             let Touched { legs, rotations, airplanes, airports } = *touched;
             value = value.uint8(legs).uint8(rotations).uint8(airplanes).uint8(airports);
-            // As an entry without events has it.
+            // Encode the metadata as a log entry without events.
             let mut entry = EntryBuilder::new();
             entry.metadata(metadata).expect("it was in an entry");
             value = value.bytes(&entry.finish(self.timestamp, 0));
@@ -93,42 +95,42 @@ fn key(id: Uuid) -> Key {
     Key::table(table::TRANSACTIONS).uuid(id)
 }
 
-/// What is taken back by others begins so.
+/// Returns the key prefix of the rows that record undos of transaction `id`.
 pub(super) fn undone(id: Uuid) -> Key {
     Key::table(table::UNDONE).uuid(id)
 }
 
-/// When an id was made; none if it does not say.
+/// Returns the creation time of a version 7 UUID in microseconds since 2000, or `None` for other versions.
 pub(super) fn made_at(id: Uuid) -> Option<i64> {
     let milliseconds = i64::try_from(id.as_u128() >> 80).ok()?;
     (id.get_version_num() == 7).then_some((milliseconds - UNIX_TO_2000_MILLISECONDS) * 1000)
 }
 
-/// Whether a transaction is found by the time at which its id was made.
+/// Returns whether a transaction committed close enough to the time in its id to be found without an index row.
 fn is_near(id: Uuid, timestamp: Timestamp) -> bool {
     let after = |made| timestamp.microseconds() - made;
     made_at(id).is_some_and(|made| (-EARLY..LATE).contains(&after(made)))
 }
 
-/// What a transaction has touched, being counted.
+/// An accumulator for the rows that one transaction affects.
 #[derive(Debug, Default)]
 pub(super) struct Counting {
     timestamp: Timestamp,
     metadata: Metadata,
     events: usize,
-    // Mixed to half of their length, which tells them apart as well: a load has millions.
+    // Leg ids hashed to 64 bits, because a bulk load has millions. Collisions are negligible.
     legs: Vec<u64>,
-    // Those that are not told apart any more.
+    // The number of legs dropped from `legs` to bound its size.
     more_legs: u64,
     aggregates: BTreeSet<AggregateId>,
-    // What was counted by another process, if this one goes on with a transaction that is folded in parts.
+    // The counts stored before a restart, if the transaction was partially applied then.
     before: Option<Touched>,
 }
 
-/// What is counted of some transactions.
+/// Accumulators by transaction id.
 pub(super) type Countings = BTreeMap<Uuid, Counting>;
 
-/// Counts what the transactions of an entry touch.
+/// Adds an entry's events to the accumulators of their transactions.
 pub(super) fn count(committed: &CommittedEntry, countings: &mut Countings) -> Result<()> {
     let entry = &committed.entry;
     let metadata = |ordinal: usize| entry.events.at(ordinal).metadata;
@@ -182,12 +184,12 @@ impl Counting {
         self.legs.dedup();
     }
 
-    /// Who did it, and why.
+    /// Returns the transaction's metadata.
     pub(super) fn metadata(&self) -> &Metadata {
         &self.metadata
     }
 
-    /// What it has touched so far.
+    /// Returns the counts accumulated so far.
     pub(super) fn touched(&mut self) -> Touched {
         self.tell_apart();
         let mut touched = self.before.unwrap_or_default();
@@ -204,7 +206,7 @@ impl Counting {
     }
 }
 
-/// Half of an id: different for ids that differ in one half only, and as good as a random number for others.
+/// Hashes an id to 64 bits. Ids that differ in only one half never collide, and others collide only by chance.
 fn mixed(id: Uuid) -> u64 {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     let (high, low) = id.as_u64_pair();
@@ -215,15 +217,16 @@ fn number(number: usize) -> u64 {
     u64::try_from(number).expect("64 bits")
 }
 
-/// Writes the rows of transactions while they are folded.
+/// Writes the transaction index as entries are applied.
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
-    // Those over several entries, and large ones, of this batch; and those that go on in the next.
+    // The large and multi-entry transactions of this batch, and those continued from earlier batches.
     countings: Countings,
 }
 
 impl Transactions {
-    /// Notes the transactions of an entry. Gives the one that all of it belongs to, if that is large.
+    /// Indexes the transactions of an entry. Returns the transaction id if the entry is large and belongs to a single
+    /// transaction.
     pub(super) fn note(
         &mut self,
         rows: &mut impl Rows,
@@ -249,7 +252,8 @@ impl Transactions {
         Ok(first.filter(|_| is_large && ids.all(|id| id == first)))
     }
 
-    /// Ends a batch. `is_whole` says that no transaction goes on in the next one.
+    /// Writes the counts of large transactions at the end of a batch. `is_whole` means that no transaction continues in
+    /// the next batch.
     pub(super) fn end_batch(&mut self, rows: &mut impl Rows, is_whole: bool) -> Result<()> {
         for (id, counting) in &mut self.countings {
             if counting.events < LARGE_EVENTS {

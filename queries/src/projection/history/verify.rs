@@ -1,4 +1,4 @@
-//! Whether histories say what the rows say.
+//! Verifies that replaying the histories reproduces the projection rows.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use super::Subject;
 use super::read::states;
 use super::state::{FlyingAirplane, NamedRotation, Then, newest};
 
-/// The rows that are compared at a time.
+/// The number of legs compared at a time.
 const TOGETHER_MAX: usize = 1 << 15;
 
-/// Tells `differs` of each row that is not what its history says it was at an instant.
+/// Calls `differs` with a message for each row that does not match its history replayed up to `at`.
 pub(crate) fn verify(
     rows: &impl ReadRows,
     feed: &dyn Feed,

@@ -1,4 +1,4 @@
-//! Writing histories, in the batch of the fold that the events are folded in.
+//! Writes the history rows, in the same batch as the projection rows of their events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -16,37 +16,37 @@ use super::row::{EventPlace, of_legs};
 use super::subject::Subject;
 use super::transactions::Transactions;
 
-/// The entries that an instant is put back from at most: with more, a replay is no dearer.
+/// The maximum number of entries that time travel reverts. Beyond it, replaying the log is no slower.
 const CHANGES_MAX: usize = 1 << 18;
 
-/// For how long the changes of entries are kept, and so for how long an instant can be shown without a replay.
+/// The period for which time travel can revert recent changes instead of replaying the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Retention {
-    /// Microseconds before the newest event; none keeps all.
+    /// The length of the period in microseconds, counted back from the newest event. `None` means unlimited.
     pub microseconds: Option<u64>,
-    /// For a new store: what is not newer is not worth keeping.
+    /// For a new store, the earliest point in time that can be reached by reverting changes.
     pub after: Timestamp,
 }
 
-/// Writes the histories of the events that a fold folds.
+/// Writes the history rows for the events that the fold applies.
 #[derive(Debug)]
 pub(crate) struct Historian {
     retention: Retention,
-    // The changes of all entries that are newer are there.
+    // The retention boundary: entries after this timestamp can be reverted.
     kept_after: Timestamp,
-    // Events of legs in a rotation that follow each other: the first one's place, and how many they are.
+    // The current run of consecutive leg events in a rotation: the rotation, the first event and the count.
     legs: Option<(RotationId, EventPlace, usize)>,
     transactions: Transactions,
 }
 
 impl Historian {
-    /// One for a store, where it stands.
+    /// Creates a writer that resumes at the store's retention boundary.
     pub(crate) fn open(rows: &impl ReadRows, retention: Retention) -> Result<Self> {
         let kept_after = read_kept_after(rows)?.unwrap_or(retention.after);
         Ok(Self { retention, kept_after, legs: None, transactions: Transactions::default() })
     }
 
-    /// Writes the history of an entry's event.
+    /// Writes the history rows for the event at index `at` of an entry.
     pub(crate) fn note(
         &mut self,
         rows: &mut impl Rows,
@@ -70,7 +70,7 @@ impl Historian {
         Ok(())
     }
 
-    /// Notes that the event at a place is one of a leg in a rotation.
+    /// Extends the current run of a rotation's leg events, or starts a new run.
     fn note_leg(&mut self, rows: &mut impl Rows, rotation: RotationId, place: EventPlace) {
         if let Some((of, first, events)) = &mut self.legs
             && *of == rotation
@@ -89,7 +89,7 @@ impl Historian {
         }
     }
 
-    /// Ends an entry: notes when its changes happened, and whose they are.
+    /// Finishes an entry: indexes it by timestamp, and indexes its transactions.
     pub(crate) fn end_entry(&mut self, rows: &mut impl Rows, entry: &CommittedEntry) -> Result<()> {
         self.end_legs(rows);
         let of = self.transactions.note(rows, entry)?;
@@ -99,8 +99,8 @@ impl Historian {
         Ok(())
     }
 
-    /// Ends a batch. Instants that are older than the retention says are not put back any more. `is_whole` says that no
-    /// transaction goes on in the next batch.
+    /// Finishes a batch and advances the retention boundary. `is_whole` means that no transaction continues in the next
+    /// batch.
     pub(crate) fn end_batch(
         &mut self,
         rows: &mut impl Rows,
@@ -118,8 +118,8 @@ impl Historian {
     }
 }
 
-/// Visits the entries that are newer than an instant, those of each shard in order: they are about the end of its log,
-/// and are read as that. Whether it has looked at them; not if there are more than [`CHANGES_MAX`].
+/// Visits the entries newer than `at`, in log order per shard. They are near the end of each log, so they are read
+/// sequentially. Returns false without visiting any if there are more than [`CHANGES_MAX`].
 pub(crate) fn changes_after(
     rows: &impl ReadRows,
     feed: &dyn Feed,
@@ -157,7 +157,7 @@ pub(crate) fn changes_after(
     Ok(true)
 }
 
-/// The changes of all entries that are newer are there; none in a store that was never written.
+/// Reads the retention boundary: entries after it can be reverted. Returns `None` for a store that has no batch yet.
 pub(crate) fn read_kept_after(rows: &impl ReadRows) -> Result<Option<Timestamp>> {
     Ok(rows.get(&kept_after_key(), |value| Fields(value).uint8())?.map(Timestamp))
 }
@@ -166,7 +166,7 @@ fn kept_after_key() -> Key {
     Key::table(table::META).bytes(&[0x05])
 }
 
-/// The first key of changes that are newer than a timestamp.
+/// Returns the first key of the changes table after `timestamp`.
 fn after(timestamp: Timestamp) -> Key {
     Key::table(table::CHANGES).uint8(timestamp.0.saturating_add(1))
 }

@@ -1,21 +1,18 @@
-//! The projections as of a past instant.
+//! Time travel: builds snapshots of the projections as of a past timestamp.
 //!
-//! What is shown as of an instant is the fold of all events whose timestamp is not after it, wherever they stand:
-//! the timestamps of one aggregate ascend, those of a shard need not, because a transaction over several shards
-//! takes effect in each of them later than its timestamp says.
+//! A past snapshot reflects all events up to its timestamp, regardless of their log positions. Timestamps ascend within
+//! an aggregate but not always within a shard, because a cross-shard transaction takes effect in each shard later than
+//! its timestamp.
 //!
-//! - An instant that no folded event is newer than is what is there now.
-//! - From an instant that little was changed since, the changes are taken back: [`restore`](mod@restore) puts what
-//!   the histories say above what is there now. It costs what was changed since, however large the schedule is.
-//! - Any other is replayed from the feed into a [`PrivateStore`]: the same fold into the same tables, in a
-//!   directory of its own. Who asks one question about an instant mostly asks several, so the newest few are kept
-//!   ([`PAST_STORES_MAX`]); before one is read again it is brought as far as the projections are, since an older
-//!   timestamp may have come in later.
+//! - If no applied event is newer than the timestamp, the current snapshot is used.
+//! - If little has changed since, [`restore`](mod@restore) uses the histories to revert those changes on top of the
+//!   current snapshot. The cost depends on the changes, not on the size of the schedule.
+//! - Otherwise the feed is replayed into a [`PrivateStore`], a projection store in its own directory. Clients often
+//!   query one timestamp repeatedly, so the most recently used stores are kept ([`PAST_STORES_MAX`]). A kept store
+//!   catches up before each use, because an event with an older timestamp may have arrived since.
 //!
-//! Replaying belongs on a thread that may be held up: it takes as long as the log is long, and stops when the
-//! statement does. What it has done by then is kept, and the next one goes on from there.
-//!
-//! The module knows nothing of SQL: an instant is a timestamp.
+//! A replay takes time proportional to the log, so it must run on a thread that may block. It stops when the statement
+//! is cancelled, and the next request resumes from that point.
 
 mod private;
 mod restore;
@@ -38,16 +35,16 @@ use private::PrivateStore;
 pub(crate) use restore::restore;
 use restored::Restored;
 
-/// The past instants that are kept replayed at a time.
+/// The maximum number of replayed time-travel stores kept at a time.
 pub const PAST_STORES_MAX: usize = 4;
 
-/// The bytes on disk that they may take together, if nothing else is asked for.
+/// The default limit on the total disk space of replayed time-travel stores, in bytes.
 pub const PAST_BYTES_DEFAULT: u64 = 16 << 30;
 
-/// How long a statement waits for another one's replay before it looks whether it shall stop.
+/// The interval between cancellation checks while a statement waits for the feed or for another statement's replay.
 const WAIT: Duration = Duration::from_millis(50);
 
-/// The memory of one private store.
+/// The RocksDB options of one replayed store.
 const DB_OPTIONS: DbOptions = DbOptions {
     cache_bytes: 16 << 20,
     write_buffer_bytes: 32 << 20,
@@ -58,27 +55,27 @@ const DB_OPTIONS: DbOptions = DbOptions {
     reserve: None,
 };
 
-/// Why a past instant cannot be shown.
+/// An error from building a past snapshot.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum PastError {
-    /// Whoever asked wants it no more.
+    /// The caller cancelled the request.
     #[error("stopped")]
     Stopped,
-    /// It takes more room than there is for past instants.
+    /// The replayed store exceeds the disk space allowed for time travel.
     #[error("the schedule as of that instant takes more than {bytes_max} bytes")]
     TooLarge {
-        /// The room there is.
+        /// The limit, in bytes.
         bytes_max: u64,
     },
-    /// The database would lack what it takes.
+    /// Free disk space has fallen to the database's reserve.
     #[error("the schedule as of that instant takes more than the disk has free")]
     DiskFull,
-    /// Reading or writing failed.
+    /// A storage operation failed.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// The past instants of one machine's projections.
+/// Builds and caches the past snapshots of one node.
 #[derive(Debug)]
 pub(crate) struct Past {
     directory: PathBuf,
@@ -93,7 +90,7 @@ pub(crate) struct Past {
 #[derive(Debug, Default)]
 struct Slots {
     slots: Vec<Slot>,
-    // Grows with each use; also names directories.
+    // A counter of uses, which orders evictions and names new directories.
     uses: u64,
 }
 
@@ -102,12 +99,12 @@ struct Slot {
     at: Timestamp,
     used: u64,
     bytes: u64,
-    // None while a statement works on it.
+    // `None` while a statement has leased the store.
     store: Option<PrivateStore>,
 }
 
 impl Past {
-    /// Past instants below `directory`; what is left there of an earlier run goes.
+    /// Creates the cache in `directory`, and deletes any stores left by an earlier run.
     pub(crate) fn open(directory: PathBuf, bytes_max: u64, feed: Arc<dyn Feed>) -> Result<Self> {
         delete(&directory)?;
         let (slots, freed) = (Mutex::default(), Condvar::new());
@@ -115,13 +112,13 @@ impl Past {
         Ok(Self { directory, bytes_max, reserve: None, feed, slots, freed, restored })
     }
 
-    /// The same, leaving a part of the disk free.
+    /// Sets the disk reserve that replays must leave free.
     #[must_use]
     pub(crate) fn sparing(self, reserve: Option<Arc<Reserve>>) -> Self {
         Self { reserve, ..self }
     }
 
-    /// The state as of `at`, with everything in it that had been folded before the call.
+    /// Returns the state as of `at`, including every qualifying event applied before the call.
     pub(crate) fn as_of(
         &self,
         at: Timestamp,
@@ -134,7 +131,7 @@ impl Past {
         }
     }
 
-    /// The same, if little enough has changed since that it need not be replayed.
+    /// Like [`Self::as_of`], but returns `None` if a replay would be needed.
     pub(crate) fn recent(
         &self,
         at: Timestamp,
@@ -156,12 +153,12 @@ impl Past {
         Ok(restored)
     }
 
-    /// A batch was folded; `oldest` is the oldest timestamp in it.
+    /// Reports an applied batch whose oldest timestamp is `oldest`, to invalidate the cached snapshots that it affects.
     pub(crate) fn folded(&self, oldest: Timestamp) {
         self.restored.folded(oldest);
     }
 
-    /// The state as of `at` from a private store, with everything in it that was committed before the call.
+    /// Returns the state as of `at` from a replayed store, including every qualifying event committed before the call.
     pub(crate) fn replayed(
         &self,
         at: Timestamp,
@@ -176,7 +173,8 @@ impl Past {
         result
     }
 
-    /// The store of an instant, for one statement at a time.
+    /// Acquires exclusive use of the store for `at`. Waits while another statement uses it, or while no slot can be
+    /// freed.
     fn lease(&self, at: Timestamp, stopped: &dyn Fn() -> bool) -> Result<Lease<'_>, PastError> {
         let mut slots = self.slots.lock();
         loop {
@@ -194,19 +192,19 @@ impl Past {
                 slots.slots.push(Slot { at, used, bytes: 0, store: None });
                 return Ok(Lease { past: self, at, store: None, name: used });
             }
-            // A timeout is no error: the statement may have been stopped.
+            // The timeout only serves to check for cancellation.
             let _ = self.freed.wait_for(&mut slots, WAIT);
         }
     }
 
-    /// Notes what the store of an instant takes; others make room for it.
+    /// Records the size of the store for `at`, and evicts other stores to stay within the disk limits.
     fn grow(&self, at: Timestamp, bytes: u64) -> Result<(), PastError> {
         let mut slots = self.slots.lock();
         if let Some(slot) = slots.slots.iter_mut().find(|slot| slot.at == at) {
             slot.bytes = bytes;
         }
         if self.reserve.as_ref().is_some_and(|reserve| reserve.is_full()) {
-            // What is given up frees some of it, a little later.
+            // Evict all idle stores. Their space is freed once their readers finish.
             while slots.evict(at) {}
             return Err(PastError::DiskFull);
         }
@@ -220,7 +218,7 @@ impl Past {
 }
 
 impl Slots {
-    /// Gives up the store that was not used for the longest time, but not that of `except`; whether there was one.
+    /// Discards the least recently used idle store, other than the one for `except`. Returns whether there was one.
     fn evict(&mut self, except: Timestamp) -> bool {
         let idle = self.slots.iter().enumerate().filter(|(_, slot)| slot.store.is_some());
         let oldest = idle.filter(|(_, slot)| slot.at != except).min_by_key(|(_, slot)| slot.used);
@@ -232,11 +230,11 @@ impl Slots {
     }
 }
 
-/// The right to work on the store of an instant; given back when dropped.
+/// Exclusive use of the store for one timestamp. Dropping the lease returns the store to the cache.
 struct Lease<'a> {
     past: &'a Past,
     at: Timestamp,
-    // None before it is opened, and when it is not to be kept.
+    // `None` before the store is opened, and after it is discarded.
     store: Option<PrivateStore>,
     name: u64,
 }
@@ -255,7 +253,7 @@ impl Lease<'_> {
         Ok(self.store.insert(store))
     }
 
-    /// It is not to be used again.
+    /// Discards the store instead of returning it to the cache.
     fn spoil(&mut self) {
         if let Some(store) = self.store.take() {
             store.give_up();
@@ -277,7 +275,7 @@ impl Drop for Lease<'_> {
     }
 }
 
-/// Removes what is kept of past instants below `directory`, if there is any.
+/// Removes the directory of time-travel stores, if it exists.
 pub(crate) fn delete(directory: &Path) -> Result<()> {
     match std::fs::remove_dir_all(directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

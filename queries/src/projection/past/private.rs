@@ -1,4 +1,4 @@
-//! A store of its own for one past instant: replayed from the feed, without what came later.
+//! A separate projection store for one past timestamp, built by replaying the feed without later events.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::super::snapshot::Snapshot;
 use super::super::store::Store;
 use super::{PastError, WAIT};
 
-/// The projections as of one instant. Its directory is removed once it was dropped and nobody reads it any more.
+/// The projections as of one timestamp, replayed into their own directory.
 #[derive(Debug)]
 pub(super) struct PrivateStore(Follower);
 
 impl PrivateStore {
-    /// An empty one in a new directory.
+    /// Creates an empty store at `path` for the timestamp `at`.
     pub(super) fn open(
         path: &Path,
         feed: Arc<dyn Feed>,
@@ -30,8 +30,8 @@ impl PrivateStore {
         Ok(Self(Follower::open_until(store, feed, at)?))
     }
 
-    /// Replays until it has looked at everything up to `positions`, telling `grow` after each step how many bytes
-    /// it takes. If it was stopped, it goes on from there the next time.
+    /// Replays the feed up to `positions`, and passes the store's size in bytes to `grow` after each step. After a
+    /// cancellation, the next call resumes the replay.
     pub(super) fn advance(
         &mut self,
         positions: &Positions,
@@ -48,7 +48,7 @@ impl PrivateStore {
         Ok(self.0.snapshot())
     }
 
-    /// Removes its directory as soon as nobody reads it any more.
+    /// Marks the store for deletion. Its directory is removed when its last snapshot is dropped.
     pub(super) fn give_up(self) {
         self.0.store().give_up();
     }

@@ -1,4 +1,4 @@
-//! A past instant from row versions: what has changed since is put back above what is there now.
+//! Builds a past snapshot by reverting recent changes in memory, on top of the current rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -18,23 +18,24 @@ use super::super::row::undecoded;
 use super::super::rows::{ReadRows, Result};
 use super::PastError;
 
-/// The subjects that are put back at most; where more have changed since, a replay is no dearer.
+/// The maximum number of changed subjects to revert. Beyond it, a replay is no slower.
 pub(super) const RESTORED_SUBJECTS_MAX: usize = 50_000;
 
-/// The bytes of memory that what is put back may take.
+/// The memory limit for the reverted rows, in bytes.
 pub(super) const RESTORED_BYTES_MAX: usize = 64 << 20;
 
-/// What has changed since an instant.
+/// The subjects, aggregates and number of events that changed after a point in time.
 #[derive(Debug, Default)]
 struct Changed {
     subjects: BTreeSet<Subject>,
-    /// Aggregates with the versions they had.
+    /// Each changed aggregate with its version before the changes.
     versions: BTreeMap<AggregateId, u64>,
     events: u64,
 }
 
-/// Puts back what has changed after `at`. `rows` is what is there now, with the histories, and was folded from `feed`;
-/// `fold` is above it. False, and then the fold is of no use, if not all changes are kept, or too many.
+/// Reverts the changes after `at` in `fold`, which must be an overlay on the current `rows`. `rows` must include the
+/// histories, and come from `feed`. Returns false if `at` is outside the retention period or the changes are too many.
+/// The caller must then discard `fold`.
 pub(crate) fn restore<B: ReadRows>(
     fold: &mut Fold<Overlay<B>>,
     rows: &impl ReadRows,
@@ -51,7 +52,7 @@ pub(crate) fn restore<B: ReadRows>(
         return Err(PastError::Stopped);
     };
     let mut gone = Vec::new();
-    // Rotations come before the legs in them.
+    // Restore rotations before their legs.
     for (subject, then) in &then {
         if let (Subject::Rotation(id), Then::Rotation(rotation)) = (subject, then) {
             match rotation {
@@ -91,7 +92,7 @@ pub(crate) fn restore<B: ReadRows>(
     Ok(true)
 }
 
-/// What has changed since an instant; none if it is too much.
+/// Returns the changes after `at`, or `None` if they are too many to revert.
 fn changed_since(rows: &impl ReadRows, feed: &dyn Feed, at: Timestamp) -> Result<Option<Changed>> {
     let mut changed = Changed::default();
     let all = changes_after(rows, feed, at, &mut |committed| {
@@ -113,7 +114,7 @@ impl Changed {
             let undecoded = |error| undecoded(committed, &error);
             let first = events.at(of_aggregate.start);
             let id = Schedule::decode_id(first.aggregate).map_err(undecoded)?;
-            // The first change says what was before all of them.
+            // The aggregate's first event after the point in time gives its earlier version.
             let before = first.version.0.saturating_sub(1);
             self.versions.entry(id).or_insert(before);
             for stored in of_aggregate.map(|ordinal| events.at(ordinal)) {

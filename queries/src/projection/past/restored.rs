@@ -1,4 +1,4 @@
-//! The instants that were put back lately, for the next question about them.
+//! A cache of recent past snapshots that were built by reverting changes.
 
 use std::collections::VecDeque;
 
@@ -7,23 +7,23 @@ use rotabase_engine::env::Timestamp;
 
 use super::super::snapshot::Snapshot;
 
-/// The instants that are kept put back.
+/// The maximum number of cached snapshots.
 const RESTORED_MAX: usize = 4;
 
-/// After so many batches of the fold a snapshot has to go: it pins what they have overwritten.
+/// The number of batches after which a cached snapshot expires, because it pins the row versions that they overwrite.
 const BATCHES_MAX: u64 = 1000;
 
-/// The batches that are remembered, to tell what came in while an instant was put back.
+/// The number of recent batches tracked, to detect late events that arrived while a snapshot was being built.
 const BATCHES_REMEMBERED: usize = 64;
 
-/// The instants that were put back lately.
+/// A cache of past snapshots by timestamp.
 #[derive(Debug, Default)]
 pub(super) struct Restored(Mutex<RestoredSnapshots>);
 
 #[derive(Debug, Default)]
 struct RestoredSnapshots {
     snapshots: VecDeque<Entry>,
-    // Batches folded so far, and the oldest timestamp of each of the newest.
+    // The number of batches applied so far, and the oldest timestamp in each recent batch.
     batches: u64,
     oldest: VecDeque<Timestamp>,
 }
@@ -36,7 +36,7 @@ struct Entry {
 }
 
 impl Restored {
-    /// A batch was folded whose oldest timestamp is this: it may belong to an instant that was put back without it.
+    /// Records an applied batch. Evicts expired snapshots, and those at or after `oldest`, which may lack its events.
     pub(super) fn folded(&self, oldest: Timestamp) {
         let mut state = self.0.lock();
         state.batches += 1;
@@ -48,19 +48,20 @@ impl Restored {
         state.snapshots.retain(|entry| oldest > entry.at && batches - entry.made_at < BATCHES_MAX);
     }
 
-    /// The batches folded so far; to be asked before the snapshot is taken above which an instant is put back.
+    /// Returns the number of batches applied so far. Call this before taking the snapshot that changes are reverted
+    /// from.
     pub(super) fn batches(&self) -> u64 {
         self.0.lock().batches
     }
 
-    /// An instant that was put back before.
+    /// Returns the cached snapshot for `at`, if any.
     pub(super) fn find(&self, at: Timestamp) -> Option<Snapshot> {
         let state = self.0.lock();
         state.snapshots.iter().find(|entry| entry.at == at).map(|entry| entry.snapshot.clone())
     }
 
-    /// Keeps an instant that was put back when so many batches were folded, unless one that came in since belongs
-    /// to it.
+    /// Caches a snapshot that was started at batch count `made_at`, unless a later batch may contain events that it
+    /// lacks.
     pub(super) fn keep(&self, at: Timestamp, snapshot: Snapshot, made_at: u64) {
         let mut state = self.0.lock();
         let since = usize::try_from(state.batches - made_at).unwrap_or(usize::MAX);
@@ -87,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_in_late_drops_the_instants_it_belongs_to() {
+    fn late_event_evicts_the_snapshots_that_lack_it() {
         let restored = Restored::default();
         restored.keep(AT, Snapshot::empty(), restored.batches());
         restored.folded(Timestamp(11));
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_in_while_an_instant_was_put_back_counts() {
+    fn snapshot_is_not_cached_if_a_late_event_arrived_while_it_was_built() {
         let restored = Restored::default();
         let before = restored.batches();
         restored.folded(Timestamp(11));
@@ -110,11 +111,11 @@ mod tests {
             restored.folded(Timestamp(11));
         }
         restored.keep(AT, Snapshot::empty(), before);
-        assert!(!kept(&restored), "nobody remembers what came in");
+        assert!(!kept(&restored), "the batches since then are no longer tracked");
     }
 
     #[test]
-    fn a_snapshot_is_not_held_for_ever() {
+    fn cached_snapshot_expires() {
         let restored = Restored::default();
         restored.keep(AT, Snapshot::empty(), 0);
         for _ in 0..BATCHES_MAX {

@@ -1,4 +1,4 @@
-//! Past instants against the fold of what had happened by then.
+//! Tests that compare past snapshots with a fold of only the events up to their timestamp.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -26,7 +26,7 @@ fn never() -> bool {
     false
 }
 
-/// What is shown, without where the shards stand and how it came about.
+/// Returns the schedule rows, without positions and histories.
 fn contents(rows: &impl ReadRows) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut contents = Vec::new();
     let all = Range { from: Key::table(table::COUNTS), to: Some(Key::table(table::LEG_HISTORY)) };
@@ -49,7 +49,7 @@ fn catch_up(follower: &mut Follower) {
     while follower.step().unwrap() {}
 }
 
-/// The rows that there were once exactly this had happened.
+/// Returns the rows that exactly these events produce.
 fn folded(directory: &Path, happened: &[Happened]) -> Vec<(Vec<u8>, Vec<u8>)> {
     let feed = MemoryFeed::new(3, 100);
     feed.append(happened);
@@ -60,8 +60,8 @@ fn until(happened: &[Happened], at: Timestamp) -> Vec<Happened> {
     happened.iter().filter(|it| it.timestamp <= at).cloned().collect()
 }
 
-/// The same events with those of some aggregates later in the log than their timestamps say, as where a transaction
-/// over several shards takes effect: within each aggregate the order stays.
+/// Moves the events of some aggregates later in the log without changing their timestamps, as a cross-shard transaction
+/// does. Each aggregate's events stay in order.
 fn delayed(happened: &[Happened], by: &[usize]) -> Vec<Happened> {
     let place = |aggregate: &AggregateId| match aggregate {
         AggregateId::Airport(_) => by[0],
@@ -79,7 +79,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_instant_shows_what_had_happened_by_then(
+    fn past_snapshot_reflects_exactly_the_events_up_to_its_timestamp(
         actions in actions(20..90),
         by in prop::collection::vec(0usize..20, 4),
         at in prop::collection::vec(any::<prop::sample::Index>(), 1..4),
@@ -108,7 +108,7 @@ proptest! {
     }
 }
 
-/// Airports, one after the other.
+/// Returns `count` consecutive events of one airport.
 fn airports(count: u8) -> Vec<Happened> {
     let mut actions = vec![Action::RegisterAirport(0, 0)];
     actions.extend((1..count).map(|change| Action::ChangeAirport(0, change % 200)));
@@ -120,7 +120,7 @@ fn events(snapshot: &Snapshot) -> u64 {
 }
 
 #[test]
-fn what_comes_in_late_is_shown_when_its_time_says_so() {
+fn late_events_are_included_by_timestamp() {
     let directory = tempfile::tempdir().unwrap();
     let happened = airports(8);
     let feed = MemoryFeed::new(3, 100);
@@ -132,7 +132,7 @@ fn what_comes_in_late_is_shown_when_its_time_says_so() {
     let at = happened[1].timestamp;
     let before = past.replayed(at, &never).unwrap();
     assert_eq!(events(&before), 2);
-    // Their timestamps are those of the first two.
+    // The late events have the same timestamps as the first two events.
     feed.append(&late);
     feed.append(&happened[5..]);
     catch_up(&mut now);
@@ -141,7 +141,7 @@ fn what_comes_in_late_is_shown_when_its_time_says_so() {
 }
 
 #[test]
-fn an_instant_to_come_is_now() {
+fn future_timestamp_returns_the_current_state() {
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(3, 100);
     feed.append(&airports(3));
@@ -154,7 +154,7 @@ fn an_instant_to_come_is_now() {
 }
 
 #[test]
-fn the_newest_few_are_kept_and_the_others_removed() {
+fn least_recently_used_stores_are_evicted() {
     let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
     let feed = MemoryFeed::new(3, 100);
@@ -168,14 +168,14 @@ fn the_newest_few_are_kept_and_the_others_removed() {
     let kept = || std::fs::read_dir(&root).unwrap().count();
     assert_eq!(kept(), PAST_STORES_MAX);
     drop(past);
-    // A crash leaves them, and the next start removes them.
+    // The stores stay on disk, as after a crash, until the next startup removes them.
     assert_eq!(kept(), PAST_STORES_MAX);
     let _past = Past::open(root.clone(), UNBOUNDED, feed.as_feed()).unwrap();
     assert!(!root.exists());
 }
 
 #[test]
-fn a_replay_that_was_stopped_goes_on_the_next_time() {
+fn cancelled_replay_resumes_on_the_next_request() {
     let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
     let feed = MemoryFeed::new(3, 100);
@@ -187,7 +187,7 @@ fn a_replay_that_was_stopped_goes_on_the_next_time() {
 }
 
 #[test]
-fn what_takes_too_much_room_is_refused_and_leaves_nothing() {
+fn oversized_replay_fails_and_removes_its_store() {
     let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
     let feed = MemoryFeed::new(3, 100);
@@ -200,7 +200,7 @@ fn what_takes_too_much_room_is_refused_and_leaves_nothing() {
     assert_eq!(std::fs::read_dir(&root).unwrap().count(), 0);
 }
 
-/// The same events, a microsecond apart.
+/// Sets the timestamps of the events one microsecond apart.
 fn apart(mut happened: Vec<Happened>) -> Vec<Happened> {
     for (microseconds, it) in (1..).zip(&mut happened) {
         it.timestamp = Timestamp::from_microseconds(microseconds);
@@ -219,7 +219,7 @@ fn rows_of(rows: &impl ReadRows, table: u8) -> usize {
 }
 
 #[test]
-fn instants_are_put_back_for_as_long_as_is_asked_for() {
+fn changes_are_reverted_only_within_the_retention_period() {
     const KEPT: u64 = 5;
     let directory = tempfile::tempdir().unwrap();
     let happened = apart(airports(40));
@@ -232,7 +232,7 @@ fn instants_are_put_back_for_as_long_as_is_asked_for() {
         catch_up(&mut follower);
     }
     let now = follower.snapshot();
-    // Who asks what was changed gets all of it.
+    // Retention does not delete rows of the changes table.
     assert_eq!(rows_of(&now, table::CHANGES), happened.len());
     let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
     let mut restored = 0;
@@ -249,7 +249,7 @@ fn instants_are_put_back_for_as_long_as_is_asked_for() {
 }
 
 #[test]
-fn a_new_store_puts_back_no_instants_that_are_too_old_when_it_is_made() {
+fn new_store_does_not_revert_beyond_its_initial_retention_boundary() {
     let directory = tempfile::tempdir().unwrap();
     let happened = apart(airports(10));
     let feed = MemoryFeed::new(3, 100);
@@ -271,7 +271,7 @@ fn a_new_store_puts_back_no_instants_that_are_too_old_when_it_is_made() {
 }
 
 #[test]
-fn putting_back_ends_when_the_statement_does() {
+fn reverting_changes_can_be_cancelled() {
     let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
     let feed = MemoryFeed::new(3, 100);

@@ -1,18 +1,18 @@
-//! Folding on the thread of whoever has to see what is missing. Mostly that is a command or two: to fold them takes less
-//! than to wake up the thread that folds and to be woken up by it.
+//! Lets a waiting reader apply the missing entries on its own thread. Usually only a command or two are missing, and
+//! applying them is faster than waking the projection thread and waiting for it.
 
 use std::sync::atomic::Ordering;
 
 use super::{Result, Shared, Stepping};
 
-/// The log entries that may be missing.
+/// The maximum number of missing log entries that a reader applies itself.
 const ENTRIES_MAX: u64 = 16;
 
-/// The events that they may have together: what takes longer is no business of a thread that others wait for.
+/// The maximum number of events in those entries. More would block the reader's thread, which other tasks need.
 const EVENTS_MAX: usize = 48;
 
 impl Shared {
-    /// Folds what is missing, if that is little and nobody is at it.
+    /// Applies the missing entries on the calling thread, if they are few and no other thread is running a step.
     pub(super) fn fold_here(&self) {
         if self.stop.load(Ordering::Acquire) {
             return;
@@ -23,18 +23,18 @@ impl Shared {
             return;
         }
         if let Err(error) = self.step(follower, EVENTS_MAX) {
-            // Nobody knows what of it is written: the thread finds nothing to go on with, and ends.
+            // The state of the store is now unknown. Removing the follower makes the projection thread exit.
             *following = None;
             self.fail(&error);
         }
     }
 
-    /// Whether a step only folds: nothing is to take over, and nothing of before to be removed.
+    /// Returns whether a step would only apply entries, with no generation to switch to and no old store to remove.
     fn is_settled(&self) -> bool {
         self.current.read().complete && self.replacement.lock().is_none()
     }
 
-    /// A step of the thread that folds; none once there is nothing to go on with.
+    /// Runs one step on the projection thread. Returns `None` if a failure has removed the follower.
     pub(super) fn step_of_thread(&self) -> Result<Option<Stepping>> {
         let mut following = self.following.lock();
         let Some(follower) = following.as_mut() else { return Ok(None) };

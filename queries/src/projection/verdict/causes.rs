@@ -81,7 +81,7 @@ fn introduced_at(inputs: &Inputs, violation: Identity, limits: &Limits) -> Resul
     Ok(since)
 }
 
-/// Whether a violation exists at a point.
+/// Returns whether a violation exists at the probe's point in history.
 fn exists(inputs: &Inputs, violation: Identity, probe: &mut Probe) -> bool {
     match violation {
         Identity::Designator(designator, leg) => {
@@ -117,11 +117,11 @@ fn begun_by(inputs: &Inputs, id: LegId, probe: &mut Probe) -> Option<(RotationLe
     Some((leg, inputs.spans.read(&leg.rotation, probe).filter(|span| span.first == id)?))
 }
 
-/// Two legs that are flown one after the other: within a rotation, or by a step between two rotations.
+/// Two consecutive legs, either within a rotation or across two consecutive rotations of an airplane.
 struct Connection {
     leg: RotationLeg,
     next: RotationLeg,
-    /// The airplanes that make the step; `None` within a rotation.
+    /// The airplanes that fly both rotations consecutively, or `None` if the legs are in one rotation.
     step_airplanes: Option<Assigned>,
 }
 

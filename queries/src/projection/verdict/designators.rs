@@ -10,7 +10,7 @@ use super::sides::{Side, Sides};
 use crate::error::Result;
 use crate::exec::Reservation;
 
-/// The designator violations that exist on only one side of a change.
+/// The designator violations that exist only before, or only after, a change.
 #[derive(Debug, Default)]
 pub(super) struct DesignatorDifferences {
     /// Ordered by designator and leg.
@@ -96,12 +96,12 @@ impl DesignatorDifferences {
         Ok(())
     }
 
-    /// The violations of one side.
+    /// Returns the violations that exist only before, or only after, the change.
     pub(super) fn findings(&self, side: Side) -> impl Iterator<Item = Finding> {
         self.violations[side].iter().copied().map(Finding::Designator)
     }
 
-    /// The holders of the designator of one of the violations.
+    /// Returns the legs that share a violated designator before or after the change.
     pub(super) fn shared(
         &self,
         side: Side,
@@ -112,7 +112,7 @@ impl DesignatorDifferences {
     }
 }
 
-/// The part of sorted `holders` that has a designator.
+/// Returns the items of the sorted `holders` that have this designator.
 fn holders_of<'a>(
     holders: &'a [DesignatorViolation],
     designator: &FlightDesignator,

@@ -17,7 +17,7 @@ use super::turns;
 use crate::error::Result;
 use crate::exec::Reservation;
 
-/// The direction in which a change affected a violation.
+/// Whether a change introduced or ended a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     Appeared,
@@ -25,7 +25,7 @@ pub(crate) enum Effect {
 }
 
 impl Effect {
-    /// In the order of the output.
+    /// Both effects, in output order.
     pub(crate) const BOTH: [Self; 2] = [Self::Appeared, Self::Ended];
 
     /// The value of the column `effect`.
@@ -36,7 +36,7 @@ impl Effect {
         }
     }
 
-    /// The side on which the violation exists.
+    /// Returns whether a violation with this effect exists before or after the change.
     fn side(self) -> Side {
         match self {
             Self::Appeared => Side::After,
@@ -102,11 +102,11 @@ impl Effects {
     }
 }
 
-/// The state on one side of a change, for the legs of a batch of violations.
+/// The state before or after a change, for the legs of a batch of violations.
 pub(crate) struct SideContext<'a> {
     effects: &'a Effects,
     side: Side,
-    /// Sorted.
+    /// The leg ids, sorted. `states` has the same order.
     ids: Vec<LegId>,
     states: Vec<LegSides>,
 }

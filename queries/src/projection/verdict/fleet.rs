@@ -16,7 +16,7 @@ use super::timeline::{Probe, Timeline};
 use crate::error::Result;
 use crate::exec::Reservation;
 
-/// The memory of one entry of [`AirplaneHistory::assignments`], and of its twin in `assigned`.
+/// The memory of one entry of [`AirplaneHistory::assignments`] and the matching entry of `assigned`, in bytes.
 const ASSIGNMENT_BYTES: usize =
     map_entry_bytes::<RotationId, Timeline<bool>>() + map_entry_bytes::<RotationId, ()>();
 
@@ -26,7 +26,7 @@ const AIRPLANE_BYTES: usize = map_entry_bytes::<Registration, AirplaneHistory>()
 /// Airplanes with their minimum ground times, ordered by registration.
 pub(super) type Assigned = SmallVec<[(Registration, MinimumGroundTime); 1]>;
 
-/// One airplane over time.
+/// The timelines of one airplane's minimum ground time and rotation assignments.
 #[derive(Debug, Default)]
 pub(super) struct AirplaneHistory {
     pub(super) minimum: Timeline<MinimumGroundTime>,

@@ -24,7 +24,7 @@ const CHUNK_ROWS: usize = 1024;
 /// The memory of one decoded event in a batch.
 const EVENT_BYTES: usize = size_of::<(Subject, EventPlace, usize, HistoryEvent, Leg)>();
 
-/// A batch of events may use one part in this many of the memory limit.
+/// A batch of events may use the memory limit divided by this number.
 const BATCH_SHARE: usize = 16;
 
 /// The fields of a leg that violations depend on.
@@ -76,10 +76,10 @@ fn missing_event() -> rotabase_engine::db::StoreError {
     corrupted("a history names an event that is not in the log")
 }
 
-/// Receives the events of one subject after the other, each subject's in order.
+/// A callback that receives events grouped by subject, each subject's in chronological order.
 pub(super) type EventVisitor<'a> = dyn FnMut(Subject, HistoryEvent) -> Result<()> + 'a;
 
-/// Receives the versions of one leg after the other. A leg that does not exist is `None`.
+/// A callback that receives the versions of legs, grouped by leg. `None` means that the leg does not exist.
 pub(super) type LegVisitor<'a> = dyn FnMut(LegId, Moment, Option<LegState>) -> Result<()> + 'a;
 
 /// The committed rows and histories of a snapshot.
@@ -94,13 +94,13 @@ pub(super) struct Histories {
 }
 
 impl Histories {
-    /// For reading every version up to the snapshot's point in time.
+    /// Creates a reader for every version up to the snapshot's point in time.
     pub(super) fn complete(snapshot: &Snapshot, limits: &Limits) -> Self {
         let to = snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
         Self { snapshot: snapshot.committed(), limits: limits.clone(), from: None, to }
     }
 
-    /// For reading the state before and after a change with this timestamp.
+    /// Creates a reader for the state before and after a change with this timestamp.
     pub(super) fn around(snapshot: &Snapshot, limits: &Limits, timestamp: Timestamp) -> Self {
         Self { from: Some(timestamp), to: timestamp, ..Self::complete(snapshot, limits) }
     }
@@ -202,7 +202,7 @@ impl Histories {
         self.events_within(subjects.map(|subject| until(subject, self.to)), visit)
     }
 
-    /// Visits the events in parts of histories. Of a rotation, these are only the events of its legs.
+    /// Visits the events in the given key ranges of history tables. For a rotation, visits only its leg events.
     pub(super) fn events_within(
         &self,
         ranges: impl Iterator<Item = Range>,

@@ -4,7 +4,8 @@ use rotabase_engine::schedule::{FlightDesignator, LegId};
 
 use super::super::finding::Finding;
 
-/// A violation stays the same while its kind and legs do, regardless of its minutes, rotation or airplane.
+/// Identifies a violation by its kind and legs. A change of ground time, rotation or airplane does not make it a
+/// different violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Identity {
     Continuity(LegId, LegId),

@@ -12,12 +12,12 @@ const BATCH_ITEMS: (usize, usize) = (64, 1 << 16);
 #[derive(Clone, Debug)]
 pub(crate) struct Limits {
     cancel: Cancel,
-    /// An empty share, from which the others are created.
+    /// An empty reservation, used to create further reservations on the same budget.
     memory: Arc<Reservation>,
 }
 
 impl Limits {
-    /// Limits that draw on the budget of `memory`.
+    /// Creates limits that use the budget of `memory`.
     pub(crate) fn new(cancel: &Cancel, memory: Reservation) -> Self {
         Self { cancel: cancel.clone(), memory: Arc::new(memory) }
     }
@@ -27,7 +27,7 @@ impl Limits {
         self.cancel.check()
     }
 
-    /// An empty share of the budget.
+    /// Returns a new, empty reservation on the statement's memory budget.
     pub(crate) fn reservation(&self) -> Reservation {
         self.memory.sibling()
     }

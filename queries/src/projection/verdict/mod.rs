@@ -1,9 +1,9 @@
-//! The effect of changes on violations: the violations that a change introduced and ended ([`effects`]), and the change
-//! that introduced each current violation ([`causes`]).
+//! Computes *verdicts*: the violations that a change (a committed transaction) introduced and ended ([`effects`]). Also
+//! finds the change that introduced each current violation ([`causes`]).
 //!
 //! No result is stored. A violation depends on a few legs, an airport and an airplane, and their histories give their
-//! state at every point in the order of changes ([`timeline`]). Two indexes find the partners that the current rows no
-//! longer show: the former holders of a designator, and the airplanes that were ever assigned to a rotation.
+//! state at every point in the order of changes ([`timeline`]). Two indexes find related rows that the current state no
+//! longer shows: the legs that formerly had a designator, and the airplanes that were ever assigned to a rotation.
 //!
 //! Every loop checks for cancellation, and all memory that grows with the input is reserved ([`limits`]).
 

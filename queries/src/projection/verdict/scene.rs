@@ -23,19 +23,19 @@ use super::timeline::{Moment, Probe};
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::Reservation;
 
-/// The events of the largest change whose effects are computed.
+/// The maximum number of events in a change whose effects can be computed.
 const EVENTS_MAX: usize = 1_000_000;
 
-/// A leg on both sides of the change; `None` where it does not exist.
+/// A leg's state before and after the change. `None` means that it does not exist at that point.
 pub(super) type LegSides = Sides<Option<LegState>>;
 
 /// The memory of one leg in a batch of legs.
 pub(super) const LEG_BYTES: usize = size_of::<(RotationId, LegId, LegId, usize, LegSides)>();
 
-/// A batch of legs may use one part in this many of the memory limit.
+/// A batch of legs may use the memory limit divided by this number.
 const BATCH_SHARE: usize = 16;
 
-/// Receives the legs of a rotation on both sides of the change, ordered by departure.
+/// A callback that receives a rotation's legs before and after the change, ordered by departure.
 pub(super) type RotationVisitor<'a> =
     dyn FnMut(RotationId, &Sides<Vec<RotationLeg>>) -> Result<()> + 'a;
 
@@ -91,7 +91,7 @@ fn too_large() -> SqlError {
         .with_hint("Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a moment before it.")
 }
 
-/// Reads the schedule on both sides of a change.
+/// Reads the schedule as it was immediately before and after a change.
 #[derive(Debug)]
 pub(super) struct Scene {
     pub(super) histories: Histories,
@@ -121,7 +121,7 @@ impl Scene {
         Ok(scene)
     }
 
-    /// The point at which timelines show one side of the change.
+    /// Returns a probe that reads timelines immediately before or after the change.
     pub(super) fn probe(&self, side: Side) -> Probe {
         match side {
             Side::Before => Probe::before(self.touched.moment),
@@ -129,7 +129,7 @@ impl Scene {
         }
     }
 
-    /// The legs to read at a time.
+    /// Returns the number of legs to read at a time.
     pub(super) fn batch_size(&self) -> usize {
         self.histories.limits.batch_size(LEG_BYTES * BATCH_SHARE)
     }
@@ -289,7 +289,7 @@ impl Scene {
     }
 }
 
-/// The first and last of the legs on each side.
+/// Returns a rotation's first and last leg, before and after the change.
 pub(super) fn ends_of(legs: &Sides<Vec<RotationLeg>>) -> Sides<Option<Ends>> {
     Sides::from_fn(|side| Some(Ends { first: *legs[side].first()?, last: *legs[side].last()? }))
 }

@@ -2,7 +2,7 @@
 
 use std::ops::{Index, IndexMut};
 
-/// One of the two states that a change separates.
+/// Selects the state immediately before or immediately after a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Before,
@@ -20,7 +20,7 @@ impl Side {
     }
 }
 
-/// A value for each [`Side`].
+/// A pair of values: one before and one after a change.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sides<T> {
     pub(super) before: T,

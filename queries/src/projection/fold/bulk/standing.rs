@@ -1,59 +1,59 @@
-//! Where the events of many entries stand, by what they are about.
+//! Compact references to the events of a batch, which sort by leg or rotation without decoding the events.
 
 use rotabase_engine::entry::{CommittedEntry, StoredEvent};
 use uuid::Uuid;
 
 use super::super::super::parallel::{pieces, sort_shared};
 
-/// The events that are touched together: little enough to stay in a core's cache until they are read.
+/// The number of legs whose events are prefetched at a time: few enough to stay in the CPU cache until they are read.
 pub(super) const TOUCHED_TOGETHER: usize = 256;
 
-/// Where an event stands among entries, behind what it is about: in order, events of one subject are together, as they
-/// came.
+/// A reference to an event in a list of entries. Sorting groups references by subject (a leg or rotation id) and keeps
+/// each subject's events in arrival order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Standing {
-    // In two halves, which take less room than one number.
+    // Two `u64` halves avoid the alignment padding of a `u128`.
     subject: (u64, u64),
     entry: u32,
-    // Its number in the entry.
+    // The event's index in the entry.
     ordinal: u32,
 }
 
 impl Standing {
-    /// What it is about.
+    /// Returns the id of the leg or rotation.
     pub(super) fn subject(&self) -> Uuid {
         Uuid::from_u64_pair(self.subject.0, self.subject.1)
     }
 
-    /// The number of the entry, and the event's in it.
+    /// Returns the entry's index and the event's index in that entry.
     pub(super) fn place(&self) -> (usize, usize) {
         let number = |number| usize::try_from(number).expect("usize has 32 bits or more");
         (number(self.entry), number(self.ordinal))
     }
 
-    /// The event itself.
+    /// Returns the encoded event.
     pub(super) fn stored<'e>(&self, entries: &'e [CommittedEntry]) -> StoredEvent<'e> {
         let (entry, ordinal) = self.place();
         entries[entry].entry.events.at(ordinal)
     }
 }
 
-/// Where events stand.
+/// A list of event references.
 #[derive(Debug, Default)]
 pub(super) struct Standings(Vec<Standing>);
 
 impl Standings {
-    /// None yet, with room for so many.
+    /// Creates an empty list with capacity for `events` references.
     pub(super) fn with_room(events: usize) -> Self {
         Self(Vec::with_capacity(events))
     }
 
-    /// Adds those of later entries.
+    /// Appends the references to later entries.
     pub(super) fn append(&mut self, Self(mut later): Self) {
         self.0.append(&mut later);
     }
 
-    /// Adds an event that is about `subject`, in the entry of that number.
+    /// Adds a reference to event `ordinal` of entry `entry`.
     pub(super) fn push(&mut self, subject: Uuid, entry: usize, ordinal: usize) {
         let entry = u32::try_from(entry).expect("fewer entries than bytes");
         let ordinal = u32::try_from(ordinal).expect("below ENTRY_EVENTS_MAX");
@@ -68,24 +68,24 @@ impl Standings {
         self.0.len()
     }
 
-    /// Cuts them, which have to be in order, into pieces of about so many events, each with all of its subjects.
+    /// Splits the sorted list into pieces of about `events` references, without splitting a subject's events.
     pub(super) fn pieces(&self, events: usize) -> Vec<&[Standing]> {
         pieces(&self.0, events, |a, b| a.subject == b.subject)
     }
 
-    /// Those of the subject that stands from there on; none at the end.
+    /// Returns the references of the subject that starts at index `from`, or an empty slice at the end.
     pub(super) fn of_subject_from(&self, from: usize) -> &[Standing] {
         self.0[from..].chunk_by(|a, b| a.subject == b.subject).next().unwrap_or_default()
     }
 }
 
-/// Those of each subject, of events that are in order.
+/// Groups sorted references by subject.
 pub(super) fn by_subject(events: &[Standing]) -> impl Iterator<Item = &[Standing]> {
     events.chunk_by(|a, b| a.subject == b.subject)
 }
 
-/// Looks at each of a few events that are about to be read. In the order of what they are about they stand anywhere in
-/// memory, and the processor waits for it: here for many at the same time, later for one after the other.
+/// Loads events into the CPU cache before they are decoded. In subject order they are scattered in memory. These tight
+/// loops overlap the cache misses, which decoding would incur one at a time.
 pub(super) fn touch<'s>(
     entries: &[CommittedEntry],
     events: impl Iterator<Item = &'s Standing> + Clone,

@@ -1,5 +1,5 @@
-//! The violations between neighbours in the rotations that a batch changes: a run for each of the two checks, since
-//! rotations and their legs come in order.
+//! The bulk fold's violation stage: updates the continuity and ground time violations of the changed rotations.
+//! Rotations and legs are processed in key order, so the changes to each table are already sorted.
 
 use rotabase_engine::schedule::MinimumGroundTime;
 
@@ -13,13 +13,13 @@ use super::super::super::violation::{check_continuity, check_ground_time};
 use super::super::Fold;
 use super::rotations::order;
 
-/// Two legs, one after the other.
+/// Two consecutive legs.
 pub(super) type Pair = (RotationLeg, RotationLeg);
 
-/// A pair, and the minimum ground time of the airport where it stands, if that is registered.
+/// A pair of legs, and the minimum ground time of the first leg's arrival airport, if it is registered.
 type Grounded<'p> = (&'p Pair, Option<MinimumGroundTime>);
 
-/// What becomes of the rows of violations.
+/// The changes to the two violation tables.
 #[derive(Debug, Default)]
 pub(super) struct Violations {
     continuity: SortedChanges,
@@ -27,7 +27,8 @@ pub(super) struct Violations {
 }
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
-    /// Folds the pairs of a rotation that end, and those that begin, both in the order of their first legs.
+    /// Updates the violations of one rotation for its removed pairs (`ends`) and added pairs (`begins`). Both must be
+    /// sorted by first leg.
     pub(super) fn replace_pairs(
         &mut self,
         ends: &[Pair],
@@ -75,19 +76,19 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         }
     }
 
-    /// A pair with the minimum ground time of the airport between its legs.
+    /// Looks up the minimum ground time at the arrival airport of the pair's first leg.
     fn with_minimum<'p>(&mut self, pair: Option<&'p Pair>) -> Result<Option<Grounded<'p>>> {
         pair.map(|pair| Ok((pair, self.airport(pair.0.arrival_airport)?))).transpose()
     }
 
-    /// Writes what became of the violations of all rotations.
+    /// Adds the accumulated violation changes to the batch.
     pub(super) fn push_violations(&mut self, violations: Violations) {
         self.rows.batch.push_run(violations.continuity);
         self.rows.batch.push_run(violations.ground_times);
     }
 }
 
-/// Changes the row of a violation, and gives how many more there are.
+/// Writes or deletes a violation row, and returns the change in the row count.
 fn change(run: &mut SortedChanges, key: &Key, was: bool, is: Option<Key>) -> i64 {
     match &is {
         Some(value) => run.put(key, value),
