@@ -1,8 +1,8 @@
-//! Airplanes for rotations that have none.
+//! Assigns airplanes to unassigned rotations with a greedy algorithm.
 //!
-//! A rotation goes to an airplane of its legs' type that is free for as long as it takes, stands where it begins, and is where
-//! it has to be afterwards. Rotations come in the order in which they depart; of several airplanes the one goes first that
-//! has been ready for longest.
+//! An airplane qualifies if it has the aircraft type of the rotation's legs, is free for the whole rotation, and
+//! connects at the right airports with its previous and next rotation. Rotations are processed in departure order.
+//! Among the qualifying airplanes, the one that has been ready longest is chosen.
 
 use std::ops::ControlFlow;
 
@@ -19,33 +19,34 @@ use crate::projection::rows::{Direction, Range, ReadRows};
 use crate::projection::{RotationLeg, Snapshot};
 use crate::tables::CommandRequest;
 
-/// The legs that are looked up together, so that the store is read in its order.
+/// The number of legs per batch of lookups. Each batch reads the store in key order.
 const LOOKED_UP_TOGETHER: usize = 1 << 14;
 
-/// Why a rotation has no airplane still.
+/// The reason why a rotation remains unassigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeftBecause {
-    /// Its legs say no aircraft type, or not all of them the same.
+    /// The rotation's legs have no aircraft type, or different ones.
     NoType,
-    /// There is no airplane of this type.
+    /// No airplane has this type.
     NoAirplane(AircraftType),
-    /// All airplanes of this type fly something else then.
+    /// All airplanes of this type are busy at that time.
     NoneFree(AircraftType),
-    /// None that is free then comes from where it begins and goes on from where it ends.
+    /// No free airplane of this type connects with the rotation's first and last airport. The code is that of the first
+    /// airport.
     NoneThere(AircraftType, AirportCode),
 }
 
-/// Which airplanes fly which rotations from now on.
+/// The result of [`assign`].
 #[derive(Clone, Debug, Default)]
 pub struct Assigned {
-    /// Airplanes and the rotations that they get.
+    /// The new assignments.
     pub airplanes: Vec<(Registration, RotationId)>,
-    /// The rotations that have none still, by their names.
+    /// The name of each rotation that remains unassigned, with the reason.
     pub left: Vec<(String, LeftBecause)>,
 }
 
 impl Assigned {
-    /// The commands.
+    /// Returns the commands that make the assignments.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
         self.airplanes.iter().flat_map(|(registration, rotation)| {
             let request = |id, command| CommandRequest { id, expected_version: None, command };
@@ -57,7 +58,7 @@ impl Assigned {
     }
 }
 
-/// Gives the rotations of a schedule that have no airplane to airplanes.
+/// Chooses airplanes for all rotations that have legs but no airplane.
 pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
     let mut flown: FxHashMap<Registration, Vec<Ends>> = FxHashMap::default();
     let mut taken: FxHashSet<RotationId> = FxHashSet::default();
@@ -101,11 +102,11 @@ struct OpenRotation {
     id: RotationId,
     name: String,
     ends: Ends,
-    /// The type of all its legs.
+    /// The aircraft type, if all legs have the same one.
     ty: Option<AircraftType>,
 }
 
-/// Reads where rotations begin and end, and which airplanes their legs want.
+/// Reads each rotation's first leg, last leg and aircraft type, and sorts the rotations by departure.
 fn open_rotations(snapshot: &Snapshot, rows: Vec<RotationRow>) -> Result<Vec<OpenRotation>> {
     let (mut open, mut legs) = (Vec::with_capacity(rows.len()), Vec::new());
     let mut types = Types::default();
@@ -129,7 +130,7 @@ fn open_rotations(snapshot: &Snapshot, rows: Vec<RotationRow>) -> Result<Vec<Ope
     Ok(open)
 }
 
-/// The type of each rotation's legs, by its place; none if they differ.
+/// The common aircraft type of each rotation's legs, by rotation index. `None` if the types differ or are missing.
 #[derive(Default)]
 struct Types(FxHashMap<usize, Option<AircraftType>>);
 
@@ -146,24 +147,24 @@ impl Types {
     }
 }
 
-/// An airplane and what it flies, in order.
+/// An airplane with its minimum ground time in microseconds and its rotations in departure order.
 #[derive(Clone, Debug)]
 struct Airplane {
     registration: Registration,
     minimum: i64,
     flies: Vec<Ends>,
-    /// Its rotations that overlap the next one. They can still be in progress after that one has ended.
+    /// The rotations that overlap their successor. They can still be in progress after the successor has ended.
     overlapping: Vec<Ends>,
 }
 
-/// Whether an airplane can fly a rotation.
+/// How well an airplane suits a rotation, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
-    /// It can, and was ready at this time.
+    /// The airplane qualifies, and has been ready since this time.
     Ready(i64),
-    /// It can, and has flown nothing before.
+    /// The airplane qualifies, and has no earlier rotation.
     New,
-    /// It is free, but elsewhere before or afterwards.
+    /// The airplane is free, but its previous or next rotation is at a different airport.
     Elsewhere,
     Busy,
 }
@@ -202,7 +203,7 @@ impl Airplane {
         }
     }
 
-    /// The place of a rotation among those that it flies.
+    /// Returns the index at which a rotation would be inserted into `flies`.
     fn place(&self, ends: &Ends) -> usize {
         self.flies.partition_point(|it| it.first.departure <= ends.first.departure)
     }
@@ -246,7 +247,7 @@ mod tests {
 
     use super::*;
 
-    /// A rotation of one leg, by its number, airports and times.
+    /// Returns a rotation of one leg with the given number, airports and times.
     fn rotation(at: u128, [from, to]: [&str; 2], departure: i64, arrival: i64) -> OpenRotation {
         let leg = RotationLeg {
             rotation: RotationId(Uuid::from_u128(at)),
@@ -278,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_ready_for_longest_at_the_airport_flies_next() {
+    fn airplane_that_has_been_ready_longest_is_assigned_first() {
         let fleet = vec![
             airplane("A", &[rotation(90, ["MUC", "FRA"], 0, 40)]),
             airplane("B", &[rotation(91, ["MUC", "FRA"], 0, 30)]),
@@ -295,7 +296,7 @@ mod tests {
         let (airplanes, left) = matched(open, fleet);
         let expected = [("B", 1), ("A", 2), ("C", 3), ("B", 6)].map(|(it, id)| (it.to_owned(), id));
         assert_eq!(airplanes, expected);
-        // At the time of the fourth all are under way, and at that of the fifth none has stood long enough.
+        // All airplanes are in the air when R4 departs, and none has had its minimum ground time when R5 does.
         assert_eq!(left, ["R4 NoneFree(320)", "R5 NoneFree(320)"]);
     }
 
@@ -309,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rotation_fits_between_others_only_if_the_airplane_can_go_on() {
+    fn assigned_rotation_must_connect_with_the_next_one() {
         let later = rotation(90, ["MUC", "FRA"], 100, 110);
         let (airplanes, left) = matched(
             vec![

@@ -1,8 +1,9 @@
-//! Rotations out of open legs.
+//! Chains open legs into rotations.
 //!
-//! A leg can follow another one where that has arrived in time: at the same airport, by the same aircraft type, and not
-//! before the minimum ground time is over. At each airport whoever is ready first departs first. Since who is ready stays
-//! ready, that links as many legs as can be linked, and every link saves a rotation.
+//! A leg can follow another if it departs from that leg's arrival airport, has the same aircraft type, and leaves the
+//! minimum ground time. Onward flights from SSIM files are linked first. The remaining legs are linked first in, first
+//! out at each airport. Because a ready airplane stays ready, this links as many of them as possible, and each link
+//! saves one rotation.
 
 use std::ops::{ControlFlow, RangeInclusive};
 
@@ -15,20 +16,20 @@ use crate::projection::rows::{Direction, Range, ReadRows};
 use crate::projection::{LegOwner, Snapshot};
 use crate::types::datetime::{DAY, MINUTE};
 
-/// The legs after which it is looked whether the statement was stopped.
+/// The number of legs read between cancellation checks.
 const LOOKED_AFTER: usize = 1 << 14;
 
-/// Which open legs are chained.
+/// A filter that selects the open legs to chain.
 #[derive(Clone, Debug)]
 pub struct OpenLegs {
-    /// Those of one carrier, or of all.
+    /// The carrier, or `None` for all carriers.
     pub carrier: Option<Carrier>,
-    /// Their days of origin, as days since 2000-01-01.
+    /// The range of days of origin, in days since 2000-01-01.
     pub days: RangeInclusive<i32>,
 }
 
 impl OpenLegs {
-    /// Reads those that we fly ourselves.
+    /// Reads the matching open legs, excluding those operated by another carrier.
     pub fn read(
         &self,
         snapshot: &Snapshot,
@@ -57,22 +58,23 @@ impl OpenLegs {
     }
 }
 
-/// Legs in the order in which they are flown by one airplane, as places among those that were given.
+/// The result of [`chain`]. Legs are identified by their index in the input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChainedLegs {
-    /// The rotations, by the departure of their first legs.
+    /// The legs of each rotation in flying order. Rotations are sorted by first departure.
     pub rotations: Vec<Vec<usize>>,
-    /// How many links are onward flights.
+    /// The number of links made from onward flights.
     pub onward: usize,
 }
 
-/// What has to be the same for a leg to follow another one.
+/// The aircraft type and airport, which must both match for one leg to follow another.
 type Place = (Option<AircraftType>, AirportCode);
 
-/// An arrival that is ready, or a departure, of the leg at a place.
+/// An arrival or departure: its type and airport, its ready time or departure time, and the leg's index.
 type Event = (Place, i64, usize);
 
-/// Chains legs. `minimum` is the least time on the ground at an airport, in microseconds, `onward` what a file proposes.
+/// Chains legs into rotations. `minimum` returns an airport's minimum ground time in microseconds. `onward` returns the
+/// onward flight that an SSIM file specifies for a leg.
 pub fn chain(
     legs: &[Leg],
     minimum: impl Fn(AirportCode) -> i64,
@@ -85,7 +87,7 @@ pub fn chain(
     ChainedLegs { rotations: links.into_rotations(legs), onward }
 }
 
-/// Which leg follows which.
+/// For each leg, its successor and whether it has a predecessor.
 struct Links {
     next: Vec<Option<usize>>,
     follows: Vec<bool>,
@@ -97,7 +99,7 @@ impl Links {
         self.follows[next] = true;
     }
 
-    /// Links what files propose, where it can be flown; how many links that are.
+    /// Links each leg to its onward flight where that is feasible, and returns the number of links.
     fn link_onward(
         &mut self,
         legs: &[Leg],
@@ -138,7 +140,7 @@ impl Links {
         linked
     }
 
-    /// Links the rest: at each airport the first that is ready with the first that departs.
+    /// Links the remaining legs: at each airport, a departure takes the arrival that was ready first.
     fn link_first_in_first_out(&mut self, legs: &[Leg], ready: &dyn Fn(&Leg) -> i64) {
         let (mut arrivals, mut departures): (Vec<Event>, Vec<Event>) = (Vec::new(), Vec::new());
         for (at, leg) in legs.iter().enumerate() {
@@ -154,7 +156,7 @@ impl Links {
         departures.sort_unstable();
         let mut arrivals = arrivals.into_iter().peekable();
         for (place, departure, next) in departures {
-            // Nobody departs from where these have arrived any more.
+            // Skip arrivals at airports that have no departures left.
             while arrivals.next_if(|(other, ..)| *other < place).is_some() {}
             let is_ready = |(other, ready, _): &Event| *other == place && *ready <= departure;
             if let Some((.., leg)) = arrivals.next_if(is_ready) {
@@ -190,7 +192,7 @@ mod tests {
     const AIRPORTS: [&str; 3] = ["FRA", "JFK", "MUC"];
     const TYPES: [&str; 2] = ["320", "744"];
 
-    /// A leg by its number, type, airports and times in minutes.
+    /// Returns a leg with the given number, aircraft type, airports and times in minutes.
     fn leg(at: usize, ty: usize, [from, to]: [usize; 2], departure: i64, minutes: i64) -> Leg {
         let flight = FlightId {
             carrier: "LH".parse().unwrap(),
@@ -232,8 +234,8 @@ mod tests {
         })
     }
 
-    /// At each airport and for each type: how many departures find nobody who is ready, whoever goes first. That is the
-    /// most by which departures are ahead of ready arrivals at any time.
+    /// Returns the minimum possible number of rotations. For each airport and type, that is the largest excess of
+    /// departures over ready arrivals at any time.
     fn bound(legs: &[Leg], linked: &dyn Fn(usize) -> (bool, bool)) -> usize {
         let mut balance: BTreeMap<Place, Vec<(i64, i64)>> = BTreeMap::new();
         for (at, leg) in legs.iter().enumerate() {
@@ -249,7 +251,7 @@ mod tests {
             }
         }
         let missing = |events: &mut Vec<(i64, i64)>| {
-            // Who is ready at the minute of a departure can depart.
+            // Arrivals sort first, so an airplane that becomes ready at the departure time can take that leg.
             events.sort_unstable();
             let (mut ahead, mut most) = (0, 0);
             for (_, change) in events {
@@ -261,7 +263,7 @@ mod tests {
         balance.values_mut().map(missing).sum()
     }
 
-    /// Whether each leg of a rotation can follow the one before.
+    /// Asserts that each leg is in exactly one rotation and can follow its predecessor.
     fn check(legs: &[Leg], chained: &ChainedLegs) {
         let mut seen: Vec<usize> = chained.rotations.concat();
         seen.sort_unstable();
@@ -277,14 +279,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_more_rotations_are_made_than_the_balance_demands(legs in legs()) {
+        fn chaining_creates_the_minimum_number_of_rotations(legs in legs()) {
             let chained = chain(&legs, minimum, |_| None);
             check(&legs, &chained);
             prop_assert_eq!(chained.rotations.len(), bound(&legs, &|_| (false, false)));
         }
 
         #[test]
-        fn onward_flights_come_first_and_the_rest_is_as_good_as_it_can_be(
+        fn onward_flights_are_linked_first_and_the_remainder_is_optimal(
             legs in legs(), proposed in prop::collection::vec(0..60_usize, 60)
         ) {
             let onward = |leg: &Leg| {
@@ -322,7 +324,7 @@ mod tests {
         let chained = chain(&legs, minimum, onward(2, 0));
         assert_eq!((chained.rotations, chained.onward), (vec![vec![0, 2], vec![1], vec![3]], 1));
         assert_eq!(chain(&legs, minimum, onward(3, 1)).rotations, [vec![0, 3], vec![1], vec![2]]);
-        // Another day than it says is another flight.
+        // The onward flight must depart on the day that the layover specifies.
         assert_eq!(chain(&legs, minimum, onward(3, 0)).onward, 0);
     }
 }

@@ -1,7 +1,7 @@
-//! A leg that departs later, and what that pushes.
+//! Delays a leg and propagates the delay to the legs that follow it.
 //!
-//! Whoever flies a leg needs the minimum ground time before the next one. So each leg behind a delayed one departs as soon
-//! as that is over, or as planned if that is later; then nothing behind it moves.
+//! An airplane needs its minimum ground time before the next leg. Each following leg therefore departs when that time
+//! has passed, or as planned if that is later. Propagation stops at the first leg that keeps its planned time.
 
 use std::collections::BTreeMap;
 
@@ -16,28 +16,28 @@ use crate::projection::{LegRow, RotationLeg, Snapshot, TimeZones};
 use crate::tables::CommandRequest;
 use crate::tables::follow_clocks_of_leg;
 
-/// A leg that is to depart at another time.
+/// A request to shift a leg's departure.
 #[derive(Clone, Copy, Debug)]
 pub struct Delay {
-    /// Which leg.
+    /// The leg to delay.
     pub leg: LegId,
-    /// By how many microseconds; a negative delay has it depart earlier, and pushes nothing.
+    /// The delay in microseconds. A negative delay moves the leg earlier and affects no other leg.
     pub by: i64,
 }
 
-/// The legs that move: first the delayed one, then those behind it in the order in which they depart.
+/// The legs that a delay moves: the delayed leg, then the following legs in departure order.
 #[derive(Clone, Debug)]
 pub struct Delayed {
     legs: Vec<(LegRow, Leg)>,
 }
 
 impl Delayed {
-    /// Each leg as it was and as it is to be.
+    /// Returns each moved leg before and after the delay.
     pub fn legs(&self) -> impl Iterator<Item = (&Leg, &Leg)> {
         self.legs.iter().map(|(before, after)| (&before.leg, after))
     }
 
-    /// The commands: the last leg goes first, so that no two overlap in between.
+    /// Returns the reschedule commands, last leg first, so that no intermediate state has overlapping legs.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
         self.legs.iter().rev().map(|(before, after)| {
             let (leg, expected) = (Box::new(*after), Some(Box::new(before.leg)));
@@ -52,7 +52,7 @@ impl Delayed {
     }
 }
 
-/// Says which legs a delay moves; none if there is no such leg.
+/// Computes the legs that a delay moves. Returns `None` if the leg does not exist.
 pub fn delay(snapshot: &Snapshot, delay: Delay) -> Result<Option<Delayed>> {
     let Some(row) = snapshot.leg(delay.leg)? else { return Ok(None) };
     let departure = row.leg.block.departure().0.checked_add(delay.by).ok_or_else(out_of_range)?;
@@ -69,21 +69,21 @@ fn out_of_range() -> SqlError {
     SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "timestamp out of range")
 }
 
-/// A leg by the time at which it was to depart: those behind it come later.
+/// A leg's planned departure and id, which determine the processing order.
 type Planned = (UtcTime, LegId);
 
-/// Pushing legs, one after the other.
+/// The state of a delay's propagation.
 struct Push<'s> {
     snapshot: &'s Snapshot,
     time_zones: TimeZones,
-    /// The legs of rotations, in the order in which they depart.
+    /// A cache of each rotation's legs in departure order.
     rotations: FxHashMap<RotationId, Vec<RotationLeg>>,
 }
 
 impl Push<'_> {
     fn run(&mut self, first: LegId, departure: i64) -> Result<Vec<(LegRow, Leg)>> {
         let mut moved = Vec::new();
-        // The earliest time at which each of them can depart.
+        // The legs to examine, each with its earliest possible departure.
         let mut waiting: BTreeMap<Planned, i64> = BTreeMap::new();
         waiting.insert((UtcTime(i64::MIN), first), departure);
         while let Some(((_, id), earliest)) = waiting.pop_first() {
@@ -104,7 +104,7 @@ impl Push<'_> {
         Ok(moved)
     }
 
-    /// The leg, departing at another time and as long under way.
+    /// Returns the leg moved to a new departure time, with the same block time.
     fn departing(&self, leg: &Leg, departure: i64) -> Result<Leg> {
         let length = leg.block.arrival().0.saturating_sub(leg.block.departure().0);
         let arrival = departure.checked_add(length).ok_or_else(out_of_range)?;
@@ -114,8 +114,8 @@ impl Push<'_> {
         Ok(moved)
     }
 
-    /// The legs that follow one of a rotation, each with the time that has to be between them: the next of the rotation or,
-    /// behind its last one, the first of each airplane's next rotation.
+    /// Returns the legs that directly follow `leg`, each with the required ground time in microseconds. That is the
+    /// rotation's next leg or, after its last leg, the first leg of each airplane's next rotation.
     fn behind(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
         let airplanes: Vec<(Registration, MinimumGroundTime)> = self
             .snapshot
@@ -149,7 +149,7 @@ impl Push<'_> {
         Ok(&self.rotations[&rotation])
     }
 
-    /// The first leg of the rotation that an airplane flies next after a time.
+    /// Returns the first leg of the airplane's earliest rotation that departs at or after `after`.
     fn next_rotation(&self, airplane: Registration, after: UtcTime) -> Result<Option<RotationLeg>> {
         let mut next = None;
         for flown in self.snapshot.rotations_of_airplane(airplane)? {

@@ -1,6 +1,7 @@
-//! What planners would else do leg by leg: delays that push what comes after, and rotations made of open legs.
+//! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, and assigning
+//! airplanes to rotations.
 //!
-//! Each looks at one state of the schedule and says what is to change. Nothing here stores anything.
+//! Each one reads a snapshot and returns the proposed changes. The caller stores them.
 
 mod assign;
 mod chain;

@@ -1,4 +1,5 @@
-//! From what is to be there to the commands that bring it about, and whether there is a place for it.
+//! Turns the target states of an undo into commands, after checking that restored legs do not overlap others and that
+//! rotation references stay valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +21,7 @@ use crate::tables::legs::{add_leg, change_leg, remove_leg};
 use crate::tables::order::arrange;
 use crate::tables::{CommandRequest, Target};
 
-/// Makes the commands, if all of them can be carried out.
+/// Builds the commands for `works`, or returns the first obstacle to executing them.
 pub(super) fn commands(
     snapshot: &Snapshot,
     works: &Works,
@@ -40,20 +41,20 @@ pub(super) fn commands(
     plan.finish(snapshot).map(Ok)
 }
 
-/// The commands by what they are for, in the order in which they are to be decided.
+/// The commands of an undo, grouped into phases in execution order.
 #[derive(Default)]
 struct Plan {
-    /// Airports, and rotations that come or get other names.
+    /// Commands for airports, and commands that create or rename rotations.
     first: Vec<CommandRequest>,
     legs: Vec<CommandRequests>,
-    /// Filings and airplanes.
+    /// Commands for filings and airplanes.
     then: Vec<CommandRequest>,
-    /// Rotations that go.
+    /// Commands that remove rotations.
     last: Vec<CommandRequest>,
-    /// Aggregates that have to be as they were seen.
+    /// The aggregates whose version must still equal the snapshot's at execution.
     pinned: BTreeSet<AggregateId>,
     statements: BTreeSet<(Target, Statement)>,
-    /// Rotations that legs come to, with these.
+    /// For each rotation, the legs that are restored into it or retimed within it.
     filled: BTreeMap<RotationId, Vec<Leg>>,
 }
 
@@ -172,7 +173,8 @@ impl Plan {
         self.then.push(request(AggregateId::Flight(flight), command));
     }
 
-    /// What is in the way of legs, or of rotations that go.
+    /// Returns the first conflict: an overlapping leg, a missing rotation, or a rotation to remove that is still in
+    /// use.
     fn obstacle(
         &self,
         snapshot: &Snapshot,
@@ -235,7 +237,7 @@ impl Plan {
         }
         commands.extend(self.then);
         commands.extend(self.last);
-        // The first command to an aggregate says which version that has.
+        // The first command for each pinned aggregate carries the expected version.
         for command in &mut commands {
             if self.pinned.remove(&command.id) {
                 command.expected_version = Some(snapshot.version(&command.id)?);
@@ -248,12 +250,12 @@ impl Plan {
     }
 }
 
-/// Has what is changed or there again count that as one change, from what it was.
+/// Returns a command that sets the revision to `revision + 1`, so that the undo counts as one change of the row.
 fn revise(id: AggregateId, revision: Option<i64>) -> CommandRequest {
     request(id, Command::Revise(revision.unwrap_or_default().wrapping_add(1)))
 }
 
-/// The leg that is to be there, unless others have changed it so that it would arrive before it departs.
+/// Builds the restored leg. Fails if a later change to one of its times would make it arrive no later than it departs.
 fn leg_of(back: &Placed) -> std::result::Result<Leg, String> {
     let leg = back.leg;
     let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
@@ -269,7 +271,7 @@ fn leg_of(back: &Placed) -> std::result::Result<Leg, String> {
     })
 }
 
-/// That a rotation is not there which something is to be in again.
+/// Returns a conflict if rotation `id` will not exist after the undo. `what` names the leg or airplane that needs it.
 fn missing(
     snapshot: &Snapshot,
     works: &Works,
@@ -289,8 +291,8 @@ fn missing(
     Ok(Some(Changed { what: format!("The {rotation} of {what} was deleted"), by }))
 }
 
-/// That a leg stands where one is to be again. `staying` are the legs in the rotation that the changes have touched, as
-/// they are to be.
+/// Returns a conflict if restored legs would overlap another leg of the rotation. `staying` holds the target times of
+/// the rotation's legs that the undone changes touched.
 fn in_the_way(
     snapshot: &Snapshot,
     works: &Works,
@@ -321,7 +323,7 @@ fn in_the_way(
     Ok(Some(Changed { what, by }))
 }
 
-/// That a rotation which is to go has legs, or is flown.
+/// Returns a conflict if a rotation that the undo removes would still have legs or an airplane.
 fn still_used(
     snapshot: &Snapshot,
     works: &Works,

@@ -1,8 +1,8 @@
-//! What a change has done: what it found of each subject, and what it left.
+//! Computes the state of each affected subject before and after a change.
 //!
-//! The events of the change say what it left, and those before it in the histories what it found. Histories stand anywhere in
-//! the log, so they are read for many subjects together, in the order of subjects and then in that of the log; what began
-//! with the change has none.
+//! The earlier events in a subject's history give the state before, and the change's own events give the state after.
+//! Those earlier events are scattered over the log, so they are read in batches for many subjects. A subject that the
+//! change created needs no history.
 
 use std::collections::BTreeMap;
 
@@ -22,13 +22,13 @@ use crate::projection::history::{Change, Record, Row, Subject};
 use crate::projection::row::undecoded;
 use crate::projection::rows::ReadRows as _;
 
-/// What a change has done to a subject.
+/// A subject's state before (`found`) and after (`left`) a change.
 pub(super) struct Done {
     pub(super) found: State,
     pub(super) left: State,
 }
 
-/// What a change has done to each subject.
+/// Returns the states before and after a change, for each subject that it affected.
 pub(super) fn done_by(
     snapshot: &Snapshot,
     change: &Change,
@@ -51,7 +51,7 @@ pub(super) fn done_by(
     Ok(done)
 }
 
-/// The events of a change by their subjects, and those of each in their order.
+/// Returns the events of a change, sorted by subject and otherwise in log order.
 fn events_of(
     snapshot: &Snapshot,
     change: &Change,
@@ -88,7 +88,7 @@ pub(super) fn check(stopped: Stopped<'_>) -> Result<()> {
     Ok(())
 }
 
-/// An event and its subject; who caused it is known.
+/// Decodes an event and its subject. The metadata is left empty, because the caller knows the change.
 fn record(
     committed: &CommittedEntry,
     event: &rotabase_engine::entry::StoredEvent<'_>,
@@ -106,7 +106,7 @@ fn record(
     Ok((Subject::of(&aggregate, &record.event), record))
 }
 
-/// Whether a subject begins with these events.
+/// Returns whether these events create their subject. A leg that they also remove somewhere may only have been moved.
 fn begin(events: &[(Subject, Record)]) -> bool {
     let is_left = |(_, record): &(Subject, Record)| {
         matches!(record.event, Event::LegRemoved { .. } | Event::OpenLegCancelled { .. })
@@ -122,22 +122,22 @@ fn begin(events: &[(Subject, Record)]) -> bool {
     begins && !events.iter().any(is_left)
 }
 
-/// Histories up to a change.
+/// Replays the histories of subjects up to, but excluding, a change.
 struct Before<'a> {
     feed: &'a dyn Feed,
     change: Uuid,
     rows: Vec<Row>,
-    /// The subjects whose histories are being read, and whether the change was met.
+    /// The state of each subject being replayed, and whether its history has reached the change.
     open: BTreeMap<Subject, (Then, bool)>,
     found: BTreeMap<Subject, State>,
 }
 
 impl Before<'_> {
-    /// Reads the events of the rows that were gathered.
+    /// Reads and applies the events of the buffered history rows.
     fn read(&mut self) -> Result<()> {
         for (row, record) in records(self.feed, &self.rows)? {
             let Some((then, is_met)) = self.open.get_mut(&self.rows[row].subject) else { continue };
-            // Others of the same entry may come before the change, and behind it.
+            // Other transactions with the same timestamp may precede or follow the change.
             *is_met |= record.metadata.transaction == Some(self.change);
             if !*is_met {
                 then.apply(&record);
@@ -147,7 +147,7 @@ impl Before<'_> {
         Ok(())
     }
 
-    /// Has all histories read but that of the last subject, which may go on.
+    /// Finishes all subjects except `last`, whose history may continue in the next batch.
     fn close(&mut self, last: Option<Subject>) {
         let going_on = last.and_then(|last| self.open.remove_entry(&last));
         let closed = std::mem::take(&mut self.open).into_iter();
@@ -156,7 +156,7 @@ impl Before<'_> {
     }
 }
 
-/// What a change has found of subjects that were there before it.
+/// Returns the state of each subject immediately before the change.
 fn found_by(
     snapshot: &Snapshot,
     change: &Change,

@@ -1,4 +1,4 @@
-//! What can be changed of each kind of subject, field by field: what one change has set is told from what others have.
+//! Field-level undo: lists the fields of each kind of subject, and reverts only those that a change set.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use rotabase_engine::schedule::{
     AircraftType, Leg, MinimumGroundTime, RotationId, TimeZoneName, UtcTime,
 };
 
-/// A leg, and where it is. Its times stand apart, since each is a field.
+/// A leg and its rotation. Departure and arrival are separate fields here, so that each can be undone independently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Placed {
-    /// None: it is open.
+    /// `None` for an open leg.
     pub(super) rotation: Option<RotationId>,
     pub(super) departure: UtcTime,
     pub(super) arrival: UtcTime,
@@ -23,7 +23,7 @@ impl Placed {
     }
 }
 
-/// An airport.
+/// The fields of an airport.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Airport {
     pub(super) minimum_ground_time: MinimumGroundTime,
@@ -31,7 +31,7 @@ pub(super) struct Airport {
     pub(super) revision: i64,
 }
 
-/// An airplane.
+/// The fields of an airplane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Airplane {
     pub(super) aircraft_type: Option<AircraftType>,
@@ -40,29 +40,29 @@ pub(super) struct Airplane {
     pub(super) revision: i64,
 }
 
-/// A rotation without its legs.
+/// The fields of a rotation, without its legs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rotation {
     pub(super) name: Option<String>,
     pub(super) revision: i64,
 }
 
-/// A field of something, by the name of its column. Revisions are none: they count the changes.
+/// A field that can be undone, named after its column. `revision` is not one, because it only counts changes.
 pub(super) struct Field<T> {
     pub(super) name: &'static str,
     pub(super) is_same: fn(&T, &T) -> bool,
-    /// Takes a change of it back that has found and left it so; whether that can be, as it is now.
+    /// Reverts the field in the second argument. Returns false if the field has changed again since.
     take_back: fn(&Change<'_, T>, &mut T) -> bool,
 }
 
-/// What a change has found and left, and what is there now.
+/// A row's state before a change (`found`), after it (`left`), and now.
 struct Change<'a, T> {
     found: &'a T,
     left: &'a T,
     now: &'a T,
 }
 
-/// What has fields.
+/// A row type that can be undone field by field.
 pub(super) trait Fields: Clone + 'static {
     const FIELDS: &'static [Field<Self>];
 }
@@ -122,7 +122,8 @@ impl Fields for Placed {
     ];
 }
 
-/// An airplane with one rotation has that as a field. Of several each is there or not, whatever the others.
+/// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each
+/// assignment is reverted independently.
 fn take_rotations_back(change: &Change<'_, Airplane>, back: &mut Airplane) -> bool {
     let [found, left, now] = [change.found, change.left, change.now].map(|it| &it.rotations);
     if [found, left, now].iter().all(|rotations| rotations.len() < 2) {
@@ -136,19 +137,19 @@ fn take_rotations_back(change: &Change<'_, Airplane>, back: &mut Airplane) -> bo
     fits
 }
 
-/// Why a change of something cannot be taken back.
+/// A conflict between the change being undone and a later change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Clash {
-    /// A field that it has set is another one now.
+    /// The named field, which the change set, has a different value now.
     Field(&'static str),
-    /// What it has left is not there any more.
+    /// The row has been deleted since.
     Gone,
-    /// What it has removed is there again.
+    /// The change deleted the row, but it has been recreated since.
     There,
 }
 
-/// What something is with a change taken back that has found and left it so: fields that the change has not set stay as
-/// they are now.
+/// Undoes the change from `found` to `left` on the current state `now`. Fields that the change did not set keep their
+/// current values. `None` means that the row does not exist.
 pub(super) fn take_back<T: Fields>(
     found: Option<&T>,
     left: Option<&T>,

@@ -1,5 +1,5 @@
-//! What files have said of a flight, leg by leg: what one load has said is taken back, and what others have said of other
-//! legs stays.
+//! Undoes an SSIM import's change to a flight's filing, leg by leg. Values that later imports filed for other legs are
+//! kept.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use rotabase_engine::schedule::{Filing, Leg, LegId};
 
 use super::fields::Clash;
 
-/// What a file has said of a leg.
+/// One leg of a filing, with its encoded SSIM attributes.
 type Said = (Leg, Arc<[u8]>);
 
 fn by_leg(filing: &Filing) -> BTreeMap<LegId, Said> {
@@ -18,7 +18,7 @@ fn by_leg(filing: &Filing) -> BTreeMap<LegId, Said> {
     dated.map(|said| (said.0.id, said)).collect()
 }
 
-/// What is filed of a flight with a load taken back that has found and left it so.
+/// Undoes the change from `found` to `left` on the current filing `now`.
 pub(super) fn take_back(found: &Filing, left: &Filing, now: &Filing) -> Result<Filing, Clash> {
     if left == now {
         return Ok(found.clone());

@@ -1,16 +1,16 @@
-//! Taking changes back: what they found is put back, as far as it is still as they left it.
+//! Computes the commands that undo committed transactions (*changes*). The caller checks privileges and executes the
+//! commands.
 //!
 //! ```text
-//! ids ──▶ what each change found and left ([`done`]), the newest first
-//!              │ compared with what is there now, field by field ([`fields`])
+//! ids ──▶ state of each row before and after each change, newest change first
+//!              │ compared with the current state, field by field
 //!              ▼
-//! what is to be there ──places checked──▶ commands ([`commands`]), or what is in the way ([`obstacle`])
+//! target state ──checked for overlaps and references──▶ commands, or an obstacle
 //! ```
 //!
-//! Fields count, not versions: what a change has set must still be as it has set it, and everything else stays as others have
-//! made it since. Several changes are taken back on a working copy, on which each finds what the newer ones have left.
-//!
-//! It must never know how commands are stored, or who asks.
+//! Conflicts are detected per field, not per version. Each field that a change set must still have that value, and all
+//! other fields keep their current values. Several changes are undone on a working copy, so that each sees the result
+//! of undoing the newer ones.
 
 mod commands;
 mod done;
@@ -38,22 +38,23 @@ pub use obstacle::{Changed, Culprit, Obstacle};
 use state::State;
 pub use statements::reversing_statements;
 
-/// The events that a change may have to be taken back.
+/// The maximum number of events in a change that can be undone.
 pub const SUBJECTS_MAX: usize = 4_000_000;
 
-/// Says whether nobody wants it any more.
+/// A callback that returns true once the statement is cancelled.
 pub type Stopped<'a> = &'a dyn Fn() -> bool;
 
-/// What takes changes back.
+/// The plan for undoing a set of changes.
 #[derive(Clone, Debug, Default)]
 pub struct Undoing {
-    /// The commands, in the order in which they are to be decided.
+    /// The commands, in execution order.
     pub commands: Vec<CommandRequest>,
-    /// The statements that they stand for: whoever takes changes back has to have the right to them.
+    /// The tables and statement kinds that the commands are equivalent to. The caller needs the privileges for all of
+    /// them.
     pub statements: BTreeSet<(Target, Statement)>,
 }
 
-/// A kind of statement.
+/// A kind of SQL write statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Statement {
     /// INSERT.
@@ -64,7 +65,7 @@ pub enum Statement {
     Delete,
 }
 
-/// What a subject is, and what it is to be.
+/// A subject's current state and its target state after the undo.
 struct Work {
     now: State,
     back: State,
@@ -72,7 +73,7 @@ struct Work {
 
 type Works = BTreeMap<Subject, Work>;
 
-/// What takes changes back in a state of the schedule, all of them together, or what is in the way.
+/// Plans one atomic undo of the changes `ids` against `snapshot`, or returns the obstacle that prevents it.
 pub fn undo(
     snapshot: &Snapshot,
     ids: &[Uuid],
@@ -118,7 +119,7 @@ pub fn undo(
     commands::commands(snapshot, &works, stopped)
 }
 
-/// What a subject is with what was done to it taken back.
+/// Returns the state that results from undoing `done` on the state `now`.
 fn back(done: &Done, now: &State) -> Result<State, Clash> {
     Ok(match (&done.found, &done.left, now) {
         (State::Airport(found), State::Airport(left), State::Airport(now)) => {
@@ -141,7 +142,7 @@ fn back(done: &Done, now: &State) -> Result<State, Clash> {
     })
 }
 
-/// Says what has changed of a subject, and who has done it.
+/// Describes a conflict on a subject, and finds the later change that caused it.
 fn changed(
     snapshot: &Snapshot,
     subject: Subject,

@@ -1,4 +1,4 @@
-//! Why changes cannot be taken back, and who has done what is in the way.
+//! The reasons why an undo is rejected, and the search for the later change that conflicts with it.
 
 use std::fmt;
 
@@ -15,39 +15,39 @@ use crate::projection::history::state::{Then, until};
 use crate::projection::history::{Record, Row, Subject};
 use crate::projection::rows::{ReadRows as _, Result};
 
-/// Why changes cannot be taken back.
+/// The reason why changes cannot be undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Obstacle {
-    /// There is no such change.
+    /// No change has this id.
     Unknown(Uuid),
-    /// It was taken back already.
+    /// The change has already been undone.
     Undone {
-        /// The change.
+        /// The id of the requested change.
         change: Uuid,
-        /// What has taken it back.
+        /// The id of the change that undid it.
         by: Uuid,
     },
-    /// What it has set is not as it has set it, or there is no place for what it has found.
+    /// A later change modified the same fields, or leaves no valid place for a restored row.
     Changed(Changed),
 }
 
-/// What has changed since.
+/// A later change that conflicts with an undo.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Changed {
-    /// What it is, as a sentence without its end.
+    /// A description of the conflict, as a sentence without final punctuation.
     pub what: String,
-    /// The last change that it follows from; none if that is not stored yet.
+    /// The latest change that caused the conflict, or `None` if the current, uncommitted transaction did.
     pub by: Option<Culprit>,
 }
 
-/// Who has changed something, and when.
+/// The author, time and id of a conflicting change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Culprit {
-    /// The user.
+    /// The user who made the change.
     pub user: String,
-    /// When.
+    /// The timestamp of the change.
     pub at: Timestamp,
-    /// The change, which may be taken back as well.
+    /// The id of the change, which the user may choose to undo as well.
     pub change: Option<Uuid>,
 }
 
@@ -55,7 +55,7 @@ impl fmt::Display for Changed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.by {
             Some(Culprit { user, at, .. }) => {
-                // Whole seconds are enough for people.
+                // Truncate to whole seconds for readability.
                 let second = at.microseconds().div_euclid(1_000_000) * 1_000_000;
                 write!(f, "{}, by {user} at {}.", self.what, UtcTime(second))
             }
@@ -64,12 +64,12 @@ impl fmt::Display for Changed {
     }
 }
 
-/// A leg for people: `leg LH400 FRA of 2026-03-29`.
+/// Formats a leg for messages, for example `leg LH400 FRA of 2026-03-29`.
 pub(super) fn leg(leg: &Leg) -> String {
     format!("leg {} of {}", leg.designator, leg.designator.day_of_origin)
 }
 
-/// A rotation for people.
+/// Formats a rotation for messages, by name if it has one.
 pub(super) fn rotation(id: RotationId, name: Option<&str>) -> String {
     match name {
         Some(name) => format!("rotation \"{name}\""),
@@ -77,7 +77,7 @@ pub(super) fn rotation(id: RotationId, name: Option<&str>) -> String {
     }
 }
 
-/// A subject for people, from what it was at some time.
+/// Formats a subject for messages, using the first of `states` in which it exists.
 pub(super) fn name(subject: Subject, states: &[&State]) -> String {
     let named = states.iter().find_map(|state| match (state, subject) {
         (State::Leg(Some(placed)), _) => Some(leg(&placed.leg)),
@@ -92,7 +92,8 @@ pub(super) fn name(subject: Subject, states: &[&State]) -> String {
     })
 }
 
-/// Who has last made something of a subject that counts: `counts` is told what it was, what it is then, and by which event.
+/// Returns the change of the latest event in a subject's history for which `counts` is true. `counts` receives the
+/// state before the event, the state after it, and the event.
 pub(super) fn culprit(
     snapshot: &Snapshot,
     subject: Subject,
@@ -124,10 +125,10 @@ pub(super) fn culprit(
     Ok(found)
 }
 
-/// The rows of a history that are read together for one subject.
+/// The number of history rows to read at a time.
 const ROWS_TOGETHER: usize = 1 << 12;
 
-/// Whether a field of something differs, or whether one of both is nothing.
+/// Returns whether the named field differs, or exactly one of the rows exists.
 pub(super) fn differs<T: Fields>(one: Option<&T>, other: Option<&T>, field: &str) -> bool {
     match (one, other) {
         (Some(one), Some(other)) => {
@@ -138,7 +139,7 @@ pub(super) fn differs<T: Fields>(one: Option<&T>, other: Option<&T>, field: &str
     }
 }
 
-/// Whether a leg has come to stand elsewhere.
+/// Returns whether a leg's existence, rotation or times differ between two states.
 pub(super) fn is_moved(was: &State, is: &State, _: &Record) -> bool {
     let place = |state: &State| match state {
         State::Leg(Some(placed)) => {

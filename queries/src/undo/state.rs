@@ -1,4 +1,4 @@
-//! What subjects are, as their histories and the projections say it.
+//! The state of a subject in the form that undo compares, built from its history or from the current projections.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::projection::history::state::{FlyingAirplane, NamedRotation, Then, new
 use crate::projection::rows::Result;
 use crate::projection::{AirplaneRow, AirportRow, LegOwner, Snapshot};
 
-/// What a subject is; none if there is no such thing.
+/// The state of a subject. `None` means that it does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Airport(Option<Airport>),
@@ -22,7 +22,7 @@ pub(super) enum State {
 }
 
 impl State {
-    /// What a history says.
+    /// Converts a state replayed from a history.
     pub(super) fn of(then: Then) -> Self {
         match then {
             Then::Airport(row) => Self::Airport(row.map(airport)),
@@ -37,7 +37,7 @@ impl State {
         }
     }
 
-    /// The same for further events of the subject to be applied to.
+    /// Converts back to a history state, to which further events can be applied.
     pub(super) fn then(&self, subject: Subject) -> Then {
         match (self, subject) {
             (Self::Airport(Some(it)), Subject::Airport(code)) => Then::Airport(Some(AirportRow {
@@ -81,7 +81,7 @@ fn airplane(row: AirplaneRow, rotations: impl IntoIterator<Item = RotationId>) -
     Airplane { aircraft_type, minimum_ground_time, rotations, revision }
 }
 
-/// What subjects are now; legs are read together.
+/// Returns the current state of each subject. Legs are read in one batch.
 pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subject, State)>> {
     let leg = |subject: &Subject| if let Subject::Leg(id) = subject { Some(*id) } else { None };
     let ids: Vec<LegId> = subjects.iter().filter_map(leg).collect();
@@ -109,7 +109,7 @@ pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subj
     subjects.iter().map(|subject| Ok((*subject, state(subject)?))).collect()
 }
 
-/// The aggregate that a subject is, if it is one of its own.
+/// Returns the aggregate that corresponds to a subject, or `None` for a leg, which is only part of one.
 pub(super) fn aggregate(subject: Subject) -> Option<AggregateId> {
     match subject {
         Subject::Airport(code) => Some(AggregateId::Airport(code)),

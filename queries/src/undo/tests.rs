@@ -1,5 +1,5 @@
-//! Whatever the last statement has done is undone; what an older one has done is undone or refused, and comes back when the
-//! undo is undone.
+//! Tests that the latest statement can always be undone, that an older one is either undone or rejected, and that
+//! undoing an undo restores the state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::projection::testing::{
     MemoryFeed, Model, actions, airport, leg_id, leg_of, registration, rotation, transaction_of,
 };
 
-/// A schedule and its projections.
+/// A test fixture: the model of a schedule, its feed and its projections.
 struct World {
     model: Model,
     feed: Arc<MemoryFeed>,
@@ -47,7 +47,7 @@ impl World {
         while self.follower.step().unwrap() {}
     }
 
-    /// The times of all statements that have stored something.
+    /// Returns the timestamps of all statements that emitted events.
     fn statements(&self) -> Vec<Timestamp> {
         let mut all: Vec<Timestamp> =
             self.model.happened.iter().map(|happened| happened.timestamp).collect();
@@ -55,7 +55,7 @@ impl World {
         all
     }
 
-    /// Undoes a statement; false if it is refused.
+    /// Undoes a statement. Returns false if the undo is rejected.
     fn undo(&mut self, statement: Timestamp) -> bool {
         let snapshot = self.follower.snapshot();
         let id = transaction_of(statement);
@@ -67,12 +67,12 @@ impl World {
         }
         let commands: Vec<(AggregateId, Command)> =
             undoing.commands.into_iter().map(|it| (it.id, it.command)).collect();
-        assert!(self.model.execute(&commands), "what is planned can be done: {commands:?}");
+        assert!(self.model.execute(&commands), "the planned commands are accepted: {commands:?}");
         self.follow();
         true
     }
 
-    /// What there is, whatever its revisions and versions.
+    /// Returns the state of every subject, ignoring revisions.
     fn shown(&self) -> BTreeMap<String, String> {
         let snapshot = self.follower.snapshot();
         let mut subjects: Vec<Subject> = (0..8).map(|leg| Subject::Leg(leg_id(leg))).collect();
@@ -85,7 +85,7 @@ impl World {
         states.map(|(subject, state)| (subject.to_string(), without_revision(state))).collect()
     }
 
-    /// Whether airplanes fly rotations that are not there: the model lets them, and statements do not.
+    /// Returns whether an airplane is assigned to a missing rotation. The model allows that, but SQL statements do not.
     fn is_odd(&self) -> bool {
         let snapshot = self.follower.snapshot();
         let flown = |it| snapshot.rotations_of_airplane(registration(it)).unwrap();
@@ -127,7 +127,7 @@ proptest! {
                 continue;
             }
             prop_assert_eq!(world.shown(), shown);
-            // The undo can be undone, and then all is as the statement has left it.
+            // Undoing the undo restores the state after the statement.
             let undo = *world.statements().last().unwrap();
             if undo != statement && world.undo(undo) {
                 prop_assert_eq!(world.shown(), after);
@@ -153,7 +153,7 @@ proptest! {
     }
 }
 
-/// A filed leg of flight LH400 on a day, and how many minutes it takes.
+/// Returns a filed leg of flight LH400 with this day of origin and block time.
 fn filed(day: i32, minutes: u8) -> Leg {
     let mut leg = leg_of(0, 0, 0, 0, 1, 0, minutes);
     leg.id = LegId(Uuid::from_u128(u128::try_from(day).unwrap()));
@@ -172,7 +172,7 @@ fn filing(legs: &[Leg]) -> Filing {
 }
 
 #[test]
-fn what_another_load_has_said_of_other_days_stays() {
+fn undoing_an_import_keeps_days_filed_by_later_imports() {
     let found = filing(&[filed(1, 10), filed(2, 10)]);
     let left = filing(&[filed(1, 20), filed(3, 20)]);
     assert_eq!(filing::take_back(&found, &left, &left), Ok(found.clone()));

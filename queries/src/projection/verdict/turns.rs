@@ -1,7 +1,8 @@
 //! The effect of a change on continuity, ground time and airplane violations.
 //!
-//! A *turn* is a pair of consecutive legs in a rotation. A *step* leads from one rotation of an airplane to its next.
-//! Both sides of the change are checked for every rotation and airplane that the change can affect, and then compared.
+//! A *turn* is a pair of consecutive legs in a rotation. A *step* is the connection from one rotation of an airplane to
+//! its next. Every rotation and airplane that the change can affect is checked before and after the change, and the
+//! results are compared.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,10 +32,10 @@ const STEP_BYTES: usize = size_of::<(FlownRotation, Ends, [Key; 4])>();
 /// The memory of a rotation's entry in [`Comparison::ends`].
 const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
 
-/// The departures whose legs are read at a time.
+/// The number of rows of the departures index to read at a time.
 const DEPARTURES_TOGETHER: usize = 1024;
 
-/// Returns the violations that exist on only one side, ordered by kind, rotation and departure.
+/// Returns the violations that exist only before, or only after, the change, ordered by kind, rotation and departure.
 pub(super) fn differences(
     scene: &Scene,
     fleet: &mut Fleet,
@@ -93,14 +94,14 @@ struct Comparison<'a> {
     airports: Airports,
     found: Sides<BTreeMap<Identity, Found>>,
     found_memory: PeakReservation,
-    /// The airplanes whose steps the change can affect.
+    /// The airplanes whose violations between rotations the change can affect.
     airplanes: BTreeSet<Registration>,
     /// The first and last legs of rotations that have an airplane.
     ends: BTreeMap<RotationId, Sides<Option<Ends>>>,
     memory: Reservation,
 }
 
-/// A set of rotations whose memory is reserved.
+/// A set of rotation ids that is charged to the memory budget.
 struct RotationSet<'a> {
     ids: BTreeSet<RotationId>,
     memory: &'a mut Reservation,
@@ -142,7 +143,7 @@ impl Comparison<'_> {
         });
         if !airports.is_empty() {
             add_rotations_at(scene, &airports, &mut rotations)?;
-            // No index finds the steps at an airport.
+            // No index finds the connections between rotations at an airport, so check every airplane.
             histories.subjects(table::AIRPLANE_HISTORY, |subject| {
                 if let Subject::Airplane(registration) = subject {
                     self.airplanes.insert(registration);
@@ -187,7 +188,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// Adds a violation that can occur only once on its side, so it cancels out against the other side at once.
+    /// Adds a violation that can be found only once per side. If the other side has it too, removes that entry instead.
     fn add_unique(&mut self, side: Side, finding: Finding, leg: &RotationLeg) -> Result<()> {
         if self.found[side.other()].remove(&Identity::of(&finding)).is_some() {
             return Ok(());
@@ -200,8 +201,8 @@ impl Comparison<'_> {
         self.found_memory.cover(self.found.before.len() + self.found.after.len())
     }
 
-    /// Checks the steps of the affected airplanes, and of the airplanes that share a rotation with one of them: those
-    /// can have the same violation on both sides.
+    /// Checks the connections between the rotations of the affected airplanes. Also checks airplanes that share a
+    /// rotation with one of them, because those may have the same violation both before and after the change.
     fn check_steps(&mut self) -> Result<()> {
         let (scene, histories) = (self.scene, &self.scene.histories);
         let mut airplanes = std::mem::take(&mut self.airplanes);
@@ -230,7 +231,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// The rotations of loaded airplanes on either side.
+    /// Returns the rotations assigned to these loaded airplanes before or after the change.
     fn rotations_of(&mut self, airplanes: &BTreeSet<Registration>) -> Result<BTreeSet<RotationId>> {
         let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
         for registration in airplanes {
@@ -293,7 +294,7 @@ fn add_rotations_at(
         }
         Ok(())
     })?;
-    // The current rows do not show the turns that a changed rotation had.
+    // For a rotation that has changed since, the current rows do not show its earlier turns.
     histories.subjects(table::ROTATION_HISTORY, |subject| match subject {
         Subject::Rotation(id) if !histories.is_current(subject)? => rotations.insert(id),
         _ => Ok(()),
