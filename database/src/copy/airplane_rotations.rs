@@ -1,7 +1,8 @@
-//! `COPY airplane_rotations FROM`: what airplanes fly from now on, beside what they fly already.
+//! `COPY airplane_rotations FROM`: assigns rotations to airplanes, in addition to their existing ones.
 //!
-//! A new rotation takes the place of an older one that it mostly covers: it is the newer plan for the same time. Rotations
-//! of one file are one plan, so they leave each other alone; and so do those that the file names again.
+//! A new rotation replaces an existing one if it covers at least half of that rotation's time, because it is the newer
+//! plan for the same period. Rotations in the same file never replace each other, and an existing assignment that the
+//! file repeats is kept.
 
 use rotabase_engine::schedule::{
     AggregateId, Command, Registration, RotationId, UtcTime, ValueError,
@@ -17,13 +18,13 @@ use super::input::Converter;
 use super::rotation_names::{RotationNames, is_blank};
 use crate::session::api::{Notice, Severity};
 
-/// The rows that one COPY may have: 48 MB of memory, and more rotations than airlines have.
+/// The maximum number of rows per COPY. It needs 48 MB of memory and exceeds any airline's number of rotations.
 const ROWS_MAX: usize = 1 << 20;
 
-/// The rotations that a notice names which have given up their places.
+/// The maximum number of replaced rotations listed in the notice.
 const NAMED_MAX: usize = 20;
 
-/// The rotations that a COPY gives to airplanes, as they are read.
+/// The assignments read from the input so far.
 #[derive(Default)]
 pub(super) struct AirplaneRotations {
     names: RotationNames,
@@ -37,24 +38,24 @@ struct Row {
     rotation: RotationId,
 }
 
-/// A rotation and its time.
+/// An existing rotation of an airplane, with the time from its first departure to its last arrival.
 #[derive(Clone, Copy)]
 struct Older {
     rotation: RotationId,
     span: Option<(UtcTime, UtcTime)>,
 }
 
-/// What becomes of an airplane.
+/// The assignments of one airplane while the input is applied.
 #[derive(Default)]
 struct Airplane {
-    /// What it flies and the input does not name.
+    /// Existing rotations that the input does not list, and that may therefore be replaced.
     older: Vec<Older>,
-    /// What it flies beside that.
+    /// The rotations from the input that the airplane already has or has been assigned so far.
     flown: FxHashSet<RotationId>,
 }
 
 impl AirplaneRotations {
-    /// Takes a row; false if the statement's condition does not hold for it.
+    /// Buffers a row. Returns `false` if the WHERE clause excludes it.
     pub(super) fn row(
         &mut self,
         converter: &Converter,
@@ -79,7 +80,7 @@ impl AirplaneRotations {
         Ok(true)
     }
 
-    /// The rotation that a row names, in either column by its id or by its name.
+    /// Resolves a row's rotation. Either rotation column may hold an id or a name.
     fn rotation(&mut self, converter: &Converter, row: &[Option<Datum>]) -> Result<RotationId> {
         let mut found: Option<RotationId> = None;
         for column in [ROTATION_ID, ROTATION] {
@@ -100,7 +101,7 @@ impl AirplaneRotations {
         found.ok_or_else(|| missing("rotation"))
     }
 
-    /// The rotation that a text means. Where the row has an id, too, others may have the same name.
+    /// Resolves a rotation id or name. If the row also has an `id`, the name need not be unique.
     fn named(
         &mut self,
         converter: &Converter,
@@ -123,7 +124,7 @@ impl AirplaneRotations {
         })
     }
 
-    /// Hands over the commands of all rows, once it is known which rotations the input names.
+    /// Sends the commands for all rows, after the whole input has been read.
     pub(super) fn finish(self, converter: &mut Converter) -> Result<()> {
         let mut airplanes = self.airplanes(converter)?;
         let mut replaced = Vec::new();
@@ -155,7 +156,7 @@ impl AirplaneRotations {
         Ok(())
     }
 
-    /// What the airplanes of the input fly before it.
+    /// Loads the existing assignments of the airplanes in the input.
     fn airplanes(&self, converter: &Converter) -> Result<FxHashMap<Registration, Airplane>> {
         let named: FxHashSet<(Registration, RotationId)> =
             self.rows.iter().map(|row| (row.registration, row.rotation)).collect();
@@ -181,7 +182,7 @@ impl AirplaneRotations {
 }
 
 impl Older {
-    /// Whether a newer rotation covers at least half of its time.
+    /// Returns whether the time span `newer` covers at least half of this rotation.
     fn is_covered(&self, newer: Option<(UtcTime, UtcTime)>) -> bool {
         let (Some((from, to)), Some((newer_from, newer_to))) = (self.span, newer) else {
             return false;
@@ -191,8 +192,8 @@ impl Older {
     }
 }
 
-/// The command that gives a rotation to an airplane, which has no other one if it `is_only`: then it is one that a node of
-/// the version before knows, too.
+/// Returns the command that assigns a rotation. During a rolling upgrade this succeeds only for an airplane's only
+/// rotation (`is_only`), with the command that the previous release supports.
 fn add(converter: &Converter, rotation: RotationId, is_only: bool) -> Result<Command> {
     match &converter.several_rotations {
         Ok(()) => Ok(Command::AddRotation(rotation)),
@@ -201,7 +202,7 @@ fn add(converter: &Converter, rotation: RotationId, is_only: bool) -> Result<Com
     }
 }
 
-/// What there is to say of rotations that have given up their places.
+/// Returns a notice that lists the replaced rotations, if there are any.
 fn notice(
     converter: &Converter,
     replaced: &[(Registration, RotationId, RotationId)],
@@ -253,7 +254,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_rotation_gives_way_to_one_that_covers_half_of_it() {
+    fn rotation_is_replaced_when_half_covered() {
         let span = |from, to| Some((UtcTime(from), UtcTime(to)));
         let older = Older { rotation: RotationId(Uuid::nil()), span: span(0, 100) };
         for (newer, is_covered) in [

@@ -1,4 +1,5 @@
-//! PostgreSQL's binary COPY format, read from a stream that may be cut anywhere.
+//! An incremental parser for PostgreSQL's binary COPY format.
+//!
 //! Source: PostgreSQL 15, SQL command COPY, "Binary Format".
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -8,13 +9,13 @@ use super::record::{RECORD_BYTES_MAX, Record, record_too_long};
 /// The eleven bytes that a file begins with.
 pub(crate) const SIGNATURE: &[u8; 11] = b"PGCOPY\n\xff\r\n\0";
 
-/// What a record begins with: the number of its fields, or -1 for the trailer.
+/// The size of the field count that starts each record. A count of -1 marks the trailer.
 const COUNT_BYTES: usize = 2;
 
 /// The longest field that PostgreSQL writes. A greater length indicates corrupt input, not a long record.
 const FIELD_BYTES_MAX: usize = 0x3fff_ffff;
 
-/// Cuts a binary stream into records.
+/// Splits a binary COPY stream into records.
 #[derive(Debug, Default)]
 pub(crate) struct BinaryRecords {
     buffer: Vec<u8>,
@@ -33,7 +34,7 @@ enum BinaryState {
 }
 
 impl BinaryRecords {
-    /// Reads a piece of the stream and hands over each record that ends in it.
+    /// Parses a chunk of the stream and calls `take` for each record that it completes.
     pub(crate) fn feed(
         &mut self,
         bytes: &[u8],
@@ -48,8 +49,8 @@ impl BinaryRecords {
         Ok(())
     }
 
-    /// Ends the stream. Many clients send no trailer: it may end behind any record, and as in PostgreSQL half a trailer
-    /// is none.
+    /// Ends the stream. Many clients omit the trailer, so the stream may end after any record. As in PostgreSQL, half a
+    /// trailer is ignored.
     pub(crate) fn finish(&mut self) -> Result<()> {
         let left = self.buffer.len();
         match self.state {
@@ -67,12 +68,12 @@ impl BinaryRecords {
         }
     }
 
-    /// The record that is being read, from 1.
+    /// Returns the number of the current record, counted from 1.
     pub(crate) fn number(&self) -> u64 {
         self.number + 1
     }
 
-    /// Reads one part of the stream from `at`; the bytes it took, or none if more is needed.
+    /// Parses one element at offset `at`. Returns the number of bytes consumed, or `None` if more input is needed.
     fn step(
         &mut self,
         at: usize,
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn records_come_out_however_the_stream_is_cut() {
+    fn records_parse_at_every_chunk_size() {
         for cut in 1..=file().len() {
             let mut records = BinaryRecords::default();
             let mut rows = Vec::new();
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_may_end_behind_any_record() {
+    fn stream_may_end_after_any_record() {
         let file = file();
         let said = |length: usize| {
             let mut records = BinaryRecords::default();
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_copy_file_is_refused() {
+    fn malformed_stream_is_rejected() {
         let refused = |bytes: &[u8], message: &str| {
             let mut records = BinaryRecords::default();
             let error = records.feed(bytes, &mut |_| Ok(())).expect_err("no such file");

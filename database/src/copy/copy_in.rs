@@ -1,4 +1,4 @@
-//! COPY FROM STDIN, from its first byte to its last command.
+//! Runs COPY FROM STDIN: checks privileges, spools the input, and starts the thread that converts it into commands.
 
 use std::sync::Arc;
 
@@ -24,17 +24,17 @@ use crate::session::api::{CopyInFormat, Notice, Severity};
 use crate::session::running;
 use crate::sqlstate;
 
-/// The commands that are decided at once: so many that each shard has about as many of them. Records of one aggregate
-/// mostly stand together.
+/// The number of commands per chunk. It is large so that the shards get similar shares, although the records of one
+/// aggregate are usually adjacent.
 pub(super) const CHUNK_COMMANDS: usize = PIECE_REQUESTS_MAX;
 
-/// The chunks that may wait to be decided.
+/// The maximum number of chunks queued between the reading thread and the session.
 const CHUNKS_WAITING_MAX: usize = 2;
 
-/// The bad records that an error names.
+/// The maximum number of bad records listed in an error.
 pub(crate) const BAD_RECORDS_SHOWN: usize = 20;
 
-/// A COPY FROM STDIN under way.
+/// A COPY FROM STDIN that is receiving input.
 #[derive(Debug)]
 pub(crate) struct CopyIn {
     copy: CopyFrom,
@@ -42,18 +42,18 @@ pub(crate) struct CopyIn {
     entry: Arc<Entry>,
 }
 
-/// Commands on their way from the reading thread to the session.
+/// A batch of commands that the reading thread passes to the session.
 #[derive(Debug, Default)]
 pub(crate) struct Chunk {
     pub(crate) requests: Vec<Request<Schedule>>,
-    /// For each request the line that it came from.
+    /// The input line of each request.
     pub(crate) lines: Vec<u64>,
     /// Where the ids of the legs that the requests insert come from.
     pub(crate) leg_ids: LegIdSource,
 }
 
 impl CopyIn {
-    /// Takes a piece of the input.
+    /// Appends a chunk of input to the spool.
     pub(crate) fn spool(&mut self, data: &[u8]) -> Result<()> {
         self.spool.write(data)?;
         self.entry.bytes(self.spool.bytes());
@@ -61,8 +61,8 @@ impl CopyIn {
     }
 }
 
-/// Fails unless the session may copy into a table. Who may change airplanes may say what they fly, as before there was a table
-/// for it.
+/// Fails unless the session may copy into the table. For `airplane_rotations`, UPDATE on `airplanes` also suffices, as
+/// it did before that table existed.
 fn check_insert(access: &Access, schema: &RelationSchema) -> Result<()> {
     let may = access.names.check_privilege(Privilege::Insert, schema.schema, schema.name);
     if may.is_err() && schema.name == "airplane_rotations" {
@@ -72,7 +72,7 @@ fn check_insert(access: &Access, schema: &RelationSchema) -> Result<()> {
     may
 }
 
-/// Begins COPY FROM STDIN.
+/// Starts a COPY FROM STDIN, after checking privileges.
 pub(crate) fn copy_from(access: &Access, copy: &CopyFrom) -> Result<(CopyIn, CopyInFormat)> {
     let (name, columns) = match &copy.target {
         CopyTarget::Table { table, columns } => {
@@ -100,7 +100,7 @@ pub(crate) fn copy_from(access: &Access, copy: &CopyFrom) -> Result<(CopyIn, Cop
     Ok((CopyIn { copy: copy.clone(), spool, entry }, format))
 }
 
-/// Carries out the COPY whose input is complete; the command tag.
+/// Executes a COPY whose input is complete, and returns the command tag.
 pub(crate) async fn finish_copy(
     access: &mut Access,
     CopyIn { copy, spool, entry }: CopyIn,
@@ -123,11 +123,11 @@ pub(crate) async fn finish_copy(
     Ok(format!("COPY {rows}"))
 }
 
-/// Makes commands of one state of the schedule, and says what they do.
+/// A function that computes commands and notices from a snapshot.
 pub(crate) type Planning = dyn Fn(&Snapshot, &mut Output) -> Result<()> + Send + Sync;
 
-/// Stores what a plan makes of the schedule in the way of a COPY: it may be as much. Rows of `table` are what it changes.
-/// Where others have changed meanwhile what it rests on, it is made again.
+/// Stores the commands of `plan` through the bulk path of COPY, which allows very large statements. `table` is the
+/// table that errors name. The plan runs again if a concurrent write invalidates its reads.
 pub(crate) async fn store_planned(
     access: &mut Access,
     table: &'static str,
@@ -147,18 +147,18 @@ pub(super) enum Source<'s> {
     Plan { table: &'static str, plan: Arc<Planning> },
 }
 
-/// The input of a COPY as it is read.
+/// One pass over a [`Source`], which produces commands on a background thread.
 pub(super) struct Input {
-    /// The table that its rows are of.
+    /// The target table.
     pub(super) table: &'static str,
-    /// A state that is no newer than the one from which its commands are computed.
+    /// A snapshot that is no newer than the one from which the commands are computed.
     pub(super) basis: Snapshot,
     pub(super) waiting: mpsc::Receiver<Chunk>,
     reading: tokio::task::JoinHandle<Result<ReadRows>>,
 }
 
 impl Input {
-    /// Begins to read it, and to compare it with what there is now.
+    /// Starts converting `source` into commands against the current snapshot.
     pub(super) async fn read(
         access: &mut Access,
         source: &Source<'_>,
@@ -184,7 +184,7 @@ impl Input {
         Ok(Self { table, basis, waiting, reading })
     }
 
-    /// What it was, once it has been read.
+    /// Waits for the background thread and returns its row count and notices.
     pub(super) async fn ended(self) -> Result<ReadRows> {
         drop(self.waiting);
         let ended = self.reading.await;
@@ -192,7 +192,7 @@ impl Input {
     }
 }
 
-/// The table that a COPY writes to.
+/// Returns the table that a COPY writes to.
 fn table_of(target: &CopyTarget) -> &'static str {
     match target {
         CopyTarget::Table { table, .. } => table.schema().name,
@@ -200,7 +200,7 @@ fn table_of(target: &CopyTarget) -> &'static str {
     }
 }
 
-/// The kinds of aggregates that a COPY compares its input with, also where it then changes nothing.
+/// Returns the kinds of aggregates that a COPY compares its input with, even if it then changes nothing.
 fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
     use AggregateKind::{Airplane, Airport, Flight, Rotation};
     match (&copy.target, table_of(&copy.target)) {
@@ -213,7 +213,8 @@ fn kinds_read(copy: &CopyFrom) -> &'static [AggregateKind] {
     }
 }
 
-/// A row that was not there when it was looked for, and is there now, was inserted by others meanwhile.
+/// Converts a unique violation into a serialization failure. With `ON_CONFLICT`, a duplicate key can only come from a
+/// concurrent insert.
 pub(super) fn raced(error: SqlError) -> SqlError {
     if error.state != SqlState::UNIQUE_VIOLATION {
         return error;
@@ -222,7 +223,7 @@ pub(super) fn raced(error: SqlError) -> SqlError {
     SqlError::new(SqlState::SERIALIZATION_FAILURE, message).with_detail(error.message)
 }
 
-/// A refusal with the line that it is about.
+/// Converts a write error into a SQL error, and adds the input line of a refused command.
 pub(super) fn with_line(error: WriteError<Schedule>, table: &str, lines: &[u64]) -> SqlError {
     let WriteError::Refused { request, refusal } = &error else {
         return sqlstate::write_error(error);

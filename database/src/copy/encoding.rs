@@ -1,4 +1,4 @@
-//! Input in another encoding than UTF-8.
+//! Detects the encoding of COPY input and transcodes it to UTF-8.
 
 use std::io::Read;
 
@@ -7,13 +7,13 @@ use rotabase_queries::types::{Decoder, Encoding};
 
 use super::spool::disk_error;
 
-/// The bytes that are looked at to tell the encoding of an input.
+/// The number of leading bytes examined to detect the encoding.
 const LOOKED_AT_BYTES: usize = 4 << 10;
 
-/// The bytes that are read at a time.
+/// The number of bytes read at a time.
 const READ_BYTES: usize = 64 << 10;
 
-/// The input as UTF-8, without the mark that it may begin with. What the mark says counts, whatever the statement says.
+/// Returns a reader that yields `input` as UTF-8, without a byte order mark. A byte order mark overrides `encoding`.
 pub(super) fn utf8(
     mut input: Box<dyn Read + Send>,
     encoding: Encoding,
@@ -28,7 +28,7 @@ pub(super) fn utf8(
         }
         [0xff, 0xfe, ..] => (2, Some(Code::Utf16 { little: true })),
         [0xfe, 0xff, ..] => (2, Some(Code::Utf16 { little: false })),
-        // UTF-8 has no zero bytes here.
+        // Valid UTF-8 input has no zero bytes, so this is UTF-16 without a byte order mark.
         [first, 0, ..] if *first != 0 => (0, Some(Code::Utf16 { little: true })),
         [0, second, ..] if *second != 0 => (0, Some(Code::Utf16 { little: false })),
         _ if encoding.is_utf8() => (0, None),
@@ -42,7 +42,7 @@ pub(super) fn utf8(
     })
 }
 
-/// What is left of a file in UTF-16 when a client has taken each line to end with its first zero byte.
+/// Returns the error for a UTF-16 file whose lines the client has truncated at their first zero byte.
 fn cut_utf16(first: u8) -> SqlError {
     let message = format!("invalid byte sequence for encoding \"UTF8\": 0x{first:02x}");
     SqlError::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message)
@@ -50,22 +50,22 @@ fn cut_utf16(first: u8) -> SqlError {
         .with_hint("Save the file as \"CSV UTF-8\", or convert it: iconv -f UTF-16 -t UTF-8.")
 }
 
-/// What stands for bytes that are no character: it is no UTF-8 either, so that the record that has it is refused.
+/// The replacement for undecodable bytes. It is invalid in UTF-8, so the record that contains it is rejected.
 const NO_CHARACTER: u8 = 0xff;
 
-/// How bytes stand for characters.
+/// The source encoding of an input.
 enum Code {
     Utf16 { little: bool },
     Other(Decoder),
 }
 
-/// Bytes in some encoding, read as UTF-8.
+/// A reader that transcodes its input to UTF-8.
 struct Decoded<R> {
     input: R,
     code: Code,
-    /// The bytes as they were read; of UTF-16, the beginning of a character that is not complete stays.
+    /// Input that is not decoded yet. An incomplete UTF-16 character stays here between reads.
     bytes: Vec<u8>,
-    /// The characters that are ready to be given, from a place on.
+    /// Decoded output, of which the bytes from `at` onward are unread.
     ready: Vec<u8>,
     at: usize,
 }
@@ -75,7 +75,7 @@ impl<R: Read> Decoded<R> {
         Self { input, code, bytes: Vec::new(), ready: Vec::new(), at: 0 }
     }
 
-    /// Reads and decodes the next bytes; nothing is ready afterwards only at the end.
+    /// Reads and decodes more input. `ready` is empty afterwards only at the end of the input.
     fn fill(&mut self) -> std::io::Result<()> {
         self.ready.clear();
         self.at = 0;
@@ -108,7 +108,7 @@ impl<R: Read> Decoded<R> {
         let unit = if little { u16::from_le_bytes } else { u16::from_be_bytes };
         let (pairs, odd) = self.bytes.as_chunks::<2>();
         let mut units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
-        // The first half of a character of two units waits for the second.
+        // Keep a trailing high surrogate until its low surrogate arrives.
         let waits = !is_end && units.last().is_some_and(|last| (0xd800..0xdc00).contains(last));
         units.truncate(units.len() - usize::from(waits));
         for character in char::decode_utf16(units.iter().copied()) {
@@ -146,7 +146,7 @@ fn push(out: &mut Vec<u8>, characters: impl IntoIterator<Item = char>) {
 mod tests {
     use super::*;
 
-    /// What is read of an input, a few bytes at a time.
+    /// Transcodes `bytes` with reads of `size` bytes.
     fn read(bytes: &[u8], encoding: Encoding, size: usize) -> Vec<u8> {
         let mut reader = utf8(Box::new(std::io::Cursor::new(bytes.to_vec())), encoding).unwrap();
         let (mut all, mut buffer) = (Vec::new(), vec![0; size]);
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn every_byte_is_read_whatever_is_read_at_a_time() {
+    fn every_byte_round_trips_at_every_read_size() {
         let bytes: Vec<u8> = (1..=255).collect();
         for encoding in [named("latin1"), named("win1252")] {
             for size in 1..9 {
@@ -182,9 +182,9 @@ mod tests {
     }
 
     #[test]
-    fn what_a_mark_says_counts() {
+    fn byte_order_mark_overrides_the_encoding() {
         let text = "code,name\nFRA,Zürich 🛫\n";
-        // Longer than what is read at a time, by an odd number of units.
+        // Make the input span several reads, so that a read can end within a character.
         let long = text.repeat(READ_BYTES / 20 + 1);
         for text in [text, &long] {
             let units = || text.encode_utf16();
@@ -209,14 +209,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_utf16_is_no_utf8_either() {
+    fn invalid_utf16_becomes_invalid_utf8() {
         for bytes in [&b"\xff\xfea\0\0\xd8b\0"[..], b"\xff\xfea\0\0\xd8", b"\xff\xfea\0b"] {
             assert!(std::str::from_utf8(&read(bytes, Encoding::UTF8, 9)).is_err(), "{bytes:?}");
         }
     }
 
     #[test]
-    fn a_file_that_was_cut_at_its_zero_bytes_is_explained() {
+    fn truncated_utf16_error_has_a_hint() {
         for bytes in [&b"\xff\xfec"[..], b"\xfe\xff"] {
             let input = Box::new(std::io::Cursor::new(bytes.to_vec()));
             let error = utf8(input, Encoding::UTF8).err().unwrap();

@@ -1,4 +1,4 @@
-//! `COPY … WITH (ON_CONFLICT update|ignore)`: rows whose keys are there already.
+//! `COPY … WITH (ON_CONFLICT update|ignore)`: handles input rows whose keys already exist.
 
 use std::sync::Arc;
 
@@ -13,15 +13,15 @@ use rustc_hash::FxHashMap;
 use crate::session::api::{Notice, Severity};
 use crate::write::keep_flown;
 
-/// The rows of a table that is copied into.
+/// Compares input rows with the existing rows of the target table.
 pub(super) struct Existing {
     table: Arc<dyn Relation>,
     target: Target,
     context: ExecContext,
     action: CopyConflict,
-    /// The keys of the input so far, each with its line.
+    /// The keys seen in the input so far, each with its line.
     lines: FxHashMap<String, u64>,
-    /// How many rows were there and stay as they are.
+    /// The number of existing rows that `ON_CONFLICT ignore` has left unchanged.
     kept: u64,
 }
 
@@ -35,8 +35,8 @@ impl Existing {
         Self { table, target, context, action, lines: FxHashMap::default(), kept: 0 }
     }
 
-    /// What a row does that would be inserted: that, or what it changes in the row that is there. None where that stays as
-    /// it is. `given` has the values of the columns that the input has.
+    /// Returns the insert `inserted` for a new key, an update for an existing key, or `None` if the row is ignored.
+    /// `given` holds the values of the input's columns.
     pub(super) fn resolve(
         &mut self,
         line: u64,
@@ -74,7 +74,7 @@ impl Existing {
                 *new = value;
             }
         }
-        // It is compared, and counts the changes by itself.
+        // The input's revision is only compared. The aggregate increments the stored one itself.
         if let Some(revision) = self.target.revision_column() {
             new[revision] = old[revision].clone();
         }
@@ -86,7 +86,7 @@ impl Existing {
         command::update(self.target, &old, &new, None).map(Some)
     }
 
-    /// 40001 for a row that was changed after the input was copied out: it would undo that.
+    /// Fails with 40001 if the stored row has a newer revision than the input, which would overwrite that change.
     fn refuse_overtaken(&self, old: &[Datum], given: &InsertRow) -> Result<()> {
         let Some(revision) = self.target.revision_column() else { return Ok(()) };
         let (Datum::Int8(stored), Some(Datum::Int8(read))) = (&old[revision], &given[revision])
@@ -104,7 +104,7 @@ impl Existing {
         ))
     }
 
-    /// What there is to say of rows that stay as they are.
+    /// Returns a notice with the number of ignored rows, if there are any.
     pub(super) fn notice(&self) -> Option<Notice> {
         let rows = match self.kept {
             0 => return None,

@@ -1,44 +1,46 @@
-//! What the first line of COPY's text input says of its columns, and what it looks like where it does not fit.
+//! Determines the columns of COPY input from its header line, and diagnoses a wrong delimiter or a missing HEADER
+//! option.
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{CopyFormat, CopyFrom, CopyHeader, CopyOptions};
 
 use super::record::{Format, Record, Records};
 
-/// The beginning of text input.
+/// The first record and the first line of text or CSV input.
 #[derive(Default)]
 pub(super) struct Beginning {
-    /// Its first record, if there is one.
+    /// The first record, if there is one.
     record: Option<Record>,
-    /// Its first line.
+    /// The raw bytes of the first line.
     line: Vec<u8>,
 }
 
 impl Beginning {
-    /// Looks at the first bytes.
+    /// Extracts the first record and line from the leading bytes `head`.
     pub(super) fn of(head: &[u8], options: &CopyOptions) -> Self {
         let end = memchr::memchr2(b'\n', b'\r', head).unwrap_or(head.len());
         Self { record: first_record(head, options), line: head[..end].to_vec() }
     }
 }
 
-/// The columns that records may have.
+/// The column layouts that input records may have.
 pub(super) struct Shape {
-    /// All columns of the table.
+    /// The names of all columns of the table.
     names: &'static [&'static str],
-    /// Those that a record has, in its order. Where there are several layouts, the number of columns tells which it is.
+    /// The possible layouts, each a list of column indexes in record order. The number of fields selects among several.
     pub(super) layouts: Vec<Vec<usize>>,
-    /// Whether the first line is a heading, and is passed over.
+    /// Whether the first line is a header, which is skipped.
     pub(super) heading: bool,
-    /// Whether records say themselves how many fields they have.
+    /// Whether the input is in binary format.
     binary: bool,
-    /// How many fields may follow that have no heading, and nothing in them: spreadsheets add such columns.
+    /// The number of trailing fields with an empty heading, which spreadsheets add. Records may have them if they are
+    /// blank.
     spare: usize,
     beginning: Beginning,
 }
 
 impl Shape {
-    /// The columns of input with this beginning. A heading says which they are, unless the statement does.
+    /// Determines the columns of the input. A header line defines them, unless the statement lists them.
     pub(super) fn of(
         (table, names): (&str, &'static [&'static str]),
         layouts: Vec<Vec<usize>>,
@@ -60,13 +62,14 @@ impl Shape {
         Ok(shape)
     }
 
-    /// The columns that the first line names, and how many fields it has; none if it is no heading, or does not count.
+    /// Returns the columns that the first line names and its number of fields. Returns `None` if it is not a header, or
+    /// if the statement defines the columns.
     fn headed_columns(&self, table: &str, copy: &CopyFrom) -> Result<Option<(Vec<usize>, usize)>> {
         let Some(first) = &self.beginning.record else { return Ok(None) };
         let texts = (0..first.len()).map(|at| Ok(first.text(at)?.unwrap_or_default()));
         let mut headings = match texts.collect::<Result<Vec<&str>>>() {
             Ok(headings) => headings,
-            // What is wrong with a row is said where it is read.
+            // An invalid data row is reported when it is read.
             Err(_) if !self.heading => return Ok(None),
             Err(error) => return Err(error),
         };
@@ -79,7 +82,7 @@ impl Shape {
         }
         let columns: Vec<_> = headings.iter().map(|it| column(self.names, it)).collect();
         if columns.is_empty() || columns.contains(&None) {
-            // Without HEADER, only a line that names columns and nothing else is one: no table has such a row.
+            // Without HEADER, a line is a header only if every field is a column name. No table has such a data row.
             if !self.heading {
                 return Ok(None);
             }
@@ -113,7 +116,8 @@ impl Shape {
             .with_hint("If the statement lists the columns, the heading is passed over.")
     }
 
-    /// Which layout a first record has: the one that a header names, or else the first with as many columns.
+    /// Selects the layout for the first record: the one that its header matches, or else the first with the same number
+    /// of columns.
     pub(super) fn layout_of(&self, record: &Record, header: bool) -> usize {
         let layouts = 0..self.layouts.len();
         let named = layouts.clone().find(|it| header && self.check_header(record, *it).is_ok());
@@ -146,7 +150,7 @@ impl Shape {
         Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message))
     }
 
-    /// Fails unless a record is the names of a layout's columns.
+    /// Fails unless the record consists of the layout's column names, for `HEADER MATCH`.
     pub(super) fn check_header(&self, record: &Record, layout: usize) -> Result<()> {
         let columns = &self.layouts[layout];
         if record.len() != columns.len() {
@@ -168,7 +172,7 @@ impl Shape {
         Ok(())
     }
 
-    /// What is wrong with input whose first record is refused, if that is more than the error says.
+    /// Improves the error for a rejected first record if the cause is a wrong delimiter or a missing HEADER option.
     pub(super) fn explain(&self, options: &CopyOptions, error: SqlError) -> SqlError {
         if options.format == CopyFormat::Binary {
             return error;
@@ -184,7 +188,7 @@ impl Shape {
         error
     }
 
-    /// Which separator the first line would fit better with, in words.
+    /// Returns a message that suggests another delimiter, if one fits the first line better.
     fn other_separator(&self, options: &CopyOptions) -> Option<String> {
         let line = &self.beginning.line;
         let fields = first_record(line, options)?.len();
@@ -205,7 +209,7 @@ impl Shape {
         Some(format!("this looks like a file separated by {name}: add {format}{comma}{delimiter}"))
     }
 
-    /// How many fields of a record are names of columns.
+    /// Returns the number of fields in `record` that are column names.
     fn named_by(&self, record: &Record) -> usize {
         let names = |at: &usize| match record.text(*at) {
             Ok(Some(text)) => column(self.names, text).is_some(),
@@ -215,7 +219,7 @@ impl Shape {
     }
 }
 
-/// What files are separated by, what it is called, and the option that says so.
+/// Common delimiters, each with its name in messages and the option that selects it.
 const SEPARATORS: [(u8, &str, &str); 4] = [
     (b';', ";", "DELIMITER ';'"),
     (b'\t', "tabs", "DELIMITER E'\\t'"),
@@ -223,33 +227,32 @@ const SEPARATORS: [(u8, &str, &str); 4] = [
     (b'|', "|", "DELIMITER '|'"),
 ];
 
-/// The first record of the beginning of some text, if there is one.
+/// Parses the first record of `head`, if there is one.
 fn first_record(head: &[u8], options: &CopyOptions) -> Option<Record> {
     let mut records = Records::new(Format::of(options, false));
     let mut first = None;
     let mut take = |record: &Record| {
         first.get_or_insert_with(|| record.clone());
-        // Nobody hears of it: it ends the reading.
+        // This error only stops the parser, and is discarded.
         Err(SqlError::internal("one record is enough"))
     };
-    // What is wrong with the input is found when it is read.
+    // Errors in the input are reported when it is read in full.
     let _ = records.feed(head, &mut take).and_then(|()| records.finish(&mut take));
     first
 }
 
-/// The column that a heading names.
+/// Returns the index of the column that a heading names.
 fn column(names: &[&str], heading: &str) -> Option<usize> {
     let folded = folded(heading);
     let index = |wanted: &str| names.iter().position(|name| *name == wanted);
     index(&folded).or_else(|| match folded.as_str() {
-        // What is a name or an id is called by either.
+        // The column `rotation` accepts a name or an id, so it matches both headings.
         "rotation_id" | "rotation_name" => index("rotation"),
         _ => None,
     })
 }
 
-/// A heading as people write it, in the way of names of columns: small letters, one underscore between words, and nothing
-/// around them.
+/// Normalises a heading to the style of column names: lower case, with words joined by single underscores.
 fn folded(heading: &str) -> String {
     let is_letter = |it: char| it.is_alphanumeric();
     let words = heading.split(|it| !is_letter(it)).filter(|word| !word.is_empty());
@@ -280,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_heading_names_columns_however_it_is_written() {
+    fn headings_match_columns_despite_case_and_spacing() {
         for (line, columns) in [
             ("code,minimum_ground_time", &[0, 1][..]),
             ("minimum_ground_time,code", &[1, 0]),
@@ -299,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_heading_that_names_no_column_is_an_error() {
+    fn unknown_heading_is_an_error() {
         let options = |header| CopyOptions { header, ..csv() };
         for (line, said) in [
             ("code,minimum", "heading \"minimum\" matches no column of \"airports\""),
@@ -311,7 +314,7 @@ mod tests {
             let error = shape(line, false, options(CopyHeader::Present)).err().unwrap();
             assert_eq!(error.message, said);
         }
-        // A list of columns counts, and without HEADER it is a row.
+        // A column list overrides the header, and without HEADER the line is data.
         for (header, named) in [(CopyHeader::Present, true), (CopyHeader::None, false)] {
             let shape = shape("code,minimum", named, options(header)).unwrap();
             assert_eq!((shape.layouts.len(), shape.heading), (2, header == CopyHeader::Present));

@@ -1,7 +1,7 @@
-//! COPY input, read from its spool on a thread of its own: records become commands.
+//! Converts spooled COPY input into commands, on a blocking thread.
 //!
-//! The first fault does not end the reading: the first [`BAD_RECORDS_SHOWN`] bad records are named, so
-//! that a file is mended in one go. From the first fault on no more commands are handed over.
+//! Reading continues after a bad record, and the error lists the first [`BAD_RECORDS_SHOWN`], so that a file can be
+//! fixed in one pass. No commands are sent after the first bad record.
 
 use std::cell::RefCell;
 use std::io::Read;
@@ -44,25 +44,25 @@ use crate::write::SEVERAL;
 
 const READ_BYTES: usize = 256 << 10;
 
-/// The bytes of a COPY, from their beginning.
+/// A reader over the input of a COPY.
 type Input = Box<dyn Read + Send>;
 
-/// What a COPY's input was.
+/// The result of reading a COPY's input.
 #[derive(Debug, Default)]
 pub(crate) struct ReadRows {
     pub(crate) rows: u64,
-    /// What the client is told beside that.
+    /// The notices to send to the client.
     pub(crate) notices: Vec<Notice>,
 }
 
-/// Input that is cut into records.
+/// COPY input with its target table and column layouts.
 struct Records {
     reader: Input,
     table: &'static str,
     shape: Shape,
 }
 
-/// Reads a COPY's input.
+/// Reads the records of a COPY and converts them into commands.
 pub(crate) struct Converter {
     pub(crate) copy: CopyFrom,
     pub(crate) output: Output,
@@ -71,27 +71,27 @@ pub(crate) struct Converter {
     pub(crate) snapshot: Snapshot,
     clock: Arc<dyn Clock>,
     random: Arc<dyn Random>,
-    /// The statement's condition, ready to be evaluated, and the defaults that it may look at.
+    /// The compiled WHERE clause, and the default values of the columns that the input omits.
     filter: Option<(Evaluator, Vec<Datum>)>,
-    /// What rows that are there already are read with, where they are no error.
+    /// The context for looking up existing rows, if the statement has `ON_CONFLICT`.
     pub(crate) existing: Option<ExecContext>,
-    /// Whether the cluster is ready for airplanes with several rotations, or what to say.
+    /// `Ok` if all nodes support airplanes with several rotations, and otherwise the error to report.
     pub(crate) several_rotations: Result<()>,
-    /// Dates that may be meant to begin with the day.
+    /// Ambiguous dates that were read month first.
     dates: RefCell<Doubtful>,
     cancel: Cancel,
 }
 
-/// Where commands go, and the faults found so far.
+/// The sink for commands, which batches them into chunks and collects errors and notices.
 pub(crate) struct Output {
     chunks: mpsc::Sender<Chunk>,
     chunk: Chunk,
     faults: Vec<SqlError>,
-    /// Bad records beyond those kept.
+    /// The number of bad records beyond those in `faults`.
     more_faults: u64,
-    /// What the client is told beside the result.
+    /// The notices to send to the client.
     notices: Vec<Notice>,
-    /// Where the legs of the input depart and arrive.
+    /// The airports that the input's legs use.
     airports: Airports,
     /// Where the ids of the legs come from, in the commands that are sent from now on.
     pub(crate) leg_ids: LegIdSource,
@@ -110,14 +110,14 @@ impl Output {
         }
     }
 
-    /// Takes the commands of a plan, which are of no record; what the client is told of it.
+    /// Runs `plan`, sends its commands and returns its notices.
     pub(crate) fn planned(mut self, snapshot: &Snapshot, plan: &Planning) -> Result<ReadRows> {
         plan(snapshot, &mut self)?;
         self.flush()?;
         Ok(ReadRows { rows: 0, notices: self.notices })
     }
 
-    /// Takes the commands of a record. Once there was a fault, they are dropped.
+    /// Queues the commands of the record on `line`. They are dropped if an earlier record was bad.
     pub(crate) fn send(
         &mut self,
         line: u64,
@@ -136,12 +136,12 @@ impl Output {
         if self.chunk.requests.len() >= CHUNK_COMMANDS { self.flush() } else { Ok(()) }
     }
 
-    /// Tells the client something, once all has been decided.
+    /// Queues a notice, which the client gets if the statement succeeds.
     pub(crate) fn notice(&mut self, severity: Severity, error: SqlError) {
         self.notices.push(Notice { severity, error });
     }
 
-    /// Keeps a fault.
+    /// Records the error of a bad record and drops the queued commands.
     pub(crate) fn fault(&mut self, error: SqlError) {
         self.chunk = Chunk::default();
         if self.faults.len() < BAD_RECORDS_SHOWN {
@@ -153,13 +153,14 @@ impl Output {
 
     fn flush(&mut self) -> Result<()> {
         let chunk = Chunk { leg_ids: self.leg_ids, ..std::mem::take(&mut self.chunk) };
-        // The session has ended the statement: there is nobody to tell.
+        // The receiver is gone because the session has ended the statement, so this error is never reported.
         self.chunks.blocking_send(chunk).map_err(|_| {
             SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
         })
     }
 
-    /// What there is to say or the first fault, with all that were kept in its detail.
+    /// Flushes the commands and returns the notices. If there were bad records, returns the first error, with all
+    /// recorded ones in its detail.
     fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<Notice>> {
         if self.faults.is_empty() {
             self.flush()?;
@@ -190,7 +191,7 @@ fn one_line(fault: &SqlError) -> String {
 }
 
 impl Converter {
-    /// Gets ready to read as a session does.
+    /// Creates a converter with the session's settings and current snapshot.
     pub(crate) fn new(
         access: &mut Access,
         copy: &CopyFrom,
@@ -231,7 +232,7 @@ impl Converter {
         })
     }
 
-    /// Reads all of it.
+    /// Converts the whole input.
     pub(crate) fn run(mut self, reader: Input, entry: &Entry) -> Result<ReadRows> {
         let rows = match self.copy.target.clone() {
             CopyTarget::Ssim => {
@@ -275,7 +276,7 @@ impl Converter {
         Ok(ReadRows { rows, notices })
     }
 
-    /// How the statement wants an SSIM file to be taken.
+    /// Returns the statement's options for an SSIM import.
     fn load_options(&self) -> Result<LoadOptions> {
         let SsimLoad { horizon, overwrite, replace, strict } = &self.copy.options.ssim;
         let horizon =
@@ -287,7 +288,7 @@ impl Converter {
         Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace })
     }
 
-    /// Looks at the first line, which may say which columns there are.
+    /// Detects the encoding and determines the columns from the first line.
     fn begin(
         &self,
         mut reader: Input,
@@ -311,8 +312,10 @@ impl Converter {
         Ok(Records { reader, table, shape })
     }
 
-    /// Cuts the input into records and hands each to `take`, whose errors are faults of that record, and which says
-    /// whether the record is one of the COPY's rows. The first record says which of the layouts all have.
+    /// Splits the input into records, calls `take` for each, and returns the number of copied rows.
+    ///
+    /// `take` returns whether the record counts as a copied row, and its errors are recorded as bad records. The first
+    /// record selects the layout for all of them.
     fn read_records(
         &mut self,
         records: Records,
@@ -343,7 +346,7 @@ impl Converter {
                 match taken.and_then(|()| take(self, record, layout)) {
                     Ok(taken) => rows += u64::from(taken),
                     Err(error) if error.state == SqlState::QUERY_CANCELED => return Err(error),
-                    // Spreadsheets save rows that were emptied.
+                    // Ignore blank records, which spreadsheets write for cleared rows.
                     Err(_) if options.format != CopyFormat::Binary && record.is_blank() => {}
                     Err(mut error) => {
                         if is_first {
@@ -359,7 +362,7 @@ impl Converter {
             } else {
                 source.feed(&buffer[..read], &mut each)
             };
-            // Where records cannot be told apart any more, reading ends.
+            // After a framing error the record boundaries are unknown, so reading stops.
             result.map_err(|error| located(error, table, source.line()))?;
             entry.rows(rows);
             if read == 0 {
@@ -368,7 +371,7 @@ impl Converter {
         }
     }
 
-    /// Takes the commands of a record.
+    /// Queues the commands of the record on `line`.
     pub(crate) fn send(
         &mut self,
         line: u64,
@@ -377,17 +380,17 @@ impl Converter {
         self.output.send(line, requests)
     }
 
-    /// Keeps what the client is told once all is stored.
+    /// Queues a notice, which the client gets if the statement succeeds.
     pub(crate) fn notice(&mut self, notice: Notice) {
         self.output.notice(notice.severity, notice.error);
     }
 
-    /// Keeps a fault of a record.
+    /// Records the error of a bad record.
     pub(crate) fn fault(&mut self, error: SqlError, table: &str, line: u64) {
         self.output.fault(located(error, table, line));
     }
 
-    /// Reads a field as a value of a type.
+    /// Decodes the field at index `at` as a value of type `ty`.
     pub(crate) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
         if self.copy.options.format == CopyFormat::Binary {
             let read = |bytes| recode::read(ty, bytes, self.settings.encoding);
@@ -395,7 +398,7 @@ impl Converter {
         }
         let Some(text) = record.text(at)? else { return Ok(Datum::Null) };
         let value = self.parse(ty, text)?;
-        // Mostly dates are written as 2026-11-02.
+        // Most dates are in ISO format, which the hyphen at offset 4 identifies cheaply.
         if matches!(ty, PgType::Date | PgType::TimestampTz)
             && text.as_bytes().get(4) != Some(&b'-')
             && self.settings.date_style.order == DateOrder::Mdy
@@ -406,12 +409,13 @@ impl Converter {
         Ok(value)
     }
 
-    /// Reads a text as a value of a type.
+    /// Parses text as a value of type `ty`.
     pub(crate) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
         text::read(ty, value, &text::ReadContext { settings: &self.settings, now: self.now })
     }
 
-    /// Whether the statement's condition, if it has one, is true of a row without what is to be made up for it.
+    /// Returns whether a row passes the WHERE clause, if there is one. Omitted columns take their defaults; generated
+    /// values are not available yet.
     pub(crate) fn wants(&self, row: &[Option<Datum>]) -> Result<bool> {
         let Some((predicate, defaults)) = &self.filter else { return Ok(true) };
         let whole: Vec<Datum> = row
@@ -424,13 +428,13 @@ impl Converter {
         Ok(matches!(held.first(), Some(Datum::Bool(true))))
     }
 
-    /// A new id of version 7.
+    /// Generates a version 7 UUID.
     pub(crate) fn new_id(&self) -> uuid::Uuid {
         self.random.uuid_v7(self.clock.now_microseconds())
     }
 }
 
-/// The records of any format.
+/// The record parser for the input's format.
 enum Source {
     Text(Box<record::Records>),
     Binary(BinaryRecords),
@@ -467,7 +471,7 @@ impl Source {
     }
 }
 
-/// `COPY legs, line 3`, in front of what a column may have added.
+/// Sets an error's context, such as `COPY legs, line 3, column carrier`, unless it already has a COPY context.
 fn located(mut error: SqlError, table: &str, line: u64) -> SqlError {
     if error.context.as_ref().is_some_and(|context| context.starts_with("COPY")) {
         return error;

@@ -1,16 +1,15 @@
-//! COPY: many rows in or out, in PostgreSQL's formats or as SSIM.
+//! COPY: bulk import and export in PostgreSQL's formats or as SSIM.
 //!
-//! # In
+//! # COPY FROM
 //!
-//! Input is spooled as it comes ([`spool`]). When the client is done, a thread reads it from the beginning and
-//! turns records into commands ([`input`]), while the session decides them, chunk by chunk. Nothing is stored
-//! until all of it has been decided: bad input anywhere leaves nothing behind, and a slow client holds nothing
-//! that others could wait for.
+//! Input is spooled as it arrives ([`spool`]). After the client has sent all of it, a thread converts the records into
+//! commands ([`input`]) while the session decides them chunk by chunk ([`store`]). Nothing is committed until every
+//! command is decided. Bad input therefore stores nothing, and a slow client blocks no other session.
 //!
-//! # Out
+//! # COPY TO
 //!
-//! Rows are encoded a batch at a time as the client takes them ([`output`]). The rows of a subscription have no end
-//! ([`subscribe`]).
+//! Rows are encoded one batch at a time as the client consumes them ([`output`]). The endless streams of SUBSCRIBE are
+//! in [`crate::subscriptions`].
 
 mod airplane_rotations;
 mod binary;

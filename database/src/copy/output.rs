@@ -27,7 +27,7 @@ use crate::session::running;
 use crate::subscriptions::entries::copy_entries;
 use crate::subscriptions::events::copy_subscription;
 
-/// COPY TO STDOUT.
+/// Starts a COPY TO STDOUT for a query, an SSIM export or a subscription.
 pub(crate) async fn copy_to(
     access: &mut Access,
     copy: &CopyTo,
@@ -64,21 +64,21 @@ pub(crate) async fn copy_to(
     Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
 }
 
-/// Rows on their way out.
+/// The stream of a query's rows in a COPY format.
 struct EncodedRows {
     rows: Rows,
     encoder: Encoder,
     entry: Arc<Entry>,
     count: u64,
     section: Section,
-    /// Rows of which those before this one are encoded.
+    /// A partly encoded batch and the index of its next row.
     rest: Option<(Batch, usize)>,
 }
 
-/// The encoded bytes after which rows are sent.
+/// The number of encoded bytes after which the rows are sent.
 const SENT_TOGETHER_BYTES: usize = 1 << 20;
 
-/// What of a file is written next.
+/// The section of the output that is being written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Section {
     Header,
@@ -122,15 +122,15 @@ impl CopySource for EncodedRows {
     }
 }
 
-/// Writes rows in one of the formats.
+/// Encodes rows in the text, CSV or binary COPY format.
 pub(crate) struct Encoder {
     options: CopyOptions,
     columns: Arc<[OutputColumn]>,
     settings: Arc<Settings>,
-    /// One field, before it is escaped.
+    /// A scratch buffer for one unescaped field.
     field: Vec<u8>,
-    /// Whether what a binary file begins with is still to be written: it is no message of its own, so it stands in front
-    /// of the first row or, without rows, of the trailer.
+    /// Whether the binary file header is still to be written. It shares a message with the first row, or with the
+    /// trailer if there are no rows.
     unsigned: bool,
 }
 
@@ -144,7 +144,7 @@ impl Encoder {
         Self { options, columns, settings, field: Vec::new(), unsigned }
     }
 
-    /// Writes the line of names, if there is to be one.
+    /// Writes the header line, if the options request one.
     pub(crate) fn header(&mut self, out: &mut CopyRows) -> Result<()> {
         if self.options.format == CopyFormat::Binary || self.options.header == CopyHeader::None {
             return Ok(());
@@ -169,7 +169,8 @@ impl Encoder {
         Ok(())
     }
 
-    /// Writes rows from one on, at least one and then until there is enough to be sent, and gives the next one.
+    /// Encodes rows from index `first` until `out` reaches [`SENT_TOGETHER_BYTES`], and at least one. Returns the index
+    /// of the next row.
     fn rows_from(&mut self, batch: &Batch, first: usize, out: &mut CopyRows) -> Result<usize> {
         let mut next = first;
         for row in batch.iter().skip(first) {
@@ -240,7 +241,7 @@ impl Encoder {
         self.end_line(start, out)
     }
 
-    /// Ends a line, and puts what it has from `start` on into the encoding.
+    /// Terminates the line that begins at offset `start`, and transcodes it to the output encoding.
     fn end_line(&self, start: usize, out: &mut CopyRows) -> Result<()> {
         out.bytes.push(b'\n');
         let encoding = self.options.encoding.unwrap_or(self.settings.encoding);
@@ -265,7 +266,7 @@ impl Encoder {
         }
     }
 
-    /// Appends the field, escaped as the format asks.
+    /// Appends `self.field`, escaped or quoted as the format requires.
     fn escaped(&self, force_quote: bool, out: &mut CopyRows) {
         if self.options.format == CopyFormat::Csv {
             return self.quoted(force_quote, &mut out.bytes);

@@ -1,4 +1,4 @@
-//! What COPY statements are doing: the rows of `pg_stat_progress_copy`.
+//! Tracks running COPY statements for `pg_stat_progress_copy`.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,19 +6,19 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-/// All COPY statements that run.
+/// The running COPY statements of a node.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
     entries: Mutex<BTreeMap<u64, Weak<Entry>>>,
     next: AtomicU64,
 }
 
-/// One COPY statement.
+/// The progress of one COPY statement.
 #[derive(Debug)]
 pub(crate) struct Entry {
     /// The session's process id.
     pub(crate) pid: i32,
-    /// What is copied.
+    /// The name of the table, or empty for a query.
     pub(crate) name: &'static str,
     /// `COPY FROM` or `COPY TO`.
     pub(crate) command: &'static str,
@@ -27,7 +27,7 @@ pub(crate) struct Entry {
 }
 
 impl Progress {
-    /// Registers a statement; it is gone when the entry is dropped.
+    /// Registers a statement until the returned entry is dropped.
     pub(crate) fn begin(&self, pid: i32, name: &'static str, command: &'static str) -> Arc<Entry> {
         let entry = Arc::new(Entry {
             pid,
@@ -42,24 +42,24 @@ impl Progress {
         entry
     }
 
-    /// The statements that run now, oldest first.
+    /// Returns the running statements, oldest first.
     pub(crate) fn running(&self) -> Vec<Arc<Entry>> {
         self.entries.lock().values().filter_map(Weak::upgrade).collect()
     }
 }
 
 impl Entry {
-    /// Says how many bytes have come.
+    /// Sets the number of bytes received.
     pub(crate) fn bytes(&self, bytes: u64) {
         self.bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Says how many rows have been worked on.
+    /// Sets the number of rows processed.
     pub(crate) fn rows(&self, rows: u64) {
         self.rows.store(rows, Ordering::Relaxed);
     }
 
-    /// The bytes and the rows so far.
+    /// Returns the numbers of bytes and rows processed so far.
     pub(crate) fn so_far(&self) -> (u64, u64) {
         (self.bytes.load(Ordering::Relaxed), self.rows.load(Ordering::Relaxed))
     }

@@ -1,9 +1,10 @@
-//! Records of COPY input: fields that are text or null, taken from a stream that may be cut anywhere.
+//! An incremental parser for COPY's text and CSV formats, and the [`Record`] type that it shares with the binary
+//! parser.
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{CopyFormat, CopyOptions};
 
-/// The longest record that COPY takes; longer ones are refused rather than gathered.
+/// The maximum size of one record. A longer record is rejected instead of buffered.
 pub(crate) const RECORD_BYTES_MAX: usize = 16 << 20;
 
 /// The error for a record of more than [`RECORD_BYTES_MAX`] bytes.
@@ -14,18 +15,18 @@ pub(crate) fn record_too_long() -> SqlError {
         .with_hint("Check the format, the line ends and the quotes of the file.")
 }
 
-/// One record, its fields unescaped. Reused from record to record.
+/// One input record with its unescaped fields. The buffer is reused for the next record.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Record {
-    /// The line on which it begins, or in binary its number, from 1.
+    /// The line on which the record starts, or its number in binary format, counted from 1.
     pub(crate) line: u64,
     bytes: Vec<u8>,
-    /// Where each field ends in `bytes`, and whether it is null.
+    /// The end offset of each field in `bytes`, and whether the field is NULL.
     fields: Vec<(usize, bool)>,
 }
 
 impl Record {
-    /// Empties the record.
+    /// Clears the buffer for a record that starts on `line`.
     pub(crate) fn start(&mut self, line: u64) {
         self.line = line;
         self.bytes.clear();
@@ -52,19 +53,19 @@ impl Record {
         self.fields.len()
     }
 
-    /// A field's bytes; none if it is null or missing.
+    /// Returns a field's bytes, or `None` if it is NULL or missing.
     pub(crate) fn field(&self, at: usize) -> Option<&[u8]> {
         let (end, null) = *self.fields.get(at)?;
         let start = if at == 0 { 0 } else { self.fields[at - 1].0 };
         (!null).then(|| &self.bytes[start..end])
     }
 
-    /// Whether no field has anything but blanks.
+    /// Returns whether all fields contain only whitespace.
     pub(crate) fn is_blank(&self) -> bool {
         self.bytes.iter().all(u8::is_ascii_whitespace)
     }
 
-    /// A field as text; 22021 if it is not UTF-8.
+    /// Returns a field as text. Fails with 22021 if it is not valid UTF-8 or contains a zero byte.
     pub(crate) fn text(&self, at: usize) -> Result<Option<&str>> {
         let Some(bytes) = self.field(at) else { return Ok(None) };
         if bytes.contains(&0) {
@@ -86,25 +87,25 @@ impl Record {
     }
 }
 
-/// The text formats' parameters.
+/// The options of the text and CSV formats.
 #[derive(Clone, Debug)]
 pub(crate) struct Format {
-    /// Comma-separated rather than PostgreSQL's text format.
+    /// Whether the format is CSV rather than PostgreSQL's text format.
     pub(crate) csv: bool,
-    /// Between fields.
+    /// The byte that separates fields.
     pub(crate) delimiter: u8,
-    /// What stands for null.
+    /// The string that represents NULL.
     pub(crate) null: String,
-    /// Around fields, in csv.
+    /// The CSV quote character.
     pub(crate) quote: u8,
-    /// Before a quote within a quoted field, in csv.
+    /// The CSV character that escapes a quote within a quoted field.
     pub(crate) escape: u8,
-    /// Whether the first line is a heading.
+    /// Whether the first line is a header, which is skipped.
     pub(crate) header: bool,
 }
 
 impl Format {
-    /// What a COPY's options say of its text.
+    /// Extracts the format from the options of a COPY.
     pub(crate) fn of(options: &CopyOptions, header: bool) -> Self {
         Self {
             csv: options.format == CopyFormat::Csv,
@@ -117,19 +118,19 @@ impl Format {
     }
 }
 
-/// Cuts a stream into records.
+/// Splits a text or CSV stream into records.
 #[derive(Debug)]
 pub(crate) struct Records {
     format: Format,
     record: Record,
     state: RecordState,
     line: u64,
-    /// The bytes of the record so far, for the bound.
+    /// The input bytes of the current record so far, checked against [`RECORD_BYTES_MAX`].
     record_bytes: usize,
     skip_header: bool,
-    /// Whether the field being read has had a quote: then it is not null.
+    /// Whether the current field contains a quote, in which case it is not NULL.
     quoted: bool,
-    /// The raw field is compared with the null string, before escapes are taken away.
+    /// The current field before unescaping, which is compared with the NULL string.
     raw: Vec<u8>,
 }
 
@@ -139,26 +140,25 @@ enum RecordState {
     RecordStart,
     /// In a field.
     Field,
-    /// After a backslash, in text.
+    /// After a backslash in text format.
     Escape,
-    /// After `\x` and some hexadecimal digits: their number and value.
+    /// After `\x`, with the number and the value of the hexadecimal digits so far.
     Hex(u8, u8),
-    /// After a backslash and some octal digits: their number and value.
+    /// After a backslash, with the number and the value of the octal digits so far.
     Octal(u8, u8),
-    /// Between quotes, in csv.
+    /// Inside CSV quotes.
     Quoted,
-    /// After the escape character between quotes, which may be the closing quote.
+    /// After the escape character inside CSV quotes. If it equals the quote character, it may be the closing quote.
     QuotedEscape,
-    /// After a carriage return that ended a record: a line feed belongs to it.
+    /// After a carriage return that ended a record. A following line feed is part of the same line ending.
     CarriageReturn,
-    /// After `\.`, in text: the line has to end here, and with it the data.
+    /// After the end-of-data marker `\.` in text format, which must be followed by a line ending.
     Marker,
-    /// After the marker: nothing more is read.
+    /// After the end-of-data marker. Further input is ignored.
     End,
 }
 
 impl Records {
-    /// Starts before the first line.
     pub(crate) fn new(format: Format) -> Self {
         let skip_header = format.header;
         Self {
@@ -173,14 +173,14 @@ impl Records {
         }
     }
 
-    /// Reads a piece of the stream and hands over each record that ends in it.
+    /// Parses a chunk of the stream and calls `take` for each record that it completes.
     pub(crate) fn feed(
         &mut self,
         mut bytes: &[u8],
         take: &mut dyn FnMut(&Record) -> Result<()>,
     ) -> Result<()> {
         while !bytes.is_empty() && self.state != RecordState::End {
-            // Most bytes are ordinary: they are copied in one go up to the next that means something.
+            // Copy the run of ordinary bytes up to the next special character in one step.
             if self.state == RecordState::Field {
                 let run = self.ordinary_run(bytes);
                 self.count(run)?;
@@ -199,7 +199,7 @@ impl Records {
         Ok(())
     }
 
-    /// Ends the stream: a last line without a line end is a record too.
+    /// Ends the stream. A last line without a line ending is also a record.
     pub(crate) fn finish(&mut self, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
         match self.state {
             RecordState::RecordStart | RecordState::CarriageReturn | RecordState::End => Ok(()),
@@ -218,7 +218,7 @@ impl Records {
         }
     }
 
-    /// The line that is being read, from 1.
+    /// Returns the current line number, counted from 1.
     pub(crate) fn line(&self) -> u64 {
         self.line
     }
@@ -280,7 +280,7 @@ impl Records {
                 Ok(())
             }
             RecordState::Marker if matches!(byte, b'\n' | b'\r') => {
-                // What stands before it on its line is a record.
+                // Any data before the marker on the same line forms a record.
                 let is_alone = self.record.len() == 0 && self.raw.is_empty();
                 let result = if is_alone { Ok(()) } else { self.end_record(take) };
                 self.state = RecordState::End;
@@ -316,7 +316,7 @@ impl Records {
         self.raw.push(byte);
         self.state = RecordState::Field;
         match byte {
-            b'N' => {} // The null marker; told by the raw field.
+            b'N' => {} // The NULL marker, which `end_field` detects in the raw field.
             b'b' => self.record.push(8),
             b'f' => self.record.push(12),
             b'n' => self.record.push(b'\n'),
@@ -422,7 +422,7 @@ impl Records {
     }
 
     fn end_line(&mut self, byte: u8, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
-        // In csv, only a line that is `\.` and has an end ends the data; anything else with it is a value.
+        // In CSV, `\.` ends the data only as a complete line with a line ending. Anywhere else it is a value.
         if self.format.csv && !self.quoted && self.record.len() == 0 && self.raw == b"\\." {
             self.state = RecordState::End;
             return Ok(());
@@ -444,7 +444,7 @@ impl Records {
     }
 }
 
-/// `\.` with something behind it on its line.
+/// Returns the error for an end-of-data marker that is not followed by a line ending.
 fn corrupt_marker() -> SqlError {
     SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, "end-of-copy marker corrupt")
 }
@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn text_reads_as_postgresql_does_however_it_is_cut() {
+    fn text_parses_like_postgresql_at_every_chunk_size() {
         let input = "a\\tb\t\\N\tx\\x41\\101\\q\n\t\t\r\nlast\\\\\t\\\\N\t\n\\.\nignored";
         let expected = vec![
             vec![Some("a\tb".to_owned()), None, Some("xAAq".to_owned())],
@@ -515,7 +515,7 @@ mod tests {
     }
 
     #[test]
-    fn csv_reads_as_postgresql_does_however_it_is_cut() {
+    fn csv_parses_like_postgresql_at_every_chunk_size() {
         let input = "h1,h2\n\"a \"\"q\"\", b\",\r\n\"\",\"two\nlines\"\nx\"y\"z,last";
         let expected = vec![
             vec![Some("a \"q\", b".to_owned()), None],
@@ -527,7 +527,7 @@ mod tests {
         }
     }
 
-    /// What is read of some input however it is cut, fields between bars, or what is wrong with it.
+    /// Parses `input` at every chunk size and returns its records with `|` between fields, or the error message.
     fn all_of(format: &Format, input: &str) -> String {
         let read = |cut: usize| {
             let mut records = Records::new(format.clone());
@@ -549,7 +549,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_marker_means_what_it_means_in_postgresql() {
+    fn end_marker_behaves_like_postgresql() {
         let corrupt = "end-of-copy marker corrupt";
         for (input, read) in [
             ("a\n\\.\nb\n", "a"),
@@ -582,7 +582,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_quote_is_an_error() {
+    fn unterminated_quote_is_an_error() {
         let mut records = Records::new(csv());
         let mut take = |_: &Record| Ok(());
         records.feed(b"h\n\"open", &mut take).expect("so far");

@@ -1,4 +1,5 @@
-//! What a client is told of a COPY's input beside the number of its rows: what was read, and may be meant otherwise.
+//! Warnings and notices about valid but suspicious input: ground times without a unit, ambiguous dates and unregistered
+//! airports.
 
 use rotabase_engine::schedule::{AirportCode, Command, Leg};
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -9,13 +10,14 @@ use rotabase_queries::types::{Datum, Interval, PgType};
 use crate::session::api::{Notice, Severity};
 use crate::sqlstate;
 
-/// The airports that a notice names.
+/// The maximum number of airports listed in a notice.
 const AIRPORTS_NAMED: usize = 20;
 
 const LETTERS: usize = 26;
 const MINUTE: i64 = 60_000_000;
 
-/// Whether a minimum ground time is likely to be a misreading: minutes without a unit are seconds.
+/// Returns whether a minimum ground time is positive but below one minute. This suggests minutes written without a
+/// unit, which are parsed as seconds.
 pub(super) fn is_doubtful(ground_time: &Datum) -> bool {
     let Datum::Interval(Interval { months: 0, days: 0, microseconds }) = ground_time else {
         return false;
@@ -23,39 +25,39 @@ pub(super) fn is_doubtful(ground_time: &Datum) -> bool {
     (1..MINUTE).contains(microseconds)
 }
 
-/// Whether a date is read in another way where days stand before months.
+/// Returns whether a date has a different meaning in day-month order than in month-day order.
 pub(super) fn is_ambiguous_date(written: &str) -> bool {
     let mut parts = written.trim_start().split(['.', '/', '-']).map(str::parse::<u8>);
     let (Some(Ok(month)), Some(Ok(day))) = (parts.next(), parts.next()) else { return false };
     month != day && (1..=12).contains(&month) && (1..=12).contains(&day)
 }
 
-/// Values that are likely to be misreadings.
+/// Counts suspicious values of one kind, for a single warning.
 #[derive(Debug, Default)]
 pub(super) struct Doubtful {
     rows: u64,
-    /// The line of the first one, as it was written, and as it was read.
+    /// The line, the input text and the parsed value of the first occurrence.
     first: Option<(u64, String, String)>,
 }
 
 impl Doubtful {
-    /// Notes one.
+    /// Records a suspicious value.
     pub(super) fn note(&mut self, line: u64, written: &str, read: &Datum, ty: PgType) {
         self.rows += 1;
         self.first.get_or_insert_with(|| (line, written.to_owned(), sqlstate::text_of(read, ty)));
     }
 
-    /// What is to be said of them.
+    /// Returns the warning if any value was recorded. `what` names the kind of value.
     pub(super) fn notice(&self, what: &str, hint: &str) -> Option<Notice> {
         let (line, written, read) = self.first.as_ref()?;
         Some(read_as(&format!("{what} \"{written}\" in line {line}"), read, self.rows, hint))
     }
 }
 
-/// How minutes are written.
+/// The hint for a ground time without a unit.
 pub(super) const MINUTES_HINT: &str = "Write minutes as 00:45, or as 45 minutes.";
 
-/// What is to be said of the minimum ground times that a statement gives, if any is likely to be a misreading.
+/// Returns a warning if any of `commands` sets a minimum ground time that probably lacks a unit.
 pub(crate) fn ground_times_given<'a>(
     commands: impl Iterator<Item = &'a Command>,
 ) -> Option<Notice> {
@@ -82,7 +84,7 @@ fn read_as(what: &str, read: &str, rows: u64, hint: &str) -> Notice {
     Notice { severity: Severity::Warning, error }
 }
 
-/// The airports that legs of the input use: a bit for each code that there can be.
+/// The airports that the input's legs use, as a bit set over all three-letter codes.
 #[derive(Debug)]
 pub(crate) struct Airports([u64; LETTERS * LETTERS * LETTERS / 64 + 1]);
 
@@ -93,7 +95,7 @@ impl Default for Airports {
 }
 
 impl Airports {
-    /// Notes where a leg departs and arrives.
+    /// Adds a leg's departure and arrival airports.
     pub(crate) fn note(&mut self, leg: &Leg) {
         for code in [leg.designator.departure_airport, leg.arrival_airport] {
             let letter = |byte: u8| usize::from(byte.wrapping_sub(b'A')) % LETTERS;
@@ -102,7 +104,7 @@ impl Airports {
         }
     }
 
-    /// What is to be said of those that are not registered.
+    /// Returns a notice that lists the unregistered airports, if there are any.
     pub(crate) fn notice(&self, snapshot: &Snapshot) -> Result<Option<Notice>> {
         let mut unregistered = Vec::new();
         for index in

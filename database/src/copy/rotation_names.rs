@@ -1,4 +1,5 @@
-//! Rotations by the names that files give them: what differs in blanks and capitals alone is no other rotation.
+//! Resolves rotation names in COPY input. Names that differ only in whitespace and letter case denote the same
+//! rotation.
 
 use ring::digest::{SHA256, digest};
 use rotabase_engine::position::Version;
@@ -9,25 +10,25 @@ use rustc_hash::FxHashMap;
 
 use crate::sqlstate;
 
-/// The rotations that a COPY has names for, in the file or in the database.
+/// Maps rotation names to ids during one COPY, for both existing and new rotations.
 #[derive(Debug, Default)]
 pub(super) struct RotationNames {
-    /// Those that were found or created, by name as the file has it.
+    /// The rotations found or created so far, by their exact name in the input.
     known: FxHashMap<String, RotationId>,
-    /// All rotations by folded name, once a name is not found as it is.
+    /// All rotations by normalised name. It is loaded when an exact lookup first fails.
     folded: Option<FxHashMap<String, Alike>>,
 }
 
-/// The rotations whose names are alike.
+/// The rotations that share one normalised name.
 #[derive(Debug)]
 enum Alike {
     One(RotationId, String),
-    /// Two of the names.
+    /// The name is ambiguous. Holds two of the original names, for the error message.
     Several(String, String),
 }
 
 impl RotationNames {
-    /// The one rotation that a name means, if there is one: that of the very name, or else the one whose name is alike.
+    /// Finds a rotation by its exact name, or else by its normalised name. Fails if several rotations match.
     pub(super) fn find(&mut self, name: &str, snapshot: &Snapshot) -> Result<Option<RotationId>> {
         if let Some(id) = self.known.get(name) {
             return Ok(Some(*id));
@@ -65,7 +66,7 @@ impl RotationNames {
         Ok(self.folded.get_or_insert_default())
     }
 
-    /// Notes a rotation that is being created, since [`Self::find`] found none.
+    /// Registers a new rotation, after [`Self::find`] has found none with this name.
     pub(super) fn create(&mut self, name: &str, id: RotationId) {
         self.known.insert(name.to_owned(), id);
         if let Some(all) = &mut self.folded {
@@ -85,10 +86,12 @@ fn add(all: &mut FxHashMap<String, Alike>, id: RotationId, name: &str) {
         .or_insert_with(|| Alike::One(id, name.to_owned()));
 }
 
-/// The id for a new rotation with this name: the first one in a sequence derived from the name that has never had events.
+/// Returns the id for a new rotation with this name: the first one in a sequence derived from the name that has never
+/// had events.
 ///
-/// Two loads that create a rotation with the same name therefore address the same aggregate, and its shard accepts only the
-/// first. The other load is recomputed and finds that rotation. Later ids are for a name whose rotation was deleted or renamed.
+/// Two loads that create a rotation with the same name therefore address the same aggregate, and its shard accepts only
+/// the first. The other load is recomputed and finds that rotation. Later ids are for a name whose rotation was deleted
+/// or renamed.
 pub(super) fn unused_id(name: &str, snapshot: &Snapshot) -> Result<RotationId> {
     let name = folded(name);
     let is_used = |generation: u64| -> Result<bool> {
@@ -123,17 +126,17 @@ fn derived_id(folded_name: &str, generation: u64) -> RotationId {
     RotationId(uuid::Builder::from_custom_bytes(bytes).into_uuid())
 }
 
-/// Whether a character shows nothing.
+/// Returns whether a character is whitespace or has zero width.
 pub(super) fn is_blank(character: char) -> bool {
     character.is_whitespace() || matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}')
 }
 
-/// A name with plain blanks, so that it is found as it is read.
+/// Replaces every blank character with a plain space, so that the stored name can be typed as it appears.
 pub(super) fn plain(name: &str) -> String {
     name.chars().map(|it| if is_blank(it) { ' ' } else { it }).collect()
 }
 
-/// A name without what is easily typed otherwise: blanks, but between two numbers, and capitals.
+/// Normalises a name for comparison: converts it to lower case and removes blanks, except for one between two digits.
 fn folded(name: &str) -> String {
     let mut folded = String::with_capacity(name.len());
     let mut blank = false;
@@ -156,11 +159,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_differ_in_blanks_and_capitals_are_alike() {
+    fn normalised_names_ignore_whitespace_and_case() {
         for name in ["R 101", "r101", " R101\u{a0}", "R\u{a0}\u{feff}101"] {
             assert_eq!(folded(name), "r101");
         }
-        // Different numbers stay different.
+        // A blank between digits is significant.
         assert_ne!(folded("A 1 12"), folded("A 11 2"));
         assert_eq!(folded("ZÜRICH 1  2"), folded("Zürich 1 2"));
     }

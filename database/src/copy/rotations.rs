@@ -1,8 +1,9 @@
-//! `COPY leg_rotations`: which legs are flown one after the other, which SSIM does not say.
+//! `COPY leg_rotations`: assigns legs to rotations, which SSIM files do not specify.
 //!
-//! A rotation is named by its UUID or by its name. Loading legs into a rotation that does not exist creates it.
+//! A record identifies its rotation by UUID or by name. A rotation that does not exist is created.
 //!
-//! Overlaps count at the end of the file: a leg enters a rotation that already has legs only after all legs have left theirs.
+//! Only overlaps that remain at the end of the file are refused. To allow this, a leg enters a rotation that already
+//! has legs only after all legs have left their old rotations.
 
 use std::collections::hash_map::Entry;
 use std::thread::JoinHandle;
@@ -27,21 +28,21 @@ use super::record::Record;
 use super::rotation_names::{RotationNames, is_blank, plain, unused_id};
 use crate::sqlstate;
 
-/// Legs and their rotations, as they are read.
+/// The state of a `COPY leg_rotations` while its records are read.
 pub(crate) struct LegRotations {
-    /// For each column its place in the record.
+    /// The field index of each column in a record.
     indexes: [Option<usize>; 6],
     names: RotationNames,
-    /// Rotations named by UUID that are known to be there, or are being created.
+    /// The rotations identified by UUID that exist or are being created.
     known: FxHashSet<RotationId>,
-    /// Rows of one rotation mostly stand together.
+    /// The rotation of the previous record, cached because the records of a rotation are usually adjacent.
     last: Option<(String, RotationId)>,
-    /// So do those of one day.
+    /// The day of origin of the previous record, as input bytes and as a parsed value.
     last_day: Option<(Vec<u8>, DayOfOrigin)>,
     waiting: Vec<Waiting>,
-    /// How many of them are looked up next.
+    /// The number of records in the next lookup batch.
     together: usize,
-    /// Those before, which are being looked up.
+    /// The previous batch, whose legs are being looked up in the background.
     looked_up: Option<LookUp>,
     arrivals: Arrivals,
 }
@@ -55,7 +56,7 @@ struct Arrivals {
     deferred: Vec<(u64, Request<Schedule>)>,
 }
 
-/// The number of deferred commands. No transaction can hold more legs.
+/// The maximum number of deferred commands. No transaction can hold more legs.
 const DEFERRED_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
 
 impl Arrivals {
@@ -82,18 +83,19 @@ impl Arrivals {
     }
 }
 
-/// A record whose leg is not looked up yet.
+/// A record whose leg has not been looked up yet.
 struct Waiting {
     line: u64,
     designator: FlightDesignator,
     rotation: RotationId,
 }
 
-/// Records whose legs are being looked up, while records are read and what was found before is decided.
+/// A batch of records whose legs are looked up in the background, while later records are read and earlier ones are
+/// decided.
 struct LookUp {
     waiting: Vec<Waiting>,
     snapshot: Snapshot,
-    /// None if there is no thread for it.
+    /// `None` if the thread could not be spawned, in which case [`LookUp::end`] does the lookup.
     thread: Option<JoinHandle<Result<Vec<DesignatorLegs>>>>,
 }
 
@@ -124,18 +126,18 @@ fn designators(waiting: &[Waiting]) -> Vec<FlightDesignator> {
 /// The name of the table that records of [`LegRotations`] are copied into.
 pub(crate) const TABLE: &str = "leg_rotations";
 
-/// The most legs that are looked up together: they stand anywhere in the store, and the more of them there are the fewer
-/// times each of its blocks is read. As many may be being decided, and as many be being looked up.
+/// The maximum number of legs per lookup batch. The legs are scattered over the store, so a larger batch reads each
+/// RocksDB block fewer times. One batch is looked up while another is decided.
 const LOOKED_UP_TOGETHER: usize = if cfg!(test) { 64 } else { 1 << 20 };
 
-/// The first that are; then twice as many each time, so that deciding begins early.
+/// The size of the first batch. It doubles with each batch, so that deciding starts early.
 const LOOKED_UP_FIRST: usize = LOOKED_UP_TOGETHER / 16;
 
-/// The legs that were looked up whose memory is given back together, once they have been handed over.
+/// The number of lookup results to consume before their memory is released.
 const GIVEN_BACK_TOGETHER: usize = LOOKED_UP_TOGETHER / 64;
 
 impl LegRotations {
-    /// Reads records with these columns, given as places in [`LEG_ROTATIONS_COLUMNS`].
+    /// Creates a reader for records with `columns`, which are indexes into [`LEG_ROTATIONS_COLUMNS`].
     pub(crate) fn new(columns: &[usize]) -> Self {
         let mut indexes = [None; 6];
         for (at, column) in columns.iter().enumerate() {
@@ -154,11 +156,11 @@ impl LegRotations {
         }
     }
 
-    /// Takes a record, whose commands follow once its leg has been looked up with others.
+    /// Buffers a record. Its commands are sent after its batch has been looked up.
     pub(crate) fn row(&mut self, converter: &mut Converter, record: &Record) -> Result<()> {
         let taken = self.take(converter, record);
         if taken.is_err() {
-            // The faults of records before come first.
+            // Process the earlier records first, so that errors are reported in line order.
             self.send_waiting(converter)?;
         }
         taken
@@ -183,7 +185,7 @@ impl LegRotations {
         self.look_up(converter)
     }
 
-    /// Has the legs looked up of the records that wait, and hands over the commands of those before.
+    /// Starts the lookup of the buffered records, and sends the commands of the previous batch.
     fn look_up(&mut self, converter: &mut Converter) -> Result<()> {
         let before = self.looked_up.take().map(LookUp::end).transpose()?;
         let waiting = std::mem::take(&mut self.waiting);
@@ -258,7 +260,7 @@ impl LegRotations {
         Ok(DayOfOrigin(day))
     }
 
-    /// The rotation that a record names; created if it does not exist.
+    /// Resolves a rotation's UUID or name, and creates the rotation if it does not exist.
     fn rotation(&mut self, converter: &mut Converter, line: u64, text: &str) -> Result<RotationId> {
         let trimmed = text.trim_matches(is_blank);
         if let Ok(id) = Uuid::parse_str(trimmed) {
@@ -279,14 +281,14 @@ impl LegRotations {
     }
 }
 
-/// Hands over the commands of records whose legs were looked up.
+/// Sends the commands for a batch of records whose legs have been looked up.
 fn send(
     converter: &mut Converter,
     arrivals: &mut Arrivals,
     mut waiting: Vec<Waiting>,
     mut found: Vec<DesignatorLegs>,
 ) -> Result<()> {
-    // From the end on, so that memory goes back while the statement takes ever more.
+    // Pop from the end, so that the vectors can shrink while the statement's memory grows.
     waiting.reverse();
     found.reverse();
     while let Some((waiting, legs)) = waiting.pop().zip(found.pop()) {
@@ -305,7 +307,7 @@ fn send(
     Ok(())
 }
 
-/// The commands that put the leg of a designator into a rotation; none if it is there.
+/// Returns the two commands that move a record's leg into its rotation, or `None` if the leg is already there.
 fn assign(waiting: &Waiting, legs: DesignatorLegs) -> Result<Option<[Request<Schedule>; 2]>> {
     let Waiting { designator, rotation, .. } = waiting;
     let day = || sqlstate::date(designator.day_of_origin.0);
@@ -337,7 +339,7 @@ fn create(id: RotationId, name: Option<String>) -> Request<Schedule> {
     Request::new(AggregateId::Rotation(id), Command::CreateRotation(name))
 }
 
-/// The name or id of a rotation; blanks alone are none.
+/// Returns the field with the rotation's name or id. A blank field counts as NULL.
 fn rotation_text<'a>(record: &'a Record, index: Option<usize>, column: &str) -> Result<&'a str> {
     let text = required(record, index, column)?;
     if text.chars().all(is_blank) { Err(missing(column)) } else { Ok(text) }
@@ -403,7 +405,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn legs_that_are_looked_up_in_several_rounds_come_into_their_rotations() {
+    async fn legs_are_assigned_across_several_lookup_batches() {
         let directory = tempfile::tempdir().unwrap();
         let database = Database::open(directory.path()).await.unwrap();
         let mut session = database.session("rotabase").unwrap();
@@ -417,7 +419,7 @@ mod tests {
             let rotation = number % 7;
             writeln!(input, "R{rotation},LH,{number},,FRA,2026-03-29").unwrap();
         }
-        // The faults of all rounds, in the order of the records, and nothing is stored.
+        // The error lists the bad records of all batches in line order, and nothing is stored.
         let mut faulty: Vec<&str> = input.lines().collect();
         for line in [290, 170, 100, 10] {
             faulty.insert(line, "R1,LH,9999,,FRA,2026-03-29");
@@ -443,7 +445,7 @@ mod tests {
             WHERE r.name = 'R' || l.flight_number % 7";
         assert_eq!(answer(&mut session, numbers).await, "300");
 
-        // LH 7 of 2026-03-29, 9584 days after 2000-01-01, into another one.
+        // Move LH 7 of 2026-03-29 (9584 days after 2000-01-01) to another rotation.
         let mut binary = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0\0\x06".to_vec();
         let number = 7_i32.to_be_bytes();
         let day = 9584_i32.to_be_bytes();

@@ -1,4 +1,4 @@
-//! COPY input on its way: in memory while it is small, in a temporary file when it is not.
+//! Buffers COPY input: in memory while it is small, and otherwise in a temporary file.
 
 use std::fs::File;
 use std::io::{Cursor, Read, Seek, SeekFrom, Write};
@@ -8,23 +8,23 @@ use bytes::Bytes;
 use rotabase_engine::db::Reserve;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 
-/// The bytes of input that are kept in memory; what is longer goes to a file.
+/// The maximum number of input bytes kept in memory. Longer input goes to a file.
 pub(crate) const SPOOL_MEMORY_MAX: usize = 4 << 20;
 
-/// The bytes of input that one COPY may have.
+/// The maximum input size of one COPY.
 pub(crate) const SPOOL_BYTES_MAX: u64 = 1 << 40;
 
-/// All input of a COPY, in order.
+/// The input of a COPY that is still being received.
 #[derive(Debug, Default)]
 pub(crate) struct Spool {
-    /// The part of the disk that stays free.
+    /// The disk space that must stay free.
     reserve: Option<Arc<Reserve>>,
     memory: Vec<u8>,
     file: Option<File>,
     bytes: u64,
 }
 
-/// The complete input of a COPY: it can be read again.
+/// The complete input of a COPY, which can be read repeatedly.
 #[derive(Debug)]
 pub(crate) struct Spooled {
     memory: Bytes,
@@ -32,12 +32,12 @@ pub(crate) struct Spooled {
 }
 
 impl Spool {
-    /// One that leaves a part of the disk free.
+    /// Creates a spool that fails instead of using the reserved disk space.
     pub(crate) fn sparing(reserve: Option<Arc<Reserve>>) -> Self {
         Self { reserve, ..Self::default() }
     }
 
-    /// Appends a piece.
+    /// Appends a chunk of input.
     pub(crate) fn write(&mut self, data: &[u8]) -> Result<()> {
         self.bytes += u64::try_from(data.len()).unwrap_or(u64::MAX);
         if self.bytes > SPOOL_BYTES_MAX {
@@ -53,12 +53,12 @@ impl Spool {
         Ok(())
     }
 
-    /// The number of bytes so far.
+    /// Returns the number of bytes received so far.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
     }
 
-    /// All of it, once nothing more comes.
+    /// Ends the input and makes it readable.
     pub(crate) fn complete(mut self) -> Result<Spooled> {
         if self.file.is_some() {
             self.flush().map_err(|error| disk_error(&error))?;
@@ -81,7 +81,8 @@ impl Spool {
 }
 
 impl Spooled {
-    /// The input from its beginning. Whoever has read it before has to be done.
+    /// Returns a reader at the start of the input. Readers share the file offset, so any earlier reader must have
+    /// finished.
     pub(crate) fn reader(&self) -> Result<Box<dyn Read + Send>> {
         let Some(file) = &self.file else { return Ok(Box::new(Cursor::new(self.memory.clone()))) };
         let begun = file.try_clone().and_then(|mut file| {
@@ -92,7 +93,7 @@ impl Spooled {
     }
 }
 
-/// A file without a name: it is gone with the process, however that ends.
+/// Creates an unlinked temporary file, which disappears even if the process crashes.
 fn anonymous_file() -> std::io::Result<File> {
     static NUMBER: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
     let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
@@ -111,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_goes_in_comes_out_from_memory_and_from_a_file() {
+    fn input_round_trips_through_memory_and_file() {
         for size in [10, SPOOL_MEMORY_MAX + 10] {
             let mut spool = Spool::default();
             let piece: Vec<u8> = (0..=255).cycle().take(size).collect();

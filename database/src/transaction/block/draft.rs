@@ -1,8 +1,8 @@
-//! What a block has written: events that its statements' commands have decided and that are not stored yet.
+//! The write set of a transaction: the events that its commands have produced and that are not stored yet.
 //!
-//! A command is decided on the aggregate as the block's base shows it, with the block's own events on top. The
-//! events are the truth; the states of aggregates are kept beside them only as long as there is room
-//! ([`HELD_BYTES_MAX`]), and made again from base and events where they are missing.
+//! Each command is decided on the aggregate's state in the base snapshot plus the transaction's own events. The events
+//! are authoritative. Aggregate states are only a cache, limited by [`HELD_BYTES_MAX`], and are rebuilt from the base
+//! and the events when they are missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,75 +19,78 @@ use uuid::Uuid;
 use super::aggregate::{Held, command_of, is_overtaken, leg_of_command};
 use crate::session::undecided::Undecided;
 
-/// The bytes of aggregates that a block keeps ready for its next commands.
+/// The size limit of a transaction's cache of aggregate states.
 const HELD_BYTES_MAX: usize = 64 << 20;
 
-/// An event that is decided and not stored.
+/// An uncommitted event with its aggregate and version.
 pub(crate) type Pending = (AggregateId, Version, Event);
 
-/// What a block has written.
+/// The uncommitted writes of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct Draft {
     events: Vec<Pending>,
     written: BTreeMap<AggregateId, Written>,
-    /// Rotations that have to exist, and how many events there were when that was first asked for.
+    /// Rotations that must exist, each with the number of events when it was first required.
     required: BTreeMap<RotationId, usize>,
-    /// Aggregates that a statement wanted at the version that they had, likewise.
+    /// Aggregates whose version a statement has required, each with the number of events at that time.
     pinned: BTreeMap<AggregateId, usize>,
-    /// Changes that it takes back, and how many events there were before each.
+    /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
     held: BTreeMap<AggregateId, Held>,
     held_bytes: usize,
     bytes: usize,
 }
 
-/// An aggregate that the block has written to.
+/// An aggregate that the transaction has written to.
 #[derive(Debug)]
 struct Written {
-    /// Its version without the block.
+    /// Its version before the transaction's events.
     base: Version,
-    /// Which of the block's events are its.
+    /// The indexes of its events in [`Draft::events`].
     indexes: Vec<usize>,
 }
 
-/// What a block wants to have stored.
+/// The contents of a [`Draft`] at commit.
 #[derive(Debug)]
 pub(crate) struct ToStore {
-    /// Its events in order.
+    /// The events in order.
     pub(crate) events: Vec<Pending>,
-    /// The versions of their aggregates without the block.
+    /// The version of each written aggregate before the transaction's events.
     pub(crate) bases: BTreeMap<AggregateId, Version>,
-    /// Rotations that have to exist and that it has not written to.
+    /// Rotations that must exist but that the transaction has not written to.
     pub(crate) required: Vec<RotationId>,
-    /// Aggregates that have to have the version that it knew.
+    /// Aggregates whose version must not have changed, because a statement required that version.
     pub(crate) pinned: BTreeSet<AggregateId>,
-    /// Changes that it takes back.
+    /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
 }
 
 impl Draft {
-    /// Notes that the events behind so many take changes back.
+    /// Records that the events from index `events` onward undo `changes`.
     pub(super) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
         self.undone.extend(changes.iter().map(|change| (events, *change)));
     }
 
-    /// The changes that it takes back.
+    /// Returns the ids of the changes that the transaction undoes.
     pub(super) fn undone(&self) -> impl Iterator<Item = Uuid> {
         self.undone.iter().map(|(_, change)| *change)
     }
 
-    /// The events, in the order in which they were decided.
+    /// Returns the events in the order in which they were decided.
     pub(super) fn events(&self) -> &[Pending] {
         &self.events
     }
 
-    /// The bytes that it takes.
+    /// Returns the approximate memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.bytes + self.held_bytes
     }
 
-    /// Puts what it has written on top of another state, if others have changed none of the same rows since and all of it
-    /// can be done there. Gives the aggregates that have moved, with the versions that they had.
+    /// Rebases the events onto the snapshot `base`, and returns each aggregate whose base version changed, with its old
+    /// version.
+    ///
+    /// Returns `None` and changes nothing if another transaction has changed one of the same rows, or if an event is no
+    /// longer valid.
     pub(super) fn move_to(
         &mut self,
         base: &Snapshot,
@@ -125,7 +128,7 @@ impl Draft {
         Ok(Some(before))
     }
 
-    /// Forgets what it knows of aggregates that it has not written to: the base is another one now.
+    /// Evicts the cached states of aggregates without own events, which are stale after the base changes.
     pub(super) fn forget_unwritten(&mut self) {
         let written = &self.written;
         let dropped = &mut self.held_bytes;
@@ -136,7 +139,7 @@ impl Draft {
         });
     }
 
-    /// Decides the commands of one statement, all or none, and keeps what they emit.
+    /// Decides the commands of one statement atomically and buffers their events.
     pub(super) fn decide(
         &mut self,
         requests: &[Request<Schedule>],
@@ -188,7 +191,7 @@ impl Draft {
         Ok(decided)
     }
 
-    /// The version of an aggregate as the block sees it.
+    /// Returns an aggregate's version, including the transaction's own events.
     fn version(&self, id: &AggregateId, base: &Snapshot) -> Result<Version> {
         match (self.held.get(id), self.written.get(id)) {
             (Some(held), _) => Ok(held.version),
@@ -209,7 +212,7 @@ impl Draft {
         if let (AggregateId::Rotation(rotation), Command::RequireRotation) = (id, command)
             && !self.written.contains_key(id)
         {
-            // Its legs need not be looked at.
+            // An existence check does not need to load the rotation's legs.
             if base.rotation(*rotation)?.is_none() {
                 return Ok(Err(Refusal::Missing(*id)));
             }
@@ -240,7 +243,8 @@ impl Draft {
         Ok(Ok((version, emitted)))
     }
 
-    /// Has an aggregate ready for a command; the bytes that it takes.
+    /// Ensures that an aggregate and its open leg `leg` are cached. Returns the aggregate's size in bytes before the
+    /// leg was loaded.
     fn load(&mut self, id: &AggregateId, leg: Option<LegId>, base: &Snapshot) -> Result<usize> {
         if !self.held.contains_key(id) {
             let mut held = Held::load(id, base)?;
@@ -263,7 +267,7 @@ impl Draft {
         Ok(before)
     }
 
-    /// Forgets all events but the first `events`. Gives the aggregates that it has no events of any more, with their
+    /// Discards all but the first `events` events. Returns the aggregates that no longer have any, with their base
     /// versions.
     pub(super) fn truncate(&mut self, events: usize) -> Vec<(AggregateId, Version)> {
         let mut unwritten = Vec::new();
@@ -287,7 +291,7 @@ impl Draft {
         unwritten
     }
 
-    /// What is to be stored.
+    /// Converts the draft into the data that COMMIT needs.
     pub(super) fn finish(self) -> ToStore {
         let bases: BTreeMap<_, _> =
             self.written.into_iter().map(|(id, written)| (id, written.base)).collect();
@@ -299,8 +303,8 @@ impl Draft {
     }
 }
 
-/// An aggregate with events of a block on top of another state than they were decided on; none if they are not what
-/// would be decided there.
+/// Replays an aggregate's uncommitted events on a new base. Returns `None` if their commands would produce different
+/// events there.
 fn again<'e>(
     id: &AggregateId,
     events: impl Iterator<Item = &'e Event>,
@@ -324,7 +328,7 @@ fn again<'e>(
 
 const WRITTEN_BYTES: usize = size_of::<(AggregateId, Written)>() + 64;
 
-/// Roughly the bytes that an event takes, with its place in its aggregate.
+/// Returns the approximate memory use of an event, including its entry in [`Written::indexes`].
 fn event_bytes(event: &Event) -> usize {
     const ALLOCATION_BYTES: usize = 16;
     let behind = match event {
@@ -340,6 +344,6 @@ fn event_bytes(event: &Event) -> usize {
         Event::FlightFiled(filing) => filing.stored().len() + ALLOCATION_BYTES,
         _ => 0,
     };
-    // A vector that grows has up to twice the room that it needs.
+    // A growing vector has up to twice the capacity that it needs.
     2 * size_of::<Pending>() + behind + size_of::<usize>()
 }

@@ -1,21 +1,21 @@
-//! The memory that transaction blocks may take: each, and all of them together.
+//! Memory limits for open transactions, individually and per node.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 
-/// The bytes that one block may hold until it commits: what it has written, and its view of the schedule.
+/// The maximum memory of one open transaction, for its events and its view.
 pub(crate) const BLOCK_BYTES_MAX: usize = 512 << 20;
 
-/// The bytes that all blocks of a node may hold together.
+/// The maximum memory of all open transactions on a node.
 pub(crate) const BLOCKS_BYTES_MAX: usize = 1 << 30;
 
-/// What all blocks of a node hold.
+/// The number of bytes that all open transactions on a node use.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BlockMemory(Arc<AtomicUsize>);
 
-/// What one block holds; given back when it ends.
+/// One transaction's share of [`BlockMemory`], which is released on drop.
 #[derive(Debug)]
 pub(super) struct Charge {
     all: BlockMemory,
@@ -27,7 +27,7 @@ impl Charge {
         Self { all, own: 0 }
     }
 
-    /// Says how much the block holds now; 53200 if that is too much.
+    /// Sets the transaction's memory use. Fails with 53200 if it grows beyond either limit.
     pub(super) fn set(&mut self, bytes: usize) -> Result<()> {
         let Some(more) = bytes.checked_sub(self.own) else {
             self.all.0.fetch_sub(self.own - bytes, Ordering::AcqRel);
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_block_is_bounded_alone_and_with_the_others() {
+    fn memory_is_limited_per_transaction_and_per_node() {
         let all = BlockMemory::default();
         let mut first = Charge::new(all.clone());
         first.set(BLOCK_BYTES_MAX).expect("as much as it may");

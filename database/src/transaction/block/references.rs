@@ -5,7 +5,7 @@ pub(crate) use rotabase_queries::tables::references::References;
 
 use super::{Pending, command_of};
 
-/// Follows the events in order, as [`References::of_commands`] follows commands.
+/// Collects the references that `events` add and remove, as [`References::of_commands`] does for commands.
 pub(super) fn references_of(events: &[Pending]) -> References {
     let is_relevant = |(id, _, event): &&Pending| {
         matches!(id, AggregateId::Airplane(_)) || matches!(event, Event::RotationRemoved)

@@ -29,7 +29,7 @@ fn before() -> Before {
 }
 
 #[test]
-fn a_command_is_decided_on_the_blocks_own_events() {
+fn commands_see_the_transactions_own_events() {
     let mut block = block();
     let decided = block.decide(&[register("FRA"), register("MUC")]).expect("new airports");
     assert_eq!(decided.versions, [Version(1), Version(1)]);
@@ -41,7 +41,7 @@ fn a_command_is_decided_on_the_blocks_own_events() {
             refusal: Refusal::AlreadyExists(_)
         }))
     ));
-    // Nothing of a refused statement is kept.
+    // A refused statement leaves no events.
     let finished = block.finish().expect("two events");
     assert_eq!(finished.events.len(), 2);
     assert_eq!(
@@ -51,7 +51,7 @@ fn a_command_is_decided_on_the_blocks_own_events() {
 }
 
 #[test]
-fn a_version_is_that_before_the_statement() {
+fn expected_version_refers_to_the_start_of_the_statement() {
     let mut block = block();
     let id = RotationId(uuid::Uuid::from_u128(1));
     let create = Request::new(AggregateId::Rotation(id), Command::CreateRotation(None));
@@ -67,7 +67,7 @@ fn a_version_is_that_before_the_statement() {
 }
 
 #[test]
-fn rolling_back_to_a_savepoint_forgets_what_came_after() {
+fn rollback_to_savepoint_discards_later_events() {
     let mut block = block();
     block.decide(&[register("FRA")]).expect("new");
     block.savepoint("s".to_owned(), before()).expect("a savepoint");
@@ -85,7 +85,7 @@ fn rolling_back_to_a_savepoint_forgets_what_came_after() {
 }
 
 #[test]
-fn what_was_read_as_its_own_counts_as_before_once_it_is_rolled_back() {
+fn rollback_lowers_read_versions_to_the_base_version() {
     let mut block = block();
     block.savepoint("s".to_owned(), before()).expect("a savepoint");
     block.decide(&[register("FRA")]).expect("new");
@@ -97,7 +97,7 @@ fn what_was_read_as_its_own_counts_as_before_once_it_is_rolled_back() {
 }
 
 #[test]
-fn its_queries_see_its_events() {
+fn queries_see_the_transactions_own_events() {
     let mut block = block();
     block.decide(&[register("FRA")]).expect("new");
     let seen = block.snapshot(1).expect("a view");
@@ -110,7 +110,7 @@ fn its_queries_see_its_events() {
 }
 
 #[test]
-fn a_block_that_cannot_write_notes_nothing() {
+fn reads_are_recorded_only_if_commit_validates_them() {
     let read_only = Modes { read_only: true, ..modes() };
     assert!(Block::new(0, read_only, false, BlockMemory::default()).reads().is_none());
     assert!(Block::new(0, modes(), true, BlockMemory::default()).reads().is_none());

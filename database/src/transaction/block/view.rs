@@ -1,4 +1,5 @@
-//! What a block's statements see: a state of the projections, with the block's own events on top.
+//! The snapshot that a transaction's queries read: a snapshot of the projections with the transaction's own events
+//! applied on top.
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
@@ -8,49 +9,48 @@ use rotabase_queries::projection::Snapshot;
 
 use super::draft::Draft;
 
-/// The events that a block may have written for its next statement to look at a newer state of the schedule still:
-/// they are folded again on top of it. A block that has written more stays where it is.
+/// The maximum number of own events with which a transaction still advances to a newer snapshot. Advancing reapplies
+/// all of them, so a larger transaction keeps its current base.
 pub(crate) const EVENTS_MOVED_MAX: usize = 1000;
 
-/// The events that are folded before the block's memory is looked at again.
+/// The number of events that are applied between checks of the memory limit.
 const FOLDED_AT_ONCE: usize = 4096;
 
-/// The view of a block.
+/// A transaction's base snapshot and its own events on top.
 #[derive(Debug, Default)]
 pub(super) struct View {
-    /// The state that everything is decided on. None before the first statement that looks.
+    /// The snapshot on which commands are decided. `None` until the first statement reads.
     base: Option<Snapshot>,
-    /// The base with some of the block's first events on top, and how many.
+    /// The base with a prefix of the transaction's events applied, and the length of that prefix.
     above: Option<(Snapshot, usize)>,
-    /// Where the first base stood.
+    /// The log positions of the first base.
     first: Option<Positions>,
 }
 
 impl View {
-    /// The state without the block's events.
+    /// Returns the snapshot without the transaction's events.
     pub(super) fn base(&self) -> Option<&Snapshot> {
         self.base.as_ref()
     }
 
-    /// Where the first state stood that the block has looked at.
+    /// Returns the log positions of the transaction's first snapshot.
     pub(super) fn first(&self) -> Positions {
         self.first.clone().unwrap_or_default()
     }
 
-    /// The bytes of the block's events on top.
+    /// Returns the memory that the applied own events use, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.above.as_ref().map_or(0, |(above, _)| above.own_bytes())
     }
 
-    /// Begins with a state; `first` is a place of the feed up to where that has everything.
+    /// Sets the first base, which contains everything up to the positions `first`.
     pub(super) fn begin(&mut self, base: Snapshot, first: Positions) {
         self.first = Some(first);
         self.base = Some(base);
     }
 
-    /// Goes on to a newer state, if the block may: what it has written has to have its place there. With `fixed` it
-    /// stays at its first. Gives the aggregates below its own events that are others now, with the versions that they
-    /// had.
+    /// Moves the base to `newest`, unless `fixed` is set or the draft cannot be rebased. Returns each written aggregate
+    /// whose base version changed, with its old version.
     pub(super) fn advance(
         &mut self,
         newest: &Snapshot,
@@ -76,7 +76,7 @@ impl View {
         Ok(moved)
     }
 
-    /// What a statement sees now. `charge` is told what the view takes while it grows.
+    /// Returns the base with all own events applied. Calls `charge` with the view's size as it grows.
     pub(super) fn snapshot(
         &mut self,
         draft: &Draft,
@@ -100,12 +100,12 @@ impl View {
         Ok(above)
     }
 
-    /// How many of the block's events have to be folded for its next statement.
+    /// Returns the number of own events that are not applied to the view yet.
     pub(super) fn behind(&self, draft: &Draft) -> usize {
         draft.events().len() - self.above.as_ref().map_or(0, |(_, folded)| *folded)
     }
 
-    /// Some of the events on top are no more.
+    /// Discards the applied events after a rollback has removed some of them.
     pub(super) fn forget_events(&mut self) {
         self.above = None;
     }
