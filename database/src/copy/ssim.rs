@@ -1,5 +1,5 @@
-//! `COPY ssim TO STDOUT`: the schedule as an SSIM file, with what the last file said of each leg and Rotabase has no column
-//! for.
+//! `COPY ssim TO STDOUT`: exports the schedule as an SSIM file. Fields without a column in `legs` come from each
+//! flight's filing.
 
 use std::sync::Arc;
 
@@ -25,13 +25,13 @@ use crate::session::running;
 use crate::ssim::{SsimAttributes, SsimLeftOut, SsimWriter};
 use crate::ssim_merge::filing;
 
-/// The legs that are read at once for writing.
+/// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;
 
-/// The pieces of a file that may wait for the client.
+/// The maximum number of output chunks queued for the client.
 const PIECES_WAITING_MAX: usize = 4;
 
-/// COPY ssim TO STDOUT.
+/// Starts an SSIM export of the legs that match `filter`.
 pub(crate) async fn copy_ssim_out(
     access: &mut Access,
     filter: Option<&Expr>,
@@ -57,7 +57,7 @@ pub(crate) async fn copy_ssim_out(
     Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
 }
 
-/// What was filed of the legs of one flight.
+/// The filed SSIM attributes of the legs of one flight.
 #[derive(Default)]
 struct Filed {
     flight: Option<FlightId>,
@@ -65,7 +65,8 @@ struct Filed {
 }
 
 impl Filed {
-    /// What the last file said of a leg beside what it is, if one did. Legs come in the order of their flights.
+    /// Returns the attributes that the last SSIM file gave a leg, if any. Legs arrive in flight order, so only one
+    /// flight is cached.
     fn of(&mut self, leg: &Leg, context: &ExecContext) -> Result<Option<&SsimAttributes>> {
         let flight = leg.designator.flight;
         if self.flight.replace(flight) != Some(flight) {
@@ -81,10 +82,10 @@ impl Filed {
     }
 }
 
-/// The number of legs in a file, and what is to be told of those that are not.
+/// The number of legs written, and a warning about those that could not be written.
 type Written = (u64, Option<Notice>);
 
-/// Writes the schedule, piece by piece.
+/// Writes the schedule as SSIM and sends it to `pieces` in chunks.
 fn write(
     legs: &Arc<dyn Relation>,
     filter: Option<&Evaluator>,
@@ -104,7 +105,8 @@ fn write(
         upper: Bound::Open,
         backward: false,
     };
-    // Every column in its place, but for the version: it has to be looked up, and SSIM does not know it.
+    // Scan all columns in table order. Unless a filter may need it, skip the version, which costs a lookup and is not
+    // part of SSIM.
     let mut columns: Vec<usize> = (0..schema.columns.len()).collect();
     if filter.is_none() {
         columns[legs::VERSION] = legs::ID;
@@ -138,7 +140,7 @@ fn write(
     Ok((count - left_out.count, warning(&left_out)))
 }
 
-/// What the client is told of legs that are not in its file.
+/// Returns a warning about the legs that could not be written as SSIM, if there are any.
 fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
     let first = left_out.first.first()?;
     let message = match left_out.count {
@@ -150,7 +152,7 @@ fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
     Some(Notice { severity: Severity::Warning, error })
 }
 
-/// Whether the condition, if there is one, is true of a leg.
+/// Returns whether a leg passes the WHERE clause, if there is one.
 fn is_wanted(filter: Option<&Evaluator>, row: &[Datum]) -> Result<bool> {
     let Some(filter) = filter else { return Ok(true) };
     let mut held = Vec::with_capacity(1);
@@ -158,7 +160,7 @@ fn is_wanted(filter: Option<&Evaluator>, row: &[Datum]) -> Result<bool> {
     Ok(matches!(held.first(), Some(Datum::Bool(true))))
 }
 
-/// The pieces of a file on their way to the client.
+/// The output stream of an SSIM export, which a blocking thread fills.
 struct File {
     waiting: mpsc::Receiver<Vec<u8>>,
     writing: Option<tokio::task::JoinHandle<Result<Written>>>,

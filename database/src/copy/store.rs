@@ -1,7 +1,7 @@
 //! Decides and stores the commands of a COPY or a procedure, chunk by chunk.
 //!
-//! The commands are computed from a snapshot. Outside a transaction, a load that loses to a concurrent writer is computed
-//! again, as an UPDATE is. It first waits for the rows and aggregates that it has lost, and holds them during the next attempt.
+//! The commands are computed from a snapshot. Outside a transaction, a load that conflicts with a concurrent write is
+//! recomputed, as an UPDATE is. The next attempt first reserves the contended rows and aggregates.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,23 +22,24 @@ use crate::session::undecided::Undecided;
 use crate::sqlstate;
 use crate::write::send;
 
-/// The longest that deciding one chunk may wait for other statements.
+/// The maximum time that deciding one chunk may wait for other statements.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(60);
 
-/// The longest that storing a COPY may take.
+/// The maximum time for committing a COPY.
 const COMMIT_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// How often a load is computed again. Each attempt holds all that earlier ones have lost, so few are ever needed.
+/// The maximum number of recomputations of a load. Each attempt reserves everything that earlier ones conflicted on, so
+/// few are needed.
 const RECOMPUTATIONS_MAX: u32 = 16;
 
-/// Rows and aggregates that a load locks and holds.
+/// The rows and aggregates that a load reserves.
 type Subjects = BTreeSet<Subject<Schedule>>;
 
 /// Why an attempt was not stored, with the error for the client if there is no further attempt.
 enum Unstored {
     /// A leader has changed. Nothing was stored, and the next leader may accept it.
     Moved(SqlError),
-    /// Concurrent writers have changed these subjects, or hold them.
+    /// Concurrent writers have changed or reserved these rows and aggregates.
     Late(SqlError, Subjects),
     Failed(SqlError),
 }
@@ -91,7 +92,7 @@ pub(super) async fn store(
     }
 }
 
-/// Reads the source once while holding the `lost` subjects, and stores its commands.
+/// Reserves the contended subjects in `lost`, reads the source once and stores its commands.
 async fn attempt(
     access: &mut Access,
     source: &Source<'_>,
@@ -127,7 +128,7 @@ async fn attempt(
         Err(mut unstored) => {
             drop(write);
             drain(&mut input, &mut unstored, statement).await?;
-            // Faults of the input come first.
+            // Errors in the input take precedence over write errors.
             input.ended().await?;
             Err(unstored)
         }
@@ -141,7 +142,7 @@ struct NewLegs {
     source: LegIdSource,
 }
 
-/// Decides the chunks as they come, up to the first failure. Returns whether there were any commands.
+/// Decides the chunks as they arrive, up to the first failure. Returns whether there were any commands.
 async fn decide(
     access: &mut Access,
     write: &mut Write<Schedule>,
@@ -183,7 +184,8 @@ async fn decide(
     Ok(has_commands)
 }
 
-/// Whether the aggregate that has refused a command is newer than the state from which the command was computed.
+/// Returns whether the aggregate that refused a command has changed since the snapshot from which the command was
+/// computed.
 async fn has_changed(
     access: &mut Access,
     (id, _): &Subject<Schedule>,
@@ -195,7 +197,8 @@ async fn has_changed(
     Ok(newest.version(id)? != basis.version(id)?)
 }
 
-/// Reads the remainder of the input after a failure. A load that is late holds those aggregates too in its next attempt.
+/// Reads the remainder of the input after a failure. After a conflict, also collects its aggregates for the next
+/// attempt to reserve.
 async fn drain(
     input: &mut Input,
     unstored: &mut Unstored,

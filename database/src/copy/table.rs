@@ -1,4 +1,4 @@
-//! Records of a COPY into a table: values of its columns, and the commands that insert them.
+//! Converts the records of a COPY into a table to column values, and these to commands.
 
 use std::sync::Arc;
 
@@ -26,8 +26,10 @@ use super::remarks::{self, Doubtful, MINUTES_HINT};
 use crate::leg_ids::LegIdSource;
 use crate::sqlstate::write_error;
 
-/// The columns that a row may have where neither the statement nor a header names them, told apart by their number: what
-/// COPY TO writes and wrote, with and without what the database maintains. The first of a number counts.
+/// Returns the column layouts that are accepted if neither the statement nor a header names the columns.
+///
+/// They match the exports of current and earlier releases, with and without generated columns. The first layout with
+/// the record's number of fields applies.
 pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
     if target == Target::AirplaneRotations {
         use airplane_rotations::{REGISTRATION, ROTATION, ROTATION_ID};
@@ -41,46 +43,46 @@ pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
     let all = target.columns().len();
     let revision = target.revision_column().unwrap_or(all);
     let given = |columns: usize| (0..columns).filter(|column| target.insertable(*column)).collect();
-    // Exports without revisions.
+    // All columns, then the layouts of exports that predate the revision column.
     let mut layouts = vec![(0..all).collect(), (0..revision).collect(), given(revision)];
     if all > revision + 1 {
-        // Exports without what came after these.
+        // Exports that have the revision but predate the columns after it.
         layouts.push((0..=revision).collect());
         layouts.push(given(revision + 1));
     }
     layouts.push(given(all));
     if target == Target::Legs {
-        // Before that, the operating carrier had come behind the version.
+        // Still older exports, which predate the version or the operating carrier after it.
         layouts.splice(0..0, [legs::VERSION, legs::OPERATING_CARRIER].map(|it| (0..it).collect()));
     }
     layouts
 }
 
-/// Rows of a table that takes commands.
+/// The state of a COPY into one table while its records are read.
 pub(super) struct TableRows {
     target: Target,
-    /// The fields of a row in each layout that it may have.
+    /// The fields of each accepted layout.
     layouts: Vec<Vec<Field>>,
-    /// The column of minimum ground times, and those that are likely to be misreadings.
+    /// The index of the minimum ground time column, if the table has one.
     ground_time: Option<usize>,
     ground_times: Doubtful,
     time_zones: TimeZones,
-    /// What is there already, where that is no error.
+    /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
     existing: Option<Existing>,
-    /// Legs that come to stand elsewhere, each with its line: they may take each other's places, so that the last one has
-    /// to be known before the first can be moved.
+    /// The commands of legs that are re-timed or reassigned, each with its line. Legs may swap time slots, so these
+    /// commands are ordered only after the last record.
     moved: Vec<(u64, CommandRequests)>,
-    /// The leg ids of the lines so far.
+    /// The leg ids seen in the input so far.
     leg_ids: FxHashSet<LegId>,
-    /// Rows of `airplane_rotations`, which are looked at together.
+    /// The buffered rows of a COPY into `airplane_rotations`, which are processed together at the end.
     flown: Option<AirplaneRotations>,
 }
 
-/// The number of legs that a COPY keeps track of. No transaction can hold the commands of more
+/// The maximum number of legs that a COPY keeps track of. No transaction can hold the commands of more
 /// ([`rotabase_raft::node::STATEMENT_BYTES_MAX`]).
 const LEGS_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
 
-/// What a field of a row is.
+/// The column, type and NULL handling of one input field.
 struct Field {
     column: usize,
     ty: PgType,
@@ -89,7 +91,7 @@ struct Field {
 }
 
 impl TableRows {
-    /// Reads rows of a table of this shape. `columns` are those that the statement's options are about.
+    /// Prepares to read records with the layouts in `shape`. The FORCE options refer to positions in `columns`.
     pub(super) fn new(
         table: &Arc<dyn Relation>,
         target: Target,
@@ -107,7 +109,7 @@ impl TableRows {
         let field = |column: &usize| Field {
             column: *column,
             ty: match (target, *column) {
-                // A heading may call names ids.
+                // Read it as text, because a column headed `rotation_id` may contain names.
                 (Target::AirplaneRotations, airplane_rotations::ROTATION_ID) if is_text => {
                     PgType::Text
                 }
@@ -134,8 +136,8 @@ impl TableRows {
         })
     }
 
-    /// Takes the commands of a record, which has the layout with this number; false if the statement's condition does
-    /// not hold for it, or what is there already stays as it is.
+    /// Converts a record with the layout at index `layout` into commands. Returns `false` if the WHERE clause or
+    /// `ON_CONFLICT ignore` excludes it.
     pub(super) fn row(
         &mut self,
         converter: &mut Converter,
@@ -144,7 +146,7 @@ impl TableRows {
     ) -> Result<bool> {
         let mut row = vec![None; self.target.columns().len()];
         for (at, field) in self.layouts[layout].iter().enumerate() {
-            // What the database maintains is as it is, whatever the input says.
+            // The input's values for generated columns are ignored.
             let value = if self.target.insertable(field.column) {
                 value(converter, record, at, field).map(Some)
             } else {
@@ -158,7 +160,7 @@ impl TableRows {
         if let Some(flown) = &mut self.flown {
             return flown.row(converter, record.line, row);
         }
-        // Of a row that is there already, only what the input says changes.
+        // Keep the row as given, because an existing row changes only in the input's columns.
         let said = self.existing.is_some().then(|| row.clone());
         fill_in_offsets(self.target, &mut row, &self.time_zones)?;
         if !converter.wants(&row)? {
@@ -208,7 +210,7 @@ impl TableRows {
         Ok(())
     }
 
-    /// Hands over the commands of the legs that come to stand elsewhere.
+    /// Sends the deferred commands of moved legs, in an order that avoids temporary overlaps.
     fn send_moved(&mut self, converter: &mut Converter) -> Result<()> {
         let mut moved = std::mem::take(&mut self.moved);
         let order =
@@ -236,7 +238,7 @@ impl TableRows {
     ) {
         let Some(read) = read.filter(|it| remarks::is_doubtful(it)) else { return };
         let at = self.layouts[layout].iter().position(|field| field.column == column);
-        // Who names a unit means it; in binary there is nothing else that it could mean.
+        // A value with an explicit unit is intentional, and a binary value is unambiguous.
         if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
             && !written.contains(char::is_alphabetic)
         {
@@ -244,7 +246,7 @@ impl TableRows {
         }
     }
 
-    /// Hands over what has waited for the last row, and says what there is to say of them.
+    /// Sends the deferred commands and queues the notices, after the last record.
     pub(super) fn finish(mut self, converter: &mut Converter) -> Result<()> {
         self.send_moved(converter)?;
         let ground_times = self.ground_times.notice("minimum ground time", MINUTES_HINT);
@@ -255,7 +257,8 @@ impl TableRows {
         self.flown.map_or(Ok(()), |flown| flown.finish(converter))
     }
 
-    /// Fails if what stands where the version is expected is no version: then it is another column, and would be lost.
+    /// Fails if the field in the version column is not a version. It then probably belongs to another column and would
+    /// be silently lost.
     fn check_maintained(
         &self,
         converter: &Converter,

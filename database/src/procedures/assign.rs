@@ -13,7 +13,7 @@ use crate::roles::Privilege::{Insert, Select};
 use crate::session::access::Access;
 use crate::session::running;
 
-/// Gives rotations without an airplane to airplanes that are free then.
+/// Assigns each rotation without an airplane to a suitable airplane that is free at that time.
 pub(super) async fn assign_open_rotations(
     access: &mut Access,
     statement: &running::Statement,

@@ -71,7 +71,7 @@ fn open_legs(arguments: &[Datum]) -> Result<OpenLegs> {
     Ok(OpenLegs { carrier, days: day(1, i32::MIN)..=day(2, i32::MAX) })
 }
 
-/// The least time on the ground at each airport where a leg arrives.
+/// Returns the minimum ground time, in microseconds, of each arrival airport of `legs`.
 fn minimums(snapshot: &Snapshot, legs: &[Leg]) -> Result<FxHashMap<AirportCode, i64>> {
     let mut minimums = FxHashMap::default();
     for leg in legs {
@@ -85,11 +85,12 @@ fn minimums(snapshot: &Snapshot, legs: &[Leg]) -> Result<FxHashMap<AirportCode, 
     Ok(minimums)
 }
 
-/// What schedule files propose for the airplanes of legs.
+/// The onward flights from SSIM filings, by flight and departure airport. An onward flight is the one that a leg's
+/// airplane should operate next.
 #[derive(Default)]
 struct OnwardFlights(FxHashMap<(FlightId, AirportCode), Vec<OnSomeDays>>);
 
-/// An onward flight, and the days on which it is proposed.
+/// The sorted days on which an onward flight applies, and that flight.
 type OnSomeDays = (Vec<DayOfOrigin>, OnwardFlight);
 
 impl OnwardFlights {
@@ -102,7 +103,7 @@ impl OnwardFlights {
     }
 }
 
-/// Reads what was filed of the flights of legs.
+/// Reads the onward flights of `legs` from their flights' filings.
 fn onward_flights(snapshot: &Snapshot, legs: &[Leg]) -> Result<OnwardFlights> {
     let mut onward = OnwardFlights::default();
     if !snapshot.has_filings()? {
@@ -124,7 +125,7 @@ fn onward_flights(snapshot: &Snapshot, legs: &[Leg]) -> Result<OnwardFlights> {
     Ok(onward)
 }
 
-/// Hands over the commands: for each rotation that it is made, and that its legs come into it.
+/// Sends the commands that create each rotation and move its legs into it.
 fn send(
     snapshot: &Snapshot,
     legs: &[Leg],
@@ -149,7 +150,7 @@ fn send(
     Ok(())
 }
 
-/// A rotation is called by its first leg: `LH400 FRA 2026-03-29`; with a number behind it if another one is called so.
+/// Names a rotation after its first leg, as in `LH400 FRA 2026-03-29`. Appends a number if that name is taken.
 fn name(snapshot: &Snapshot, first: &Leg, given: &mut HashSet<String>) -> Result<String> {
     let day = sqlstate::date(first.designator.day_of_origin.0);
     let name = format!("{} {day}", first.designator);

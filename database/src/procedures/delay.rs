@@ -20,7 +20,7 @@ use crate::session::running;
 use crate::sqlstate;
 use crate::transaction::block::Block;
 
-/// Moves a leg, and those behind it as far as minimum ground times need.
+/// Re-times a leg, and delays the following legs as far as minimum ground times require.
 pub(super) async fn delay_leg(
     access: &mut Access,
     arguments: &[Datum],
@@ -31,7 +31,7 @@ pub(super) async fn delay_leg(
         let message = "delay_leg needs a leg and an interval";
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
     };
-    // A day has 24 hours here: schedules are kept in UTC.
+    // A day always has 24 hours here, because schedules are stored in UTC.
     let microseconds = i64::try_from(span(*by))
         .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
     let asked = Delay { leg: LegId(*leg), by: microseconds };
@@ -83,17 +83,17 @@ fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Resu
     Ok(())
 }
 
-/// `P0002`.
+/// The SQLSTATE for an unknown leg.
 const NO_DATA_FOUND: SqlState = SqlState("P0002");
 
-/// `LH400 FRA-JFK of 2026-03-29`.
+/// Describes a leg for messages, as in `leg LH400 FRA-JFK of 2026-03-29`.
 fn name(leg: &Leg) -> String {
     let flight = AggregateId::Flight(leg.designator.flight);
     let (from, to) = (leg.designator.departure_airport, leg.arrival_airport);
     format!("leg {flight} {from}-{to} of {}", sqlstate::date(leg.designator.day_of_origin.0))
 }
 
-/// How long that is, whichever way.
+/// Formats the absolute value of a time shift as an interval.
 fn moved_by(microseconds: i64) -> String {
     let interval = Interval { months: 0, days: 0, microseconds: microseconds.saturating_abs() };
     sqlstate::text_of(&Datum::Interval(interval), PgType::Interval)

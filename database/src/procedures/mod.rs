@@ -1,7 +1,8 @@
-//! Procedures, which `CALL` runs: planners' work that is more than a statement. Each has a file.
+//! The procedures that `CALL` runs: undo, and planning operations that one statement cannot express. Each has its own
+//! module.
 //!
-//! A procedure gets the values of its arguments as the catalog declares them, and stores what it does as statements do
-//! ([`crate::write::send`]): in a block it is a part of that, and is rolled back with it.
+//! A procedure receives its arguments with the types that the catalog declares, and submits commands like any other
+//! write ([`crate::write::send`]). In a transaction, its changes commit or roll back with that transaction.
 
 mod assign;
 mod chain;
@@ -22,10 +23,10 @@ use crate::session::access::Access;
 use crate::session::api::{Execution, Severity};
 use crate::session::running;
 
-/// The lines of a notice's detail, but for how many more there are.
+/// The maximum number of items listed in a notice's detail.
 const LINES_SHOWN: usize = 10;
 
-/// Carries out a CALL.
+/// Executes a CALL.
 pub(crate) async fn call(
     access: &mut Access,
     call: &CallProcedure,
@@ -48,11 +49,11 @@ pub(crate) async fn call(
     Ok(Execution::Done("CALL".to_owned()))
 }
 
-/// The kinds of aggregates of which a procedure may read any.
+/// Returns the kinds of aggregates that a procedure counts as having read in full.
 fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
     use AggregateKind::{Airplane, Airport, Flight, Rotation};
     match procedure {
-        // It records the rotations that it reads one by one.
+        // This procedure records the rotations that it reads individually.
         "delay_leg" => &[Airport, Airplane],
         "chain_open_legs" => &[Airport, Rotation, Flight],
         "assign_open_rotations" => &[Airport, Airplane, Rotation],
@@ -60,21 +61,21 @@ fn kinds_read(procedure: &str) -> &'static [AggregateKind] {
     }
 }
 
-/// 42501 unless the session's role may do what a procedure does to tables of the schedule.
+/// Fails with 42501 unless the current role has each of the `needed` table privileges.
 fn check_privileges(access: &Access, needed: &[(Privilege, &str)]) -> Result<()> {
     let mut needed = needed.iter();
     needed
         .try_for_each(|(privilege, table)| access.names.check_privilege(*privilege, PUBLIC, table))
 }
 
-/// What a client is told of what a procedure did, with details line by line.
+/// Queues a notice with a procedure's result, and one line of detail for each of `details`.
 fn tell(output: &mut Output, message: String, details: &[String]) {
     let mut notice = SqlError::new(SqlState("00000"), message);
     notice.detail = (!details.is_empty()).then(|| details.join("\n"));
     output.notice(Severity::Notice, notice);
 }
 
-/// The first lines of many, and how many more there are.
+/// Returns the first [`LINES_SHOWN`] of `count` lines, followed by a line with the number omitted.
 fn first_lines(count: usize, lines: impl Iterator<Item = String>) -> Vec<String> {
     let mut shown: Vec<String> = lines.take(LINES_SHOWN).collect();
     if count > shown.len() {
@@ -83,13 +84,13 @@ fn first_lines(count: usize, lines: impl Iterator<Item = String>) -> Vec<String>
     shown
 }
 
-/// `1 leg`, `2 legs`.
+/// Formats a count with its noun, as in `1 leg` or `2 legs`.
 fn counted(count: usize, what: &str) -> String {
     let plural = if count == 1 { "" } else { "s" };
     format!("{} {what}{plural}", grouped(count))
 }
 
-/// A number with commas between thousands.
+/// Formats a number with thousands separators.
 fn grouped(number: usize) -> String {
     let digits = number.to_string();
     let groups = digits.as_bytes().rchunks(3).rev().map(|it| String::from_utf8_lossy(it));

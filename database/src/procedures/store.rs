@@ -1,7 +1,8 @@
-//! Storing what a procedure has computed from a state of the schedule: all of it or nothing, within a block or by itself.
+//! Atomically stores the commands that a procedure has computed from a snapshot, by themselves or in the open
+//! transaction.
 //!
-//! What it was computed from may have changed by the time the aggregates decide. Then it is computed again, while it holds
-//! what it is about, as an UPDATE is ([`rotabase_raft::Node::store_computed`]).
+//! The snapshot may be stale by the time the aggregates decide. Like an UPDATE, the procedure is then recomputed with
+//! its aggregates reserved ([`rotabase_raft::Node::store_computed`]).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,22 +27,22 @@ use crate::sqlstate;
 use crate::transaction::block::{Block, References};
 use crate::write::{missing_cascade, send};
 
-/// The longest that deciding some commands may wait for other statements.
+/// The maximum time that deciding one batch of commands may wait for other statements.
 const DECIDE_DEADLINE: Duration = Duration::from_secs(60);
 
-/// The longest that storing them may take once all is decided.
+/// The maximum time for committing the decided commands.
 const STORE_DEADLINE: Duration = Duration::from_secs(3600);
 
-/// The commands of a procedure in the order in which they are to be decided, and what there is to say once they are stored.
+/// A procedure's commands in decision order, and the result to return once they are stored.
 pub(super) type Work<T> = (Vec<CommandRequest>, T);
 
-/// Computes a procedure's work from a state of the schedule, on a thread for that.
+/// A function that computes a procedure's work from a snapshot. It runs on a blocking thread.
 pub(super) type Compute<T> = Arc<dyn Fn(&Snapshot, &Cancel) -> Result<Work<T>> + Send + Sync>;
 
 type Ended<T> = std::result::Result<T, Unstored<Schedule, SqlError>>;
 
-/// Computes a procedure's work and stores it; in a block it is kept for the block's end. `undoes` are the changes that it
-/// takes back.
+/// Computes a procedure's work and stores it, or adds it to the open transaction. `undoes` are the ids of the changes
+/// that it undoes.
 pub(super) async fn store<T: Send + 'static>(
     access: &mut Access,
     statement: &running::Statement,
@@ -70,7 +71,7 @@ pub(super) async fn store<T: Send + 'static>(
     }
 }
 
-/// A procedure that is computed until it is stored.
+/// A procedure call, which is recomputed until it is stored.
 struct Procedure<'s, T> {
     access: &'s mut Access,
     statement: &'s running::Statement,
@@ -85,7 +86,8 @@ impl<T: Send + 'static> Procedure<'_, T> {
         computed.map_err(|error| self.statement.explain(error))
     }
 
-    /// Has the block keep the commands. It is checked as a whole when it commits, so no versions are asked for.
+    /// Adds the commands to the open transaction. COMMIT validates the whole transaction, so they carry no expected
+    /// versions.
     async fn keep(&mut self, commands: Vec<CommandRequest>) -> Result<()> {
         let Self { access, statement, undoes, .. } = self;
         let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
@@ -100,7 +102,7 @@ impl<T: Send + 'static> Procedure<'_, T> {
         Ok(())
     }
 
-    /// Decides the commands by a write, and commits that.
+    /// Decides the commands in `write` and commits it.
     async fn decide_and_store(
         &mut self,
         mut write: Write<Schedule>,
@@ -125,7 +127,7 @@ impl<T: Send + 'static> Procedure<'_, T> {
             let decided = self.statement.wait(write.decide(requests, DECIDE_DEADLINE)).await;
             match decided.map_err(Unstored::Failed)? {
                 Ok(_) => {}
-                // It was computed so that all can be carried out: others were faster.
+                // The commands were valid in their snapshot, so any of these errors means a concurrent write.
                 Err(
                     WriteError::Conflict
                     | WriteError::VersionMismatch { .. }
@@ -134,7 +136,8 @@ impl<T: Send + 'static> Procedure<'_, T> {
                 Err(error) => return Err(unstored(error)),
             }
         }
-        // An airplane has got a rotation that is to be removed. The next computation reports that.
+        // If a rotation that is being removed was concurrently assigned to an airplane, recompute. The next computation
+        // reports the conflict.
         let cascade = missing_cascade(self.access, &references, self.statement).await;
         if !cascade.map_err(Unstored::Failed)?.is_empty() {
             return Err(Unstored::Late(subjects));
@@ -152,10 +155,10 @@ impl<T: Send + 'static> Procedure<'_, T> {
     }
 }
 
-/// Why commands were not stored.
+/// Classifies a write error as a leader change, which can be retried, or as a final failure.
 fn unstored(error: WriteError<Schedule>) -> Unstored<Schedule, SqlError> {
     let error = sqlstate::write_error(error);
-    // Nothing was stored because nobody leads.
+    // There was no leader, so nothing was stored.
     if error.state == SqlState::CANNOT_CONNECT_NOW {
         return Unstored::Moved(error);
     }

@@ -1,4 +1,4 @@
-//! `CALL undo(..)`: takes changes back.
+//! `CALL undo(..)`: reverses earlier changes by storing new events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::session::access::Access;
 use crate::session::running;
 use crate::transaction::block::Block;
 
-/// No data was found, as PL/pgSQL says it.
+/// PL/pgSQL's `no_data_found`, used for an unknown change.
 const NO_DATA_FOUND: SqlState = SqlState("P0002");
 
-/// Takes changes back, all of them together.
+/// Undoes the given changes atomically.
 pub(super) async fn undo(
     access: &mut Access,
     arguments: &[Datum],
@@ -118,7 +118,7 @@ fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
     Ok(())
 }
 
-/// The ids that were given.
+/// Returns the change ids in the arguments, sorted and without duplicates.
 fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
     let null = || SqlError::new(SqlState("22004"), "the id of a change must not be null");
     let Some(Datum::Array(ids)) = arguments.first() else { return Err(null()) };
@@ -134,7 +134,7 @@ fn refused(change: &Uuid, detail: &str) -> SqlError {
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail)
 }
 
-/// What the client is told that is in the way.
+/// Converts the obstacle to an undo into the error for the client.
 fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
     match obstacle {
         Obstacle::Unknown(id) => SqlError::new(NO_DATA_FOUND, format!("there is no change {id}"))

@@ -1,4 +1,5 @@
-//! Dated legs as runs of legs that a file said the same of, and back.
+//! Converts between a flight's dated legs and its [`Filing`], which stores them compactly as runs of days with
+//! identical values.
 
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use rotabase_queries::error::{Result, SqlError};
 
 use super::flight::FileLeg;
 
-/// The dated legs of a filing, in the order of their days.
+/// Expands a filing into dated legs, ordered by day.
 pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
     let malformed = |reason: &str| SqlError::internal(format!("a filing is malformed: {reason}"));
     let mut legs = Vec::new();
@@ -19,7 +20,7 @@ pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
     Ok(legs)
 }
 
-/// The filing of dated legs, which are in the order of their days.
+/// Builds a filing from dated legs, which must be ordered by day.
 pub(super) fn of(legs: &[FileLeg]) -> Filing {
     Filing::of_dated(legs.iter().map(|file| (&file.leg, &file.attributes)))
 }

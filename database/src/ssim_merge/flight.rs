@@ -1,9 +1,9 @@
-//! One flight of a file: what the file says of its legs, compared with what the last file said and with what planners
-//! have made of them.
+//! The three-way merge of one flight: compares its legs in the new file, in the last filing and in the current
+//! schedule.
 //!
-//! A leg is known by its flight and day, and there by its departure airport or else by its leg sequence; its itinerary
-//! variation means nothing, since exporters number them anew in each file. What the file says as the last one did stays
-//! as planners have it; what it says differently counts.
+//! Legs are matched by flight and day, and within a day by departure airport or else by leg sequence. The itinerary
+//! variation does not identify a leg, because exporters renumber variations in each file. Where the new file agrees
+//! with the last one, the planners' value is kept. Where it differs, the file's value wins.
 
 use std::sync::Arc;
 
@@ -14,48 +14,48 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::tally::Tally;
 use crate::ssim;
 
-/// The itinerary variations that an id can tell apart.
+/// The number of itinerary variations that a leg id can encode.
 const ID_VARIATIONS: i32 = 1 << 10;
 
-/// How a file is taken.
+/// The merge options for the flights of one carrier.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Terms {
-    /// Whether the file counts also where it says what the last one did.
+    /// Whether the file overrides planners' edits even where it agrees with the last file.
     pub(super) overwrite: bool,
-    /// Whether legs of earlier files that this one does not have are cancelled.
+    /// Whether legs from earlier files that this one lacks are cancelled.
     pub(super) replace: bool,
-    /// What the file is the whole schedule of; none if that is not known.
+    /// The period for which the file is the complete schedule, if it specifies one.
     pub(super) period: Option<Period>,
-    /// Whether the schedule has no leg there any more, so that the file is as good as the first one.
+    /// Whether the carrier has no stored legs in the period, so that the file is treated as a first import.
     pub(super) in_full: bool,
 }
 
-/// The dates on which flights depart that a file is the whole schedule of.
+/// The inclusive range of departure dates for which a file is a carrier's complete schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Period {
     pub(super) from: i32,
     pub(super) to: i32,
-    /// Whether these are dates of UTC.
+    /// Whether the dates are in UTC rather than local time.
     pub(super) utc: bool,
 }
 
 impl Period {
-    /// Whether the flight of a leg on this day of origin departs in it.
+    /// Returns whether the flight of `leg`, with day of origin `day`, departs within the period.
     pub(super) fn covers(self, day: i32, leg: &Leg) -> bool {
         let departure = |offset| date(leg.block.departure(), offset);
-        // In UTC the flight departs as many days earlier or later as the leg itself does.
+        // The flight's UTC date differs from its local date by the same number of days as this leg's.
         let difference = departure(0) - departure(leg.departure_utc_offset_minutes);
         let day = if self.utc { day.saturating_add(difference) } else { day };
         (self.from..=self.to).contains(&day)
     }
 }
 
-/// A dated leg as a file has it; its id is that of the schedule's leg, once that is known.
+/// A dated leg from an SSIM file. After matching, its id is that of the corresponding stored leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FileLeg {
     pub(crate) leg: Leg,
     pub(crate) attributes: Arc<[u8]>,
-    /// The record that it comes from.
+    /// The number of the record that it comes from, or 0 for a leg from a filing.
     pub(super) record: u64,
 }
 
@@ -65,35 +65,35 @@ impl FileLeg {
     }
 }
 
-/// What a file makes of a leg.
+/// A change that the merge makes to one leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Change {
-    /// It is new.
+    /// A new leg.
     Scheduled(Leg),
-    /// It is this now.
+    /// A stored leg and its new values.
     Rescheduled(LegRow, Leg),
-    /// It is no more.
+    /// A stored leg that is removed.
     Cancelled(LegRow),
 }
 
-/// What a file makes of a flight.
+/// The result of merging one flight.
 #[derive(Debug, Default)]
 pub(super) struct Compared {
-    /// The changes, each with the record that it comes from; 0 for none.
+    /// The changes, each with the number of the record that caused it, or 0 if there is none.
     pub(super) changes: Vec<(u64, Change)>,
-    /// What files have said of the flight by now.
+    /// The legs of the flight's new filing.
     pub(super) filed: Vec<FileLeg>,
     pub(super) tally: Tally,
 }
 
-/// A leg that a leg of the file may be.
+/// A filed or stored leg that a leg of the file can be matched with.
 struct Known<'a> {
     day: i32,
-    /// What the last file said, if one did.
+    /// The leg in the last filing, if it has one.
     filed: Option<&'a FileLeg>,
-    /// What it is now, unless it was cancelled.
+    /// The stored leg, unless it was cancelled.
     now: Option<&'a LegRow>,
-    /// Whether it came with a file.
+    /// Whether the leg was imported from a file rather than created by a planner.
     is_loaded: bool,
     is_matched: bool,
 }
@@ -113,16 +113,17 @@ impl Known<'_> {
         self.now.is_none() && (!(first..=last).contains(&id) || taken.binary_search(&id).is_ok())
     }
 
-    /// What the last file said of it or, if none did, what it is.
+    /// Returns the filed leg, or the stored one if it was never filed.
     fn leg(&self) -> &Leg {
         let now = self.now.map(|row| &row.leg);
         self.filed.map(|filed| &filed.leg).or(now).expect("one of both is there")
     }
 }
 
-/// Compares the legs of a file with what was filed before and with what is there. All are of one flight, and those of
-/// files are in the order of their days. `taken` are the ids of this flight that legs of other flights have, usually because
-/// a planner has renumbered them.
+/// Merges the legs of one flight from a new `file` with the last filing (`filed`) and the `stored` legs.
+///
+/// `file` and `filed` must be ordered by day. `taken` are the ids in this flight's range that legs of other flights
+/// have, usually because a planner has renumbered them.
 pub(super) fn compare(
     terms: &Terms,
     file: Vec<FileLeg>,
@@ -167,7 +168,7 @@ pub(super) fn compare(
     compared
 }
 
-/// The legs that were filed, and those that are there without, in the order of their days.
+/// Pairs the filed legs with their stored legs, adds the stored legs without a filing, and orders all by day.
 fn known<'a>(filed: &'a [FileLeg], stored: &'a [LegRow]) -> Vec<Known<'a>> {
     let mut by_id: FxHashMap<LegId, &LegRow> = stored.iter().map(|row| (row.leg.id, row)).collect();
     let mut known = Vec::with_capacity(filed.len().max(stored.len()));
@@ -190,8 +191,8 @@ fn known<'a>(filed: &'a [FileLeg], stored: &'a [LegRow]) -> Vec<Known<'a>> {
     known
 }
 
-/// Legs of a file in UTC once had the UTC date of their flight's first departure for a day: the local date of such
-/// flights, by their day and itinerary variation.
+/// Maps the day of origin and itinerary variation of legacy flights to their local date. Earlier releases imported UTC
+/// files with the UTC date of the first departure as the day of origin.
 fn local_days(
     stored: &[LegRow],
     unfiled: &FxHashMap<LegId, &LegRow>,
@@ -207,15 +208,17 @@ fn local_days(
     days
 }
 
-/// The date of an instant where clocks are so many minutes ahead of UTC.
+/// Returns the date of `time` at a UTC offset of `offset_minutes`.
 fn date(time: UtcTime, offset_minutes: i32) -> i32 {
     const MINUTE: i64 = 60_000_000;
     let minutes = time.0.div_euclid(MINUTE) + i64::from(offset_minutes);
     i32::try_from(minutes.div_euclid(DAY_MINUTES)).unwrap_or(i32::MAX)
 }
 
-/// For each leg of the file the known leg of that day that it is. The more they have in common the sooner they are
-/// matched, and each is at most once; what nobody has loaded has to depart at the same airport.
+/// Returns, for each leg of the file on one day, the index of the matching known leg.
+///
+/// The rules run from the strictest to the loosest, and each known leg matches at most once. A leg created by a planner
+/// matches only if it departs from the same airport.
 fn matches(file: &[FileLeg], known: &mut [Known<'_>]) -> Vec<Option<usize>> {
     type Key = (Option<AirportCode>, Option<i32>, Option<(UtcTime, UtcTime)>, Option<i32>);
     type KeyOf = fn(&Leg) -> Key;
@@ -231,7 +234,7 @@ fn matches(file: &[FileLeg], known: &mut [Known<'_>]) -> Vec<Option<usize>> {
     if let ([leg], [known]) = (file, &mut *known)
         && known.is_loaded
     {
-        // Mostly there is one leg, and it is the same.
+        // Fast path for the usual case of one leg on each side.
         let (one, other) = (&leg.leg, known.leg());
         known.is_matched = airport(one) == airport(other) || sequence(one) == sequence(other);
         return vec![known.is_matched.then_some(0)];
@@ -242,7 +245,7 @@ fn matches(file: &[FileLeg], known: &mut [Known<'_>]) -> Vec<Option<usize>> {
         if left == 0 {
             break;
         }
-        // The last one of each key is taken first, so that what stands first is matched first.
+        // Push in reverse order, so that `pop` yields the earliest candidate for each key.
         let mut free: FxHashMap<Key, Vec<usize>> = FxHashMap::default();
         for (index, known) in known.iter().enumerate().rev() {
             if !known.is_matched && known.is_loaded == loaded {
@@ -273,7 +276,7 @@ fn times(leg: &Leg) -> Option<(UtcTime, UtcTime)> {
 }
 
 impl Compared {
-    /// Whether legs come, go or get other designators.
+    /// Returns whether any leg is added, cancelled or given another designator.
     pub(super) fn changes_designators(&self) -> bool {
         self.changes.iter().any(|(_, change)| match change {
             Change::Rescheduled(row, leg) => row.leg.designator != leg.designator,
@@ -281,7 +284,7 @@ impl Compared {
         })
     }
 
-    /// A leg of the file is one that is known.
+    /// Merges a leg of the file with the known leg that it matches.
     fn met(&mut self, terms: &Terms, mut file: FileLeg, known: &Known<'_>) {
         file.leg.id = known.id();
         match known.now {
@@ -302,7 +305,7 @@ impl Compared {
         self.filed.push(file);
     }
 
-    /// A leg of the file is none that is known.
+    /// Adds a leg of the file that matches no known leg.
     fn new_leg(&mut self, mut file: FileLeg, ids: &mut FxHashSet<LegId>) {
         file.leg.id = free_id(&file.leg, ids);
         self.tally.scheduled += 1;
@@ -310,14 +313,15 @@ impl Compared {
         self.filed.push(file);
     }
 
-    /// The file has the flight on this day, but not those of the known legs that are not matched.
+    /// Cancels the unmatched imported legs of a day on which the file has the flight.
     fn left_out(&mut self, known: &[Known<'_>]) {
         for known in known.iter().filter(|known| known.is_loaded && !known.is_matched) {
             self.cancel(known);
         }
     }
 
-    /// The file does not have the flight on this day.
+    /// Handles a day on which the file lacks the flight. With REPLACE, imported legs within the file's period are
+    /// cancelled. Other legs are kept.
     fn absent(&mut self, terms: &Terms, known: &[Known<'_>]) {
         for known in known {
             let is_covered = |period: Period| period.covers(known.day, known.leg());
@@ -339,7 +343,7 @@ impl Compared {
     }
 }
 
-/// An id for a new leg: the one that follows from what it is, unless another leg has it.
+/// Returns an id for a new leg: its derived id or, if that is taken, the id of another itinerary variation.
 fn free_id(leg: &Leg, ids: &mut FxHashSet<LegId>) -> LegId {
     if ids.insert(leg.id) {
         return leg.id;
@@ -348,12 +352,12 @@ fn free_id(leg: &Leg, ids: &mut FxHashSet<LegId>) -> LegId {
     let mut others =
         others.map(|variation| ssim::leg_id(&leg.designator, leg.leg_sequence, variation));
     let free = others.find(|id| ids.insert(*id));
-    // With a thousand legs of one designator, the commands say that they clash.
+    // If all variations are taken, keep the duplicate id so that the command is refused.
     free.unwrap_or(leg.id)
 }
 
-/// What a leg becomes: where the file says what the last one did, it stays as it is now. Without a last one the file
-/// counts.
+/// Merges one leg field by field. A field keeps its current value unless `file` differs from `filed` in it; the route
+/// and times merge as one unit. Without a filed leg, the file wins.
 fn merged(filed: Option<&Leg>, file: &Leg, now: &Leg) -> Leg {
     let Some(filed) = filed else { return Leg { revision: now.revision, ..*file } };
     let mut leg = *now;
@@ -388,7 +392,7 @@ fn offsets(leg: &Leg) -> (i32, i32) {
     (leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes)
 }
 
-/// The designator of a leg and its id: what a designator violation is about.
+/// Returns a leg's designator and id, which identify a designator violation.
 pub(super) fn designated(leg: &Leg) -> (FlightDesignator, LegId) {
     (leg.designator, leg.id)
 }

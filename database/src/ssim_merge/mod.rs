@@ -1,14 +1,17 @@
-//! `COPY ssim FROM STDIN`: the next file of a schedule that planners have worked on.
+//! `COPY ssim FROM STDIN`: a three-way merge of an SSIM file into a schedule that planners may have edited.
 //!
 //! ```text
-//! records ──by flight──▶ legs ──[`flight`]──▶ changes of open legs ──▶ commands
-//!                         ▲                └▶ changes in rotations ──[`rotation`]──▶ commands
-//!     filed before, and there now          └▶ what is filed now ──[`filing`]──▶ commands
+//! records ──by flight──▶ legs ──flight──▶ changes to open legs ──▶ commands
+//!                         ▲            ├▶ changes in rotations ──rotation──▶ commands
+//!        last filing and stored legs   └▶ the new filing ──filing──▶ commands
 //! ```
 //!
-//! What a file has said of a flight is kept with the flight ([`Filing`]), so that the next file can be told from what
-//! planners have changed. The file is read to its end first, since legs of a flight may stand anywhere in it; then one
-//! flight after the other is compared.
+//! Each flight stores the values from the last file (its [`Filing`]). They are the merge base, which distinguishes the
+//! new file's changes from the planners' edits. The whole file is read first, because a flight's legs can appear
+//! anywhere in it. [`mod@flight`] then merges each flight, and [`mod@rotation`] applies the changes to legs in
+//! rotations.
+//!
+//! The crate `rotabase_ssim` parses the file, and [`crate::copy`] stores the commands.
 
 pub(crate) mod filing;
 mod flight;
@@ -48,13 +51,13 @@ use tally::Tally;
 
 const READ_BYTES: usize = 256 << 10;
 
-/// The flights that a thread compares before their changes are handed over.
+/// The number of flights that a thread compares before their commands are sent.
 const FLIGHTS_TOGETHER: usize = if cfg!(test) { 3 } else { 64 };
 
-/// The threads that compare flights.
+/// The maximum number of threads that compare flights.
 const THREADS_MAX: usize = 4;
 
-/// How a file is taken.
+/// The options of an SSIM import.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LoadOptions {
     pub(crate) ssim: SsimOptions,
@@ -62,7 +65,8 @@ pub(crate) struct LoadOptions {
     pub(crate) replace: bool,
 }
 
-/// Reads an SSIM file and hands over the commands that bring the schedule up to it; the number of its dated legs.
+/// Reads an SSIM file and sends the commands that merge it into the schedule. Returns the number of dated legs in the
+/// file.
 pub(crate) fn load(
     reader: Box<dyn Read + Send>,
     options: &LoadOptions,
@@ -101,7 +105,7 @@ pub(crate) fn load(
     Ok(summary.legs)
 }
 
-/// Reads the records of a file.
+/// Parses all records of a file.
 fn read(
     mut reader: Box<dyn Read + Send>,
     options: SsimOptions,
@@ -125,7 +129,7 @@ fn read(
     Ok((records, summary))
 }
 
-/// The first bad record, and in the detail the first of them all.
+/// Converts parse errors into one SQL error, with the first bad record in the message and a list in the detail.
 fn refusal(refused: &SsimRefused) -> SqlError {
     let mut error = SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, refused.to_string());
     if refused.errors.iter().any(|error| error.code == "E326") {
@@ -146,7 +150,7 @@ fn refusal(refused: &SsimRefused) -> SqlError {
     error.with_detail(format!("Bad records:\n{}{more}", lines.join("\n")))
 }
 
-/// Refuses a file that may not be the whole schedule of its carriers.
+/// For REPLACE, rejects a file that may not be the complete schedule of its carriers.
 fn check_whole(summary: &SsimSummary) -> Result<()> {
     let refuse = |message: &str| {
         let hint = "Without REPLACE it loads, and legs that it does not have stay.";
@@ -163,13 +167,13 @@ fn check_whole(summary: &SsimSummary) -> Result<()> {
     Ok(())
 }
 
-/// What the carriers of a file are scheduled for; none where that is not known.
+/// Returns the period for which the file is each carrier's complete schedule, or `None` if it does not specify one.
 fn periods(carriers: &[SsimCarrier]) -> BTreeMap<Carrier, Option<Period>> {
     let mut periods = BTreeMap::new();
     for &SsimCarrier { carrier, period, utc } in carriers {
         let period = period.map(|(DayOfOrigin(from), DayOfOrigin(to))| Period { from, to, utc });
         let of_carrier = periods.entry(carrier).or_insert(period);
-        // Several blocks of a carrier are one schedule.
+        // Several sections for one carrier form one schedule.
         *of_carrier = of_carrier.zip(period).map(|(one, other)| Period {
             from: one.from.min(other.from),
             to: one.to.max(other.to),
@@ -179,34 +183,34 @@ fn periods(carriers: &[SsimCarrier]) -> BTreeMap<Carrier, Option<Period>> {
     periods
 }
 
-/// What has been compared so far.
+/// The accumulated results of the flights merged so far.
 #[derive(Default)]
 struct Loaded {
     tally: Tally,
-    /// The legs in rotations that change.
+    /// The changes to legs in rotations, which are applied after all flights are merged.
     in_rotations: BTreeMap<RotationId, Vec<Changed>>,
 }
 
-/// A file on its way into a schedule.
+/// The inputs of one import.
 struct Load<'a> {
     options: &'a LoadOptions,
     snapshot: &'a Snapshot,
-    /// Nothing has to be looked up where no leg is and none was.
+    /// Whether the database has no legs and no filings, so that all lookups can be skipped.
     is_empty: bool,
-    /// Whether some legs may have been loaded while their ids were names.
+    /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
     may_be_named: bool,
     cancel: &'a Cancel,
 }
 
-/// What a file makes of a flight.
+/// The result of merging one flight, with its old and new filing.
 struct OfFlight {
     compared: Compared,
     before: Filing,
-    /// What is filed from now on, if it is something else.
+    /// The new filing, if it differs from `before`.
     filing: Option<Filing>,
 }
 
-/// The dated legs of a flight's records, in the order of their days.
+/// Expands a flight's records into dated legs, ordered by day.
 fn legs_of(records: &[SsimRecord]) -> Vec<FileLeg> {
     let mut legs = Vec::new();
     for record in records {
@@ -217,13 +221,13 @@ fn legs_of(records: &[SsimRecord]) -> Vec<FileLeg> {
             record: record.number,
         }));
     }
-    // What records say of a day stays in their order.
+    // The sort is stable, so the legs of one day keep their record order.
     legs.sort_by_key(FileLeg::day);
     legs
 }
 
 impl Load<'_> {
-    /// Loads the flights of a carrier, whose records are given.
+    /// Merges all flights of a carrier, including stored flights that `records` do not mention.
     fn carrier(
         &self,
         carrier: Carrier,
@@ -259,7 +263,7 @@ impl Load<'_> {
         Ok(())
     }
 
-    /// Compares flights, which threads share, and gives them in their order.
+    /// Merges `flights` in parallel and returns the results in the same order.
     fn together(
         &self,
         terms: &Terms,
@@ -285,7 +289,7 @@ impl Load<'_> {
         })
     }
 
-    /// Compares the records of a flight with what it was.
+    /// Merges a flight's records with its last filing and its stored legs.
     fn flight(&self, terms: &Terms, flight: FlightId, records: &[SsimRecord]) -> Result<OfFlight> {
         if self.is_empty {
             let compared = compare(terms, legs_of(records), &[], &[], &[]);
@@ -295,13 +299,15 @@ impl Load<'_> {
         let before = self.snapshot.filing(flight)?;
         let mut filed = filing::dated(&before)?;
         if terms.in_full {
-            // Where no leg is left, the schedule was thrown away, and nobody has cancelled single legs.
+            // No leg remains in the period, so the schedule was wiped. Drop the old filing instead of treating each leg
+            // as cancelled by a planner.
             let is_covered = |leg: &FileLeg| {
                 terms.period.is_none_or(|period| period.covers(leg.day(), &leg.leg))
             };
             filed.retain(|leg| !is_covered(leg));
         }
-        // Those that came from files are enough, unless designators change: then others may have the same ones.
+        // The legs in the flight's id range, which came from files, normally suffice. If designators change, all legs
+        // of the flight are needed, because others may share them.
         let (first, last) = leg_id_bounds(&flight);
         let mut stored = self.snapshot.legs_between(first, last)?;
         let renumbered = stored.extract_if(.., |row| row.leg.designator.flight != flight);
@@ -322,7 +328,8 @@ impl Load<'_> {
         Ok(OfFlight { compared, filing: filing.filter(|it| *it != before), before })
     }
 
-    /// Changes the legs of rotations, which is possible only when all of them are known.
+    /// Applies the changes to legs in rotations and counts their effect on violations. This needs the changes of all
+    /// flights.
     fn rotations(&self, loaded: &mut Loaded, output: &mut Output) -> Result<()> {
         let mut minimums = FxHashMap::default();
         let mut ends = OtherEnds::new();
@@ -352,7 +359,8 @@ impl Load<'_> {
         Ok(())
     }
 
-    /// The violations of a rotation with these legs: whether it is one of continuity, and its legs.
+    /// Computes the violations that a rotation would have with `legs`. Each is a flag (`true` for continuity, `false`
+    /// for ground time) and the two legs.
     fn violations(
         &self,
         rotation: RotationId,
@@ -385,7 +393,7 @@ impl Load<'_> {
 }
 
 impl Loaded {
-    /// Hands over what becomes of a flight, and keeps what becomes of rotations.
+    /// Sends the commands for a flight's open legs and its filing, and defers the changes to legs in rotations.
     fn take(&mut self, flight: FlightId, of: OfFlight, output: &mut Output) -> Result<()> {
         let OfFlight { compared, before, filing } = of;
         let id = AggregateId::Flight(flight);
@@ -415,7 +423,7 @@ impl Loaded {
     }
 }
 
-/// The command that changes an open leg, or cancels it.
+/// Returns the command that reschedules an open leg, or cancels it if `after` is `None`.
 fn open_leg(before: Leg, after: Option<Leg>) -> Command {
     let expected = Some(Box::new(before));
     match after {

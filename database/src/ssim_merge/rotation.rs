@@ -1,5 +1,5 @@
-//! A rotation whose legs a file changes: what it is in the end, and the commands that bring it there one by one, although
-//! no two legs of a rotation may overlap at any time.
+//! Applies an import's changes to the legs of one rotation. Computes the final set of legs, and orders the commands so
+//! that no two legs overlap at any intermediate step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -9,32 +9,32 @@ use rotabase_engine::schedule::{
 };
 use rotabase_raft::Request;
 
-/// A leg that a file changes.
+/// An import's change to one leg of a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Changed {
     pub(super) record: u64,
     pub(super) before: Leg,
-    /// None if it is cancelled.
+    /// The new values, or `None` if the leg is cancelled.
     pub(super) after: Option<Leg>,
 }
 
-/// What becomes of a rotation.
+/// The result of applying changes to a rotation.
 #[derive(Debug, Default)]
 pub(super) struct Replanned {
-    /// The commands, each with the record that it comes from.
+    /// The commands, each with the number of the record that caused it.
     pub(super) requests: Vec<(u64, Request<Schedule>)>,
-    /// The legs that it has then.
+    /// The rotation's final legs.
     pub(super) legs: Vec<Leg>,
-    /// Those that had to leave it.
+    /// The legs that became open because they would overlap others.
     pub(super) released: Vec<Leg>,
 }
 
-/// When legs are flown, no two of which overlap.
+/// A set of non-overlapping block times, keyed by departure.
 #[derive(Debug, Default)]
 struct Times(BTreeMap<UtcTime, (BlockTime, LegId)>);
 
 impl Times {
-    /// Whether a leg has the time to itself.
+    /// Returns whether `leg` overlaps no other leg in the set.
     fn has_room(&self, leg: &Leg) -> bool {
         let departure = leg.block.departure();
         let is_free = |(_, (block, id)): (_, &(BlockTime, LegId))| {
@@ -55,8 +55,8 @@ impl Times {
     }
 }
 
-/// Changes legs of a rotation, which has `legs`. Of two that overlap in the end, the one that was re-timed leaves, or the
-/// later one if both were.
+/// Applies `changes` to a rotation that has `legs`. If two legs would overlap, the re-timed one becomes open, or the
+/// later one if both were re-timed.
 pub(super) fn replan(rotation: RotationId, legs: &[Leg], changes: Vec<Changed>) -> Replanned {
     let id = AggregateId::Rotation(rotation);
     let mut replanned = Replanned::default();
@@ -71,7 +71,7 @@ pub(super) fn replan(rotation: RotationId, legs: &[Leg], changes: Vec<Changed>) 
         replanned.legs.push(*leg);
     }
     let mut changes = changes;
-    // Those that stay at their times come first: they are in nobody's way.
+    // Place the legs whose times are unchanged first, because they cannot overlap each other.
     changes.sort_by_key(|it| {
         it.after.map(|leg| (leg.block != it.before.block, leg.block.departure(), leg.id))
     });
@@ -99,8 +99,8 @@ pub(super) fn replan(rotation: RotationId, legs: &[Leg], changes: Vec<Changed>) 
 }
 
 impl Replanned {
-    /// Re-times legs as long as there is room for them, from the last one to the first and back, and takes the others out
-    /// until all have moved.
+    /// Emits the commands for `moves`. One backward and one forward pass re-time each leg whose new slot is free. The
+    /// remaining legs are all removed and then added at their new times.
     fn apply(&mut self, id: AggregateId, mut moves: Vec<(u64, Leg, Leg)>, mut times: Times) {
         for _ in 0..2 {
             moves.reverse();

@@ -1,4 +1,4 @@
-//! What a load did, in numbers and in one line.
+//! Counts the effects of an SSIM import and formats its summary notice.
 
 use std::collections::BTreeSet;
 
@@ -9,45 +9,45 @@ use rotabase_queries::projection::LegRow;
 use super::flight::{Change, designated};
 use crate::sqlstate::describe;
 
-/// The legs that are named in a detail.
+/// The maximum number of legs listed in the notice's detail.
 const NAMED_MAX: usize = 20;
 
-/// How many legs a load has made what.
+/// The numbers of legs and violations that an import has affected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tally {
-    /// New ones.
+    /// New legs.
     pub(super) scheduled: u64,
-    /// Those that have other times or go elsewhere.
+    /// Legs whose times or airports changed.
     pub(super) retimed: u64,
-    /// Those of which something else has changed.
+    /// Legs that changed only in other fields.
     pub(super) changed: u64,
-    /// Those that are no more.
+    /// Cancelled legs.
     pub(super) cancelled: u64,
-    /// Those of the file that are as they were.
+    /// Legs in the file that are unchanged.
     pub(super) same: u64,
-    /// Those that stay as planners have changed them, cancelled ones included.
+    /// Legs for which a planner's edit or cancellation was kept.
     pub(super) kept: u64,
-    /// Those of which it is not known whether the file or a planner has changed them.
+    /// Changed legs without an earlier filing, for which a planner's edit may have been overwritten.
     pub(super) unknown: u64,
-    /// Those of earlier files that this one does not have, and that stay.
+    /// Legs from earlier files that this file lacks and that were kept.
     pub(super) absent: u64,
-    /// Violations that are there now and were not, and the other way round.
+    /// The numbers of violations that the import added and resolved.
     pub(super) appeared: u64,
     pub(super) ended: u64,
-    /// Those that had to leave their rotations.
+    /// The first [`NAMED_MAX`] legs that became open because of an overlap.
     pub(super) released: Vec<Leg>,
-    /// How many these are.
+    /// The total number of legs that became open.
     pub(super) released_count: u64,
 }
 
 impl Tally {
-    /// A leg of the file was cancelled by a planner and stays so.
+    /// Counts a leg of the file that a planner has cancelled and that stays cancelled.
     pub(super) fn kept_cancelled(&mut self) {
         self.same += 1;
         self.kept += 1;
     }
 
-    /// A leg of the file was `before` and is `after`.
+    /// Counts a matched leg that the merge changes from `before` to `after`.
     pub(super) fn met(&mut self, before: &Leg, after: &Leg, file: &Leg, was_filed: bool) {
         match difference(before, after) {
             Difference::None => self.same += 1,
@@ -58,7 +58,7 @@ impl Tally {
         self.unknown += u64::from(!was_filed && difference(before, after) != Difference::None);
     }
 
-    /// A leg had to leave its rotation.
+    /// Counts a leg that had to leave its rotation.
     pub(super) fn released(&mut self, leg: Leg) {
         self.released_count += 1;
         if self.released.len() < NAMED_MAX {
@@ -66,7 +66,7 @@ impl Tally {
         }
     }
 
-    /// Counts the violations of designators of a flight that come and go with changes.
+    /// Counts the designator violations that `changes` add to and resolve in a flight.
     pub(super) fn count_designators(&mut self, stored: &[LegRow], changes: &[(u64, Change)]) {
         if changes.is_empty() {
             return;
@@ -92,7 +92,7 @@ impl Tally {
         self.count_violations(&before, &after);
     }
 
-    /// Counts what is only in one of both.
+    /// Counts the violations that are only in `after` as added, and those only in `before` as resolved.
     pub(super) fn count_violations<T: Ord>(&mut self, before: &BTreeSet<T>, after: &BTreeSet<T>) {
         let number = |number: usize| u64::try_from(number).expect("a usize fits 64 bits");
         self.appeared += number(after.difference(before).count());
@@ -115,7 +115,7 @@ impl Tally {
         self.released.extend(other.released.into_iter().take(room));
     }
 
-    /// What the client is told of a load of so many legs.
+    /// Returns the summary notice for an import of `legs` legs.
     pub(super) fn notice(&self, legs: u64) -> SqlError {
         let count = |number: u64, what: &str| format!("{} {what}", grouped(number));
         let optional = |number: u64, what: &str| {
@@ -166,7 +166,7 @@ enum Difference {
     Others,
 }
 
-/// What tells two legs apart, but for the numbers by which a file tells its records apart.
+/// Classifies how two legs differ, ignoring the leg sequence and the itinerary variation.
 fn difference(one: &Leg, other: &Leg) -> Difference {
     let route = |leg: &Leg| (leg.designator.departure_airport, leg.arrival_airport, leg.block);
     let others = |leg: &Leg| {
@@ -182,7 +182,7 @@ fn difference(one: &Leg, other: &Leg) -> Difference {
     }
 }
 
-/// Those that share their designator with another.
+/// Returns the legs that share their designator with another leg.
 fn shared(legs: &mut [(FlightDesignator, LegId)]) -> BTreeSet<(FlightDesignator, LegId)> {
     legs.sort_unstable();
     legs.chunk_by(|one, next| one.0 == next.0)
@@ -192,7 +192,7 @@ fn shared(legs: &mut [(FlightDesignator, LegId)]) -> BTreeSet<(FlightDesignator,
         .collect()
 }
 
-/// `1,204`.
+/// Formats a number with thousands separators, as in `1,204`.
 fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);

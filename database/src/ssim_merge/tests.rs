@@ -10,7 +10,7 @@ use super::*;
 const HOUR: i64 = 3_600_000_000;
 const DAY: i64 = 24 * HOUR;
 
-/// A leg of LH400 that departs at an hour of a day, with the id that it has if it comes from a file.
+/// Returns a leg of LH400 that departs at `hour` on `day`, with the id that an import derives.
 fn leg(day: i32, airports: &str, hour: i64, sequence: i32, variation: i32) -> Leg {
     let (from, to) = airports.split_once('-').unwrap();
     let flight = FlightId {
@@ -49,7 +49,8 @@ fn open(leg: Leg) -> LegRow {
     LegRow { leg, owner, claimed: Timestamp::default(), rivals: 0 }
 }
 
-/// What a file makes of a flight whose legs are as the last file had them, but for what planners did.
+/// Merges `file` into a flight with the filing `last` and the stored legs `now`. Returns the result and the legs
+/// afterwards.
 fn next_file(terms: &Terms, last: &[Leg], now: &[Leg], file: &[Leg]) -> (Compared, Vec<Leg>) {
     let filed: Vec<FileLeg> = last.iter().copied().map(of_file).collect();
     let stored: Vec<LegRow> = now.iter().copied().map(open).collect();
@@ -66,7 +67,7 @@ fn next_file(terms: &Terms, last: &[Leg], now: &[Leg], file: &[Leg]) -> (Compare
 }
 
 #[test]
-fn a_leg_keeps_its_id_whatever_its_variation() {
+fn renumbered_variation_keeps_the_leg_id() {
     let last: Vec<Leg> = (0..5).map(|day| leg(day, "FRA-MUC", 8, 1, 1)).collect();
     let mut file = last.clone();
     file[2] = leg(2, "FRA-MUC", 9, 1, 2);
@@ -77,13 +78,13 @@ fn a_leg_keeps_its_id_whatever_its_variation() {
     assert_eq!(legs.len(), 5);
     assert!(legs.iter().zip(&last).all(|(now, then)| now.id == then.id));
     assert_eq!(legs[2].block, file[2].block);
-    // And the file after it knows them as well.
+    // The new filing keeps the ids, so the next file matches the same legs.
     let filed = filing::dated(&filing::of(&compared.filed)).unwrap();
     assert!(filed.iter().zip(&last).all(|(now, then)| now.leg.id == then.id));
 }
 
 #[test]
-fn stops_are_put_in_and_taken_out() {
+fn intermediate_stops_are_added_and_removed() {
     let direct = [leg(0, "FRA-JFK", 8, 1, 1)];
     let stop = [leg(0, "FRA-DUS", 8, 1, 1), leg(0, "DUS-JFK", 10, 2, 1)];
     let (compared, legs) = next_file(&Terms::default(), &direct, &direct, &stop);
@@ -99,16 +100,16 @@ fn stops_are_put_in_and_taken_out() {
 }
 
 #[test]
-fn what_the_file_says_again_stays_as_planners_have_it() {
+fn planner_edits_are_kept_where_the_file_is_unchanged() {
     let last: Vec<Leg> = (0..4).map(|day| leg(day, "FRA-MUC", 8, 1, 1)).collect();
-    // Re-timed, cancelled, with another aircraft type, and as it was.
+    // Planners re-timed day 0, cancelled day 1, changed the aircraft type on day 2 and left day 3 unchanged.
     let mut now =
         vec![Leg { block: leg(0, "FRA-MUC", 9, 1, 1).block, ..last[0] }, last[2], last[3]];
     now[1].aircraft_type = "321".parse().ok();
     let (compared, legs) = next_file(&Terms::default(), &last, &now, &last);
     assert_eq!(compared.tally, Tally { same: 4, kept: 3, ..Tally::default() });
     assert_eq!(legs, now);
-    // What the file re-times is the file's, and the type stays the planner's.
+    // The file's new times win, and the planner's aircraft type is kept.
     let file: Vec<Leg> = (0..4).map(|day| leg(day, "FRA-MUC", 10, 1, 1)).collect();
     let (compared, legs) = next_file(&Terms::default(), &last, &now, &file);
     assert_eq!(compared.tally, Tally { same: 1, retimed: 3, kept: 2, ..Tally::default() });
@@ -118,7 +119,7 @@ fn what_the_file_says_again_stays_as_planners_have_it() {
 }
 
 #[test]
-fn what_the_file_lacks_stays_unless_it_replaces() {
+fn missing_legs_are_cancelled_only_with_replace() {
     let last: Vec<Leg> = (0..4).map(|day| leg(day, "FRA-MUC", 8, 1, 1)).collect();
     let mut now = last.clone();
     let by_hand = Leg { id: LegId(uuid::Uuid::from_u128(5)), ..leg(1, "FRA-HAM", 20, 1, 1) };
@@ -151,8 +152,8 @@ fn two_records_for_a_designator_and_day_stay_two_legs() {
 }
 
 #[test]
-fn legs_with_the_utc_date_for_a_day_are_found_by_their_local_one() {
-    // It departs at 23:00 UTC, which is 1 o'clock of the next day in Berlin.
+fn legacy_legs_with_utc_day_of_origin_match_by_local_date() {
+    // The leg departs at 23:00 UTC, which is 01:00 on the next day in Berlin.
     let mut old = leg(4, "FRA-MUC", 23, 1, 1);
     old.departure_utc_offset_minutes = 120;
     let mut file = Leg { block: old.block, ..leg(5, "FRA-MUC", 1, 1, 1) };
@@ -163,7 +164,7 @@ fn legs_with_the_utc_date_for_a_day_are_found_by_their_local_one() {
 }
 
 #[test]
-fn the_line_of_a_load_reads_well() {
+fn summary_notice_lists_the_counts() {
     let tally = Tally {
         scheduled: 3,
         retimed: 18,
@@ -181,7 +182,7 @@ fn the_line_of_a_load_reads_well() {
 
 proptest! {
     #[test]
-    fn a_filing_has_its_legs(days in prop::collection::vec((0..60_i32, 0..3_i64, 1..4_i32, 1..3_i32), 0..40)) {
+    fn filing_round_trips_its_legs(days in prop::collection::vec((0..60_i32, 0..3_i64, 1..4_i32, 1..3_i32), 0..40)) {
         let mut legs: Vec<FileLeg> = days
             .into_iter()
             .map(|(day, hour, variation, sequence)| of_file(leg(day, "FRA-MUC", hour, sequence, variation)))
@@ -195,7 +196,7 @@ proptest! {
     }
 
     #[test]
-    fn a_rotation_is_never_asked_for_legs_that_overlap(
+    fn replanning_never_overlaps_legs(
         hours in prop::collection::btree_set(0..40_i64, 1..12),
         moves in prop::collection::vec(prop::option::of(0..40_i64), 12),
         moved in prop::collection::vec(any::<bool>(), 12),
@@ -229,13 +230,13 @@ proptest! {
             decide(request.command.as_ref().unwrap()).unwrap();
         }
         let AggregateState::Rotation(state) = state else { panic!("a rotation") };
-        // How often each has changed depends on the way there.
+        // Ignore revisions, which depend on the sequence of commands.
         let unrevised = |leg: &Leg| Leg { revision: 1, ..*leg };
         let reached: Vec<Leg> = state.legs().map(unrevised).collect();
         prop_assert_eq!(reached, replanned.legs.iter().map(unrevised).collect::<Vec<_>>());
         prop_assert_eq!(replanned.legs.len() + replanned.released.len(), unmoved + wanted);
         for leg in &replanned.released {
-            prop_assert!(state.overlapping(leg.block, None).is_some(), "only who overlaps leaves");
+            prop_assert!(state.overlapping(leg.block, None).is_some(), "only overlapping legs leave the rotation");
         }
     }
 }

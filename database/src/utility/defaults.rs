@@ -1,4 +1,4 @@
-//! What new sessions begin with: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
+//! Stored session defaults: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{DefaultsChange, RoleName};
@@ -9,7 +9,7 @@ use crate::roles::PUBLIC_ROLE;
 use crate::session::access::Access;
 use crate::session::settings::{SessionSettings, check_default, is_for_superusers};
 
-/// Changes the defaults of a role's sessions, or everybody's.
+/// Changes the session defaults of one role, or of all roles if `role` is `None`.
 pub(super) fn alter_defaults(
     access: &mut Access,
     role: Option<&RoleName>,
@@ -23,7 +23,7 @@ pub(super) fn alter_defaults(
     let name = match role {
         Some(role) => {
             let name = role_name(access, role);
-            // Everybody may say what the own sessions begin with.
+            // Every role may change its own defaults.
             if name != access.names.user() {
                 require_role_admin(access, "alter role", &name)?;
             }
@@ -44,7 +44,7 @@ pub(super) fn alter_defaults(
             Change::Set(setting, value) => role.set_default(setting, Some(value)),
             Change::Reset(setting) => role.set_default(setting, None),
             Change::ResetAll { superuser } => {
-                // What only an administrator may set stays as one has set it.
+                // Only a superuser's RESET ALL removes superuser-only settings.
                 role.settings.retain(|(setting, _)| !superuser && is_for_superusers(setting));
             }
         }

@@ -8,7 +8,7 @@ use crate::roles::no_role;
 use crate::session::access::Access;
 use crate::session::api::Severity;
 
-/// Makes roles members of roles, or ends that.
+/// Grants or revokes role memberships.
 pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {
     for of in &grant.granted {
         check_may_grant(access, of)?;
@@ -48,7 +48,7 @@ fn check_may_grant(access: &Access, of: &str) -> Result<()> {
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
 }
 
-/// Tells of memberships that are there already, and of those that are not there to be revoked.
+/// Raises a notice for each granted membership that already exists, and a warning for each revoked one that does not.
 fn note_what_is_so_already(access: &mut Access, grant: &GrantRole, members: &[String]) {
     let objects = access.names.objects();
     for of in &grant.granted {

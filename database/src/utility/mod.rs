@@ -1,4 +1,4 @@
-//! Everything that is neither reading nor writing rows: transactions, settings, cursors, channels, roles, views.
+//! Dispatches utility statements: transaction control, settings, cursors, notifications, roles and views.
 
 mod defaults;
 mod memberships;
@@ -22,7 +22,7 @@ use crate::transaction::{follow_defaults, set_characteristics, set_transaction};
 pub(crate) use roles::create_view;
 
 impl Session {
-    /// Carries out a statement that needs no plan.
+    /// Executes a statement that needs no plan.
     pub(crate) async fn utility(
         &mut self,
         utility: &Utility,
@@ -73,7 +73,8 @@ impl Session {
             }
             Utility::Deallocate(None) => self.statements.clear(),
             Utility::Listen(channel) => {
-                // What the database tells on its own channel is what a view shows.
+                // The violations channel reveals the rows of the view with the same name, so it requires the same
+                // privilege.
                 if channel == VIOLATIONS_CHANNEL {
                     access.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
                 }

@@ -1,4 +1,4 @@
-//! Statements about roles, grants and views.
+//! CREATE, ALTER and DROP ROLE, GRANT and REVOKE on tables, and CREATE and DROP VIEW.
 
 use std::collections::BTreeSet;
 
@@ -12,12 +12,12 @@ use crate::scram::{SALT_BYTES, ScramVerifier};
 use crate::session::access::Access;
 use crate::session::api::{Execution, Severity};
 
-/// CREATE VIEW.
+/// Executes CREATE VIEW.
 pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Execution> {
     access.names.require_superuser("create views")?;
     let view = StoredView::of(&create.view, access.names.user());
     let (catalog, _) = access.names.catalog();
-    // A view may stand before one that every database has, but not before a table.
+    // A view may shadow a built-in view, but not a table.
     let is_built_in =
         matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(_)));
     let replace = create.replace;
@@ -35,7 +35,7 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
             ));
         }
         let stored = match before {
-            // A replaced view keeps its owner and its readers.
+            // A replaced view keeps its owner and its grants.
             Some(before) => {
                 StoredView { columns: view.columns.clone(), query: view.query.clone(), ..before }
             }
@@ -50,7 +50,7 @@ pub(crate) fn create_view(access: &mut Access, create: &CreateView) -> Result<Ex
     Ok(Execution::Done("CREATE VIEW".to_owned()))
 }
 
-/// DROP VIEW of views that were there when it was bound.
+/// Executes DROP VIEW for views that existed when the statement was bound.
 pub(super) fn drop_views(
     access: &mut Access,
     views: &[(Option<String>, String)],
@@ -71,8 +71,8 @@ pub(super) fn drop_views(
     })
 }
 
-/// Whether the session's role may create, change and grant a role: an administrator may, and who has CREATEROLE, unless
-/// it is an administrator's.
+/// Returns whether the current role may create, alter and grant the role `name`. A superuser always may. A role with
+/// CREATEROLE may unless `name` is a superuser.
 pub(super) fn is_role_admin(access: &Access, name: &str) -> bool {
     let objects = access.names.objects();
     let creates = |role: &Role| role.has(Attribute::CreateRole);
@@ -125,7 +125,7 @@ pub(super) fn alter_role(
     options: &RoleOptions,
 ) -> Result<()> {
     let name = role_name(access, role);
-    // Everybody may change the own password, and nothing else.
+    // Every role may change its own password, but no other attribute.
     let only_password =
         RoleOptions { password: options.password.clone(), ..RoleOptions::default() } == *options;
     if !(only_password && name == access.names.user()) {
@@ -206,7 +206,7 @@ fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
         access.names.require_superuser("make a role an administrator")?;
     }
     let verifier = |password: &String| {
-        // A verifier is taken as it is, as PostgreSQL does, so that no password has to travel.
+        // As in PostgreSQL, a SCRAM verifier is stored as given, so that the client need not send the password.
         if password.parse::<ScramVerifier>().is_ok() {
             return password.clone();
         }
@@ -234,7 +234,7 @@ fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
     })
 }
 
-/// `VALID UNTIL`, which may be `infinity`.
+/// Parses the timestamp of `VALID UNTIL`, which may be `infinity`.
 fn instant(access: &Access, text: &str) -> Result<i64> {
     let settings = access.settings.shared();
     let context = text::ReadContext { settings: &settings, now: access.now() };
@@ -244,7 +244,7 @@ fn instant(access: &Access, text: &str) -> Result<i64> {
     }
 }
 
-/// `CONNECTION LIMIT`, of which -1 is none.
+/// Validates a `CONNECTION LIMIT`, where -1 means unlimited.
 fn connection_limit(limit: i32) -> Result<Option<u32>> {
     if limit == -1 {
         return Ok(None);
@@ -258,7 +258,7 @@ fn connection_limit(limit: i32) -> Result<Option<u32>> {
 pub(super) fn grant(access: &mut Access, grant: &Grant) -> Result<()> {
     access.names.require_superuser("grant privileges")?;
     let (GrantObjects::Tables(_) | GrantObjects::AllTablesInSchemas(_)) = &grant.objects else {
-        // Schemas and the database are open to everybody who can connect.
+        // Grants on schemas and on the database have no effect, because every role that can connect may use them.
         return Ok(());
     };
     let tables = granted_tables(access, &grant.objects)?;
@@ -318,7 +318,7 @@ pub(super) fn role_name(access: &Access, name: &RoleName) -> String {
     }
 }
 
-/// What CREATE or ALTER ROLE says of a role; none stays as it is.
+/// The validated options of CREATE ROLE or ALTER ROLE. `None` leaves an attribute unchanged.
 #[expect(clippy::option_option, reason = "a limit may stay, change, or end")]
 struct GivenOptions {
     login: Option<bool>,
@@ -326,11 +326,11 @@ struct GivenOptions {
     attributes: Vec<(Attribute, bool)>,
     valid_until: Option<i64>,
     connection_limit: Option<Option<u32>>,
-    /// None if it says nothing of a password.
+    /// `None` if the statement has no PASSWORD clause.
     password: Option<NewPassword>,
 }
 
-/// What proves a role's password from now on; none if it has none.
+/// The role's new SCRAM verifier, or `None` to remove its password.
 struct NewPassword(Option<String>);
 
 impl GivenOptions {

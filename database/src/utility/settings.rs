@@ -50,7 +50,8 @@ pub(super) fn set(access: &mut Access, set: &Set) -> Result<()> {
     Ok(())
 }
 
-/// The positions that cover everything that was acknowledged anywhere before, for those who have to wait for it.
+/// Returns the log positions that cover every write acknowledged by any node. Read replicas wait for them in strong
+/// reads.
 pub(super) async fn show_barrier(
     access: &mut Access,
     statement: &running::Statement,
@@ -59,7 +60,7 @@ pub(super) async fn show_barrier(
     Ok(shown(BARRIER, positions.to_string()))
 }
 
-/// The same for everything that happens up to now.
+/// Like [`show_barrier`], but covers every change with a timestamp up to now, even if it is not acknowledged yet.
 pub(super) async fn show_instant_barrier(
     access: &mut Access,
     statement: &running::Statement,
@@ -69,7 +70,8 @@ pub(super) async fn show_instant_barrier(
     Ok(shown(INSTANT_BARRIER, positions.to_string()))
 }
 
-/// Brings the token up to date that another session is given, to see all that this one has written and was to see.
+/// Updates `rotabase.position`, the token with which another session can wait for this session's writes and its
+/// `rotabase.read_after`.
 fn tell_position(access: &mut Access) {
     let mut position = access.visibility.written().clone();
     if let Some(read_after) = access.settings.read_after() {
@@ -99,14 +101,14 @@ pub(super) fn show_all(access: &mut Access) -> Result<Execution> {
     Ok(Execution::Rows(Rows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch)))
 }
 
-/// What SHOW gives.
+/// Builds the single-value result of SHOW.
 fn shown(column: impl Into<String>, value: String) -> Execution {
     let columns = Arc::from([OutputColumn::computed(column, PgType::Text)]);
     let batch = Batch { width: 1, rows: 1, values: vec![Datum::text(value)] };
     Execution::Rows(Rows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch))
 }
 
-/// Notes that a backup was saved, for those who watch how old the last one is; says when.
+/// Records that a backup has completed, for monitoring the age of the last backup. Returns the recorded time.
 pub(super) fn note_backup(access: &Access) -> Result<Execution> {
     if !access.names.may_replicate() {
         let message = "permission denied to note a backup";
