@@ -1,4 +1,4 @@
-//! From a plan to a tree of operators: which operator runs which node.
+//! Builds the operator tree of a plan by mapping each plan node to its operator.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::operators::{
 use crate::error::Result;
 use crate::plan::{Plan, PlanNode};
 
-/// Builds what a statement runs.
+/// Returns the operator builder for a statement.
 pub(crate) fn builder<'b>(
     statement: &Arc<Statement>,
     analysis: Option<&'b mut Analysis>,
@@ -26,7 +26,7 @@ fn operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
     by_columns(builder, plan, by_rows)
 }
 
-/// The operator that runs a plan by rows.
+/// Builds the row-based operator for a plan node.
 fn by_rows(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
     let width = plan.columns.len();
     match &plan.node {

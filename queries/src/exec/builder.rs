@@ -1,5 +1,5 @@
-//! What building a tree of operators goes by: the statement, and the common table expressions and shared operators in
-//! sight. Each operator builds its inputs and expressions through it, and knows no other operator.
+//! The state needed while an operator tree is built: the statement, the CTEs in scope and the shared operators.
+//! Operators build their inputs and expressions through [`Builder`], so they need not depend on each other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size}
 /// its inputs again, which is quadratic for a long chain of joins.
 const COLUMNAR_NODES_MAX: usize = 2_000_000;
 
-/// Makes the operator of a plan, whichever it is.
+/// A function that builds the operator for any kind of plan node.
 pub(crate) type Build = for<'b> fn(&mut Builder<'b>, &Plan) -> Result<BoxOperator>;
 
 /// Builds operators and expressions for one statement.
@@ -26,9 +26,10 @@ pub(crate) struct Builder<'b> {
     build: Build,
     analysis: Option<&'b mut Analysis>,
     ctes: Vec<VisibleCte>,
-    /// The operators of plans that two others read, by the plan's place in memory, where it stays.
+    /// Operators that both a row-based and a columnar parent read, keyed by the plan node's address, which is stable
+    /// during the build.
     shared: BTreeMap<usize, Shared>,
-    /// How many rows enclose the plan being built.
+    /// The number of outer rows in scope for the plan being built.
     level: usize,
     depth: usize,
     columnar_nodes: usize,
@@ -42,7 +43,7 @@ struct VisibleCte {
 }
 
 impl<'b> Builder<'b> {
-    /// A builder for the outermost query.
+    /// Creates a builder for the outermost query.
     pub(crate) fn new(
         statement: &Arc<Statement>,
         build: Build,
@@ -61,7 +62,6 @@ impl<'b> Builder<'b> {
         }
     }
 
-    /// The statement.
     pub(crate) fn statement(&self) -> &Arc<Statement> {
         &self.statement
     }
@@ -89,24 +89,27 @@ impl<'b> Builder<'b> {
         self.columnar_nodes <= COLUMNAR_NODES_MAX
     }
 
-    /// The counters of a plan that another operator does the work of, if they are asked for.
+    /// Returns the `EXPLAIN ANALYZE` counters for a plan node that is executed as part of another operator, or `None`
+    /// if the statement is not being analysed.
     pub(crate) fn counters(&mut self, plan: &Plan) -> Option<Arc<Counters>> {
         self.analysis.as_mut().map(|analysis| analysis.counters(plan))
     }
 
-    /// Builds the operator of a plan that is read by an operator or by the one that does its work by columns.
+    /// Builds a plan's operator and registers it, so that the row-based and the columnar version of its parent can
+    /// share it.
     pub(crate) fn share(&mut self, plan: &Plan) -> Result<BoxOperator> {
         let operator = Shared::new(self.operator(plan)?);
         self.shared.insert(std::ptr::from_ref(plan).addr(), operator.clone());
         Ok(Box::new(operator))
     }
 
-    /// That operator, if it has been built.
+    /// Returns the operator that [`Builder::share`] registered for `plan`, if any.
     pub(crate) fn shared(&self, plan: &Plan) -> Option<Shared> {
         self.shared.get(&std::ptr::from_ref(plan).addr()).cloned()
     }
 
-    /// Builds the operator of a plan one row further in: a subquery's, or a lateral join's right side.
+    /// Builds the operator of a plan that has one more outer row in scope: a subquery, or the right side of a lateral
+    /// join.
     pub(crate) fn operator_inside(&mut self, plan: &Plan) -> Result<BoxOperator> {
         self.level += 1;
         let operator = self.operator(plan);
@@ -145,12 +148,12 @@ impl<'b> Builder<'b> {
         self.ctes.push(VisibleCte { number, level: self.level, source });
     }
 
-    /// Takes the last one back.
+    /// Removes the most recently added CTE from scope.
     pub(crate) fn hide_cte(&mut self) {
         self.ctes.pop();
     }
 
-    /// A common table expression, and how many rows further out it was defined.
+    /// Returns a CTE in scope, and how many query levels out it was defined.
     pub(crate) fn cte(&self, number: usize) -> Result<(cte::CteSource, usize)> {
         let found = self.ctes.iter().rev().find(|cte| cte.number == number);
         let found = found.ok_or_else(|| {
@@ -159,7 +162,7 @@ impl<'b> Builder<'b> {
         Ok((found.source.clone(), self.level - found.level))
     }
 
-    /// Whether a plan reads the rows of a recursive union's round that is defined outside of it.
+    /// Returns whether `plan` reads the working table of an enclosing recursive CTE.
     fn reads_round(&self, plan: &Plan) -> bool {
         let read = references::ctes_read(plan);
         self.ctes.iter().any(|cte| cte.source.changes() && read.contains(&cte.number))

@@ -1,6 +1,7 @@
-//! The conditions of a SERIALIZABLE transaction: which rows its statements have asked for, whether they were there or not.
+//! The read predicates of a SERIALIZABLE transaction. A predicate describes the rows that a scan searched for,
+//! including rows that did not exist.
 //!
-//! Whoever commits has [`super::judge`] say whether what others have changed touches one of them.
+//! At commit, [`super::judge`] checks concurrent changes against these predicates.
 
 use std::sync::Arc;
 
@@ -13,28 +14,28 @@ use crate::projection::Snapshot;
 use crate::relation::{Access, Relation};
 use crate::types::context::{Cancel, EvalContext};
 
-/// The parts of indexes that a condition remembers; beyond, it is one on all rows.
+/// The maximum number of index ranges in one condition. Beyond it, the condition covers the whole relation.
 const ACCESSES_MAX: usize = 1000;
 
-/// What one scan of a statement has asked for.
+/// The read predicate of one scan: its index ranges, filter and columns.
 #[derive(Debug)]
 pub struct Condition {
     pub(super) tracked: Tracked,
     pub(super) relation: Arc<dyn Relation>,
     /// The columns that were read.
     pub(super) columns: Vec<usize>,
-    /// What has to hold for a row, over these.
+    /// The scan's filter. Its column references are positions in `columns`.
     pub(super) filter: Option<Expr>,
-    /// Whether the filter looks at the version of a leg, which changes with its aggregate.
+    /// Whether the filter reads a version column, which changes with any event of the row's aggregate.
     pub(super) looks_at_version: bool,
-    /// The parts of indexes that were read; none is all rows.
+    /// The index ranges that were scanned. `None` stands for the whole relation.
     pub(super) accesses: Mutex<Option<Vec<Access>>>,
-    /// The statement without its snapshot, which would pin rows.
+    /// The statement's context with an empty snapshot, because keeping the real snapshot would pin old rows.
     pub(super) context: ExecContext,
 }
 
 impl Condition {
-    /// The condition of a scan that reads some columns.
+    /// Creates the condition for a scan of `columns`. Returns `None` for untracked relations and time-travel reads.
     pub(crate) fn new(
         context: &ExecContext,
         relation: &Arc<dyn Relation>,
@@ -69,12 +70,12 @@ impl Condition {
         })
     }
 
-    /// Which relation it is of.
+    /// Returns the relation that the condition applies to.
     pub(crate) fn tracked(&self) -> Tracked {
         self.tracked
     }
 
-    /// Notes that rows are read this way.
+    /// Adds an index range or a full scan to the condition.
     pub(crate) fn add(&self, access: &Access) {
         let mut accesses = self.accesses.lock();
         let full = accesses.as_ref().is_some_and(|all| all.len() >= ACCESSES_MAX);
@@ -87,7 +88,8 @@ impl Condition {
     }
 }
 
-/// Whether a condition says the same of a row whenever it is asked, without the rows around it.
+/// Returns whether a predicate can be re-evaluated later from the row alone: it is repeatable and has no subqueries or
+/// outer references.
 fn holds_alone(condition: &Expr) -> bool {
     let mut alone = references::is_repeatable(condition) && !references::has_subquery(condition);
     walk::visit(condition, 0, &mut |expr, _| alone &= !matches!(expr, Expr::Outer { .. }));

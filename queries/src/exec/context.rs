@@ -1,4 +1,4 @@
-//! What a running statement has around it: what its functions see, its snapshot and its budget.
+//! The execution context of a statement (evaluation context, snapshot and resource limits), and the row batch type.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,45 +12,47 @@ use crate::types::Datum;
 use crate::types::context::{EvalContext, Sources};
 use crate::types::size::bytes_of;
 
-/// The rows of a batch that operators aim at.
+/// The target number of rows per batch.
 pub const BATCH_ROWS: usize = 1024;
 
-/// The bytes of computed values after which a batch has no more rows, however few it has: a value may be as large as
-/// all of a batch should be.
+/// The size of computed values, in bytes, at which a batch ends regardless of its row count. A single value can be this
+/// large.
 pub const BATCH_BYTES_MAX: usize = 16 << 20;
 
-/// A running statement.
+/// The inputs of one statement execution, apart from its plan.
 #[derive(Clone, Debug)]
 pub struct ExecContext {
-    /// What its functions see.
+    /// The context passed to SQL functions.
     pub eval: EvalContext,
-    /// What it may use of the machine.
+    /// The clock, random source, and memory and disk limits.
     pub resources: Arc<Resources>,
     /// The values of `$1` …
     pub parameters: Arc<[Datum]>,
-    /// The rows that every relation shows.
+    /// The snapshot that relations are read from.
     pub snapshot: Snapshot,
-    /// Where a transaction notes what it reads; none where nobody asks.
+    /// The transaction's read set, or `None` if reads are not tracked.
     pub reads: Option<Arc<super::Reads>>,
-    /// What the relations with an instant of their own show.
+    /// The historical snapshots for relations that are read at their own point in time.
     pub past: PastSnapshots,
 }
 
-/// What a statement may use of the machine. Those of a session share it: that many sessions count who has one thing costs
-/// more than counting does.
+/// The clock, random source and resource limits of a statement.
+///
+/// The statements of a session share one `Arc<Resources>`. Cloning the node-wide `Arc`s for each statement would make
+/// all sessions contend on their reference counts.
 #[derive(Clone, Debug)]
 pub struct Resources {
     /// The clock, for `clock_timestamp()`.
     pub clock: Arc<dyn Clock>,
     /// Randomness, for `random()` and `gen_random_uuid()`.
     pub random: Arc<dyn Random>,
-    /// The bytes that sorts, hashes and materialised rows may hold together; beyond, they go on on disk.
+    /// The total memory for sorts, hash tables and materialised rows, in bytes. Operators spill to disk beyond it.
     pub memory_bytes_max: usize,
-    /// Where operators put rows that the memory does not hold; without one they fail with 53200.
+    /// The directory for spill files. Without one, an operator that exceeds the memory limit fails with 53200.
     pub spill_directory: Option<Arc<Path>>,
-    /// The bytes that all temporary files of the statement may hold; 53400 beyond.
+    /// The total size of the statement's temporary files, in bytes. Exceeding it fails with 53400.
     pub spill_bytes_max: u64,
-    /// The part of their disk that stays free, where the database lies on it, too.
+    /// The free-space reserve to respect if the spill directory is on the same disk as the database.
     pub spill_reserve: Option<Arc<Reserve>>,
 }
 
@@ -64,10 +66,10 @@ impl Sources for Resources {
     }
 }
 
-/// Rows, one after the other, each `width` values long.
+/// A batch of rows in row-major order, with `width` values per row.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
-    /// The values in a row. With 0, `rows` alone counts.
+    /// The number of values per row. If it is 0, `values` is empty and only `rows` is meaningful.
     pub width: usize,
     /// The number of rows.
     pub rows: usize,
@@ -76,22 +78,22 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// No rows yet, with room for one.
+    /// Creates an empty batch with capacity for one row.
     pub fn of_width(width: usize) -> Self {
         Self { width, rows: 0, values: Vec::with_capacity(width) }
     }
 
-    /// Roughly the bytes of its values, with what they point to.
+    /// Returns the approximate size of the values in bytes, including their heap allocations.
     pub fn bytes(&self) -> usize {
         bytes_of(&self.values)
     }
 
-    /// The rows as slices.
+    /// Iterates over the rows as slices.
     pub fn iter(&self) -> impl Iterator<Item = &[Datum]> {
         (0..self.rows).map(|row| &self.values[row * self.width..(row + 1) * self.width])
     }
 
-    /// The rows, each by itself.
+    /// Splits the batch into one vector per row.
     pub fn into_rows(self) -> Vec<Vec<Datum>> {
         if self.rows == 1 {
             return vec![self.values];

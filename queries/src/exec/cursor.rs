@@ -1,4 +1,4 @@
-//! A running query, pulled batch by batch.
+//! The executor's entry point: a cursor that returns the result of a query in batches.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext};
 use crate::plan::Plan;
 
-/// A running query. It does nothing between two calls of [`Cursor::next`].
+/// A running query. It only advances when [`Cursor::next`] is called.
 pub struct Cursor {
     statement: Arc<Statement>,
     root: BoxOperator,
@@ -20,12 +20,12 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// Prepares to run an optimised plan ([`crate::optimize::optimize`]); reads nothing yet.
+    /// Builds the operators for an optimised plan ([`crate::optimize::optimize`]), without reading any rows.
     pub fn open(plan: Arc<Plan>, context: ExecContext) -> Result<Self> {
         Self::open_with(plan, context, None)
     }
 
-    /// The same, with each operator's rows, loops and time recorded.
+    /// Like [`Cursor::open`], but records each operator's rows, loops and time for `EXPLAIN ANALYZE`.
     pub(crate) fn open_analyzed(
         plan: Arc<Plan>,
         context: ExecContext,
@@ -44,13 +44,13 @@ impl Cursor {
         Ok(Self { statement, root, plan, finished: false })
     }
 
-    /// The next rows, never none of them; `None` after the last.
+    /// Returns the next batch, which is never empty, or `None` at the end of the result.
     #[expect(clippy::should_implement_trait, reason = "an error ends it, and batches are no items")]
     pub fn next(&mut self) -> Result<Option<Batch>> {
         self.next_rows(crate::exec::BATCH_ROWS)
     }
 
-    /// The same, when the caller has use for about `rows` only.
+    /// Like [`Cursor::next`], with a hint that the caller needs only about `rows` rows.
     pub fn next_rows(&mut self, rows: usize) -> Result<Option<Batch>> {
         if self.finished {
             return Ok(None);
@@ -61,7 +61,7 @@ impl Cursor {
         result
     }
 
-    /// The plan that is run.
+    /// Returns the plan being executed.
     pub fn plan(&self) -> &Arc<Plan> {
         &self.plan
     }

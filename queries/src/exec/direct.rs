@@ -1,9 +1,9 @@
-//! The direct path: key look-ups, short index ranges, maintained counts and rows that stand in the statement, read
-//! without an operator tree.
+//! The direct path: executes key lookups, short index ranges, maintained counts and `VALUES` lists without an operator
+//! tree.
 //!
-//! A [`DirectPlan`] is made once, when a statement is planned, and run for each set of parameters on the thread
-//! that has them. It gives up, without harm, where a range turns out to be longer than [`DIRECT_ROWS_MAX`], or its rows
-//! together than [`BATCH_BYTES_MAX`], or where a function gets long arguments.
+//! A [`DirectPlan`] is compiled once at planning time and runs on the caller's thread for each set of parameters. It
+//! bails out without side effects if a range exceeds [`DIRECT_ROWS_MAX`] rows, the result exceeds [`BATCH_BYTES_MAX`],
+//! or a function receives long arguments. The caller then opens a cursor.
 
 use smallvec::SmallVec;
 
@@ -18,16 +18,16 @@ use crate::plan::{Expr, Plan, PlanNode, ScanAccess, Subquery, references, size, 
 use crate::types::Datum;
 use crate::types::size::heap_bytes;
 
-/// The most rows that a direct plan reads; longer ranges are for a [`crate::exec::Cursor`].
+/// The maximum number of rows that a direct plan reads. Longer ranges need a [`crate::exec::Cursor`].
 pub const DIRECT_ROWS_MAX: usize = 256;
 
-/// How deeply the expressions of a direct plan may be nested, since it runs on any thread.
+/// The maximum expression depth in a direct plan, which must fit the stack of any thread.
 const DIRECT_NESTING_MAX: usize = 32;
 
 /// The most nodes of a direct plan, since it cannot hash lists and runs on the connection's thread.
 const DIRECT_NODES_MAX: usize = 16 << 10;
 
-/// A plan that is cheap enough to be run where it is asked for.
+/// A plan that is cheap enough to run on the caller's thread.
 #[derive(Debug)]
 pub struct DirectPlan {
     rows: DirectRows,
@@ -37,14 +37,14 @@ pub struct DirectPlan {
     width: usize,
 }
 
-/// Where the rows of a direct plan come from.
+/// The row source of a direct plan.
 #[derive(Debug)]
 enum DirectRows {
     Read { source: Source, filter: Option<Compiled> },
     Literal(Vec<Vec<Compiled>>),
 }
 
-/// The direct form of an optimised plan, if it has one.
+/// Compiles an optimised plan for the direct path, or returns `None` if it does not qualify.
 pub fn direct(plan: &Plan) -> Option<DirectPlan> {
     if size::of_plan(plan) > DIRECT_NODES_MAX {
         return None;
@@ -84,7 +84,7 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
                 let rows = DirectRows::Read { source, filter };
                 return Some(DirectPlan { rows, projections, limit, offset, width });
             }
-            // A call that is volatile may take its time, such as one that sleeps or waits for a lock.
+            // Volatile functions are excluded because they can block, for example by sleeping or waiting for a lock.
             PlanNode::Values(rows)
                 if rows.len() <= DIRECT_ROWS_MAX && references::is_repeatable_plan(plan) =>
             {
@@ -99,7 +99,7 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
     }
 }
 
-/// Expressions that need no statement to be compiled and no deep stack to be evaluated.
+/// The compilation host for direct plans. It has no statement and rejects subqueries.
 struct DirectHost;
 
 impl Host for DirectHost {
@@ -125,7 +125,7 @@ fn depth(expr: &Expr) -> usize {
     deepest + 1
 }
 
-/// Appends the row that a key stands for; says whether there is one.
+/// Looks up the row with the source's key and appends it to `out`. Returns whether the row exists.
 fn find(source: &Source, env: &Env<'_>, out: &mut Vec<Datum>) -> Result<bool> {
     let CompiledAccess::Index { index, prefix, .. } = &source.access else { return Ok(false) };
     let mut key: SmallVec<[Datum; 2]> = SmallVec::new();
@@ -140,8 +140,10 @@ fn find(source: &Source, env: &Env<'_>, out: &mut Vec<Datum>) -> Result<bool> {
 }
 
 impl DirectPlan {
-    /// Runs the plan and replaces the batch by its rows. Says whether it did: if the range is too long the batch is empty,
-    /// and a cursor has to be opened instead. Gives the context back.
+    /// Runs the plan, replacing the contents of `batch` with the result, and hands the context back.
+    ///
+    /// Returns `false` with an empty batch if the plan bailed out, for example on a long range. The caller must then
+    /// open a cursor.
     pub fn run(&self, context: ExecContext, batch: &mut Batch) -> Result<(bool, ExecContext)> {
         let mut statement = Statement::of_one(context);
         statement.large_values = LargeValues::brief();
@@ -182,7 +184,7 @@ impl DirectPlan {
                 }
                 Ok(true)
             }
-            // A cursor says what the transaction is held to.
+            // Only a cursor records the predicates of a SERIALIZABLE transaction.
             DirectRows::Read { .. } if env.keeps_conditions() => Ok(false),
             DirectRows::Read { source, .. } if matches!(source.access, CompiledAccess::Count) => {
                 // A count that is not maintained needs a full scan, which would block the thread that times the statement.
@@ -228,7 +230,7 @@ impl DirectPlan {
         Ok((limit, offset))
     }
 
-    /// Reads the row that a key stands for, if there is one.
+    /// Reads the single row that the key identifies, if it exists and passes the filter.
     fn read_one(
         &self,
         source: &Source,
@@ -302,8 +304,8 @@ impl DirectPlan {
         Ok(true)
     }
 
-    /// Whether there is room for more behind the row that was given last. If there is none the batch is emptied, and a
-    /// cursor gives the rows bit by bit.
+    /// Subtracts the heap size of the last row from the remaining capacity, `room`. If none remains, clears the batch
+    /// and returns `false`, so that a cursor can stream the rows instead.
     fn has_room(&self, batch: &mut Batch, room: &mut usize) -> bool {
         let last = &batch.values[batch.values.len() - self.width..];
         *room = room.saturating_sub(last.iter().map(heap_bytes).sum());
@@ -314,7 +316,7 @@ impl DirectPlan {
         *room > 0
     }
 
-    /// Appends a row, projected.
+    /// Applies the projections to `row` and appends the result to `batch`.
     fn give(&self, row: &[Datum], batch: &mut Batch, env: &Env<'_>) -> Result<()> {
         match &*self.projections {
             [] if self.width > 0 => batch.values.extend_from_slice(&row[..self.width]),

@@ -1,4 +1,4 @@
-//! What a running operator or expression sees beside its own rows: the statement and the enclosing rows.
+//! The runtime environment of operators and expressions: per-statement state and the rows of outer queries.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
@@ -10,28 +10,28 @@ use crate::exec::{BATCH_ROWS, ExecContext};
 use crate::types::Datum;
 use crate::types::context::EvalContext;
 
-/// What all operators of a running statement share.
+/// The state shared by all operators of a running statement.
 #[derive(Debug)]
 pub(crate) struct Statement {
-    /// Settings, snapshot, parameters.
+    /// The settings, snapshot and parameters.
     pub(crate) context: ExecContext,
-    /// The memory budget, once something is held: most statements look up a row and hold nothing.
+    /// The memory budget. It is created lazily, because most statements look up one row and reserve nothing.
     budget: OnceLock<Arc<Budget>>,
-    /// The disk budget, likewise.
+    /// The disk budget, also created lazily.
     disk: OnceLock<Arc<DiskBudget>>,
-    /// The large values that its expressions have computed.
+    /// Tracks the large values that the statement's expressions have computed.
     pub(crate) large_values: LargeValues,
-    /// Counts the rounds of recursive unions: what depends on a round's rows is not kept beyond it.
+    /// The iteration counter for recursive CTEs. Cached results that depend on a working table expire when it changes.
     pub(crate) round: AtomicU64,
 }
 
 impl Statement {
-    /// A statement that has not begun.
+    /// Creates the shared state for a new statement.
     pub(crate) fn new(context: ExecContext) -> Arc<Self> {
         Arc::new(Self::of_one(context))
     }
 
-    /// One that no operator holds on to.
+    /// Creates the state without an `Arc`, for execution without an operator tree.
     pub(crate) fn of_one(context: ExecContext) -> Self {
         let (budget, disk) = (OnceLock::new(), OnceLock::new());
         Self {
@@ -43,70 +43,69 @@ impl Statement {
         }
     }
 
-    /// Whether the transaction notes the rows and keys that it looks at.
+    /// Returns whether the transaction tracks the individual rows and keys that it reads, as opposed to predicates or
+    /// nothing.
     pub(crate) fn notes_rows(&self) -> bool {
         self.context.reads.as_ref().is_some_and(|reads| !reads.keeps_conditions())
     }
 
-    /// An empty share of the disk budget.
+    /// Returns an empty share of the disk budget.
     pub(crate) fn disk_share(&self) -> DiskShare {
         let resources = &self.context.resources;
         let budget = || DiskBudget::new(resources.spill_bytes_max, resources.spill_reserve.clone());
         DiskShare::new(self.disk.get_or_init(budget))
     }
 
-    /// An empty share of the budget.
+    /// Returns an empty reservation against the memory budget.
     pub(crate) fn reservation(&self) -> Reservation {
         let bytes_max = self.context.resources.memory_bytes_max;
         Reservation::new(self.budget.get_or_init(|| Budget::new(bytes_max)))
     }
 }
 
-/// A row of an enclosing query, and those further out.
+/// The current row of an outer query, linked to the rows of the queries that enclose it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Outer<'a> {
-    /// The row.
     pub(crate) row: &'a [Datum],
-    /// The next one out.
+    /// The row of the next enclosing query.
     pub(crate) parent: Option<&'a Outer<'a>>,
 }
 
 /// The operands that the body of a [`crate::plan::Expr::Let`] refers to.
 pub(crate) trait Operands: std::fmt::Debug + Sync {
-    /// The value of an operand.
+    /// Returns the value of operand `number`.
     fn value(&self, number: usize) -> Result<&Datum>;
 }
 
-/// What surrounds one call of an operator or an expression.
+/// The environment passed to each call of an operator or expression.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Env<'a> {
-    /// The statement.
     pub(crate) statement: &'a Statement,
-    /// The enclosing rows, innermost first.
+    /// The outer rows, innermost first.
     pub(crate) outers: Option<&'a Outer<'a>>,
-    /// How many rows the caller has use for; at least one, and no promise to stop there.
+    /// A hint for the number of rows that the caller needs. It is at least 1, and the caller may ask for more later.
     pub(crate) rows: usize,
     /// The operands in scope.
     pub(crate) operands: Option<&'a dyn Operands>,
 }
 
 impl<'a> Env<'a> {
-    /// The outermost query's.
+    /// Creates the environment of the outermost query.
     pub(crate) fn new(statement: &'a Statement) -> Self {
         Self { statement, outers: None, rows: BATCH_ROWS, operands: None }
     }
 
-    /// The same, with another number of rows wanted.
+    /// Returns a copy with the row hint set to `rows`.
     pub(crate) fn wanting(self, rows: usize) -> Self {
         Self { rows: rows.clamp(1, BATCH_ROWS), ..self }
     }
 
-    /// The same, for an operator that reads its whole input whatever it is asked for.
+    /// Returns a copy that requests full batches, for operators that always consume their whole input.
     pub(crate) fn wanting_all(self) -> Self {
         Self { rows: BATCH_ROWS, ..self }
     }
 
-    /// The environment of a subquery or a lateral side whose enclosing row is `outer`.
+    /// Returns the environment for a subquery or lateral join input whose outer row is `outer`.
     pub(crate) fn inside<'b>(&self, outer: &'b Outer<'b>) -> Env<'b>
     where
         'a: 'b,
@@ -114,7 +113,7 @@ impl<'a> Env<'a> {
         Env { statement: self.statement, outers: Some(outer), rows: BATCH_ROWS, operands: None }
     }
 
-    /// The environment `levels` queries further out.
+    /// Returns the environment of the query `levels` levels out.
     pub(crate) fn outside(mut self, levels: usize) -> Self {
         for _ in 0..levels {
             self.outers = self.outers.and_then(|outer| outer.parent);
@@ -122,7 +121,7 @@ impl<'a> Env<'a> {
         self
     }
 
-    /// A column of an enclosing row.
+    /// Returns a column of the outer row at `depth`, where 1 is the innermost.
     pub(crate) fn outer(&self, depth: usize, column: usize) -> Result<&'a Datum> {
         let mut outer = self.outers;
         for _ in 1..depth {
@@ -135,12 +134,12 @@ impl<'a> Env<'a> {
         })
     }
 
-    /// What functions are handed.
+    /// Returns the context passed to SQL functions.
     pub(crate) fn eval(&self) -> &'a EvalContext {
         &self.statement.context.eval
     }
 
-    /// Whether the transaction keeps the conditions by which it reads.
+    /// Returns whether the transaction records read predicates, as SERIALIZABLE does.
     pub(crate) fn keeps_conditions(&self) -> bool {
         self.statement.context.reads.as_ref().is_some_and(|reads| reads.keeps_conditions())
     }

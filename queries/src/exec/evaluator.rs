@@ -1,4 +1,4 @@
-//! Expressions outside of plans: what statements that write compute row by row.
+//! Evaluates expressions outside a plan, such as the per-row expressions of write statements.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::exec::expression::{Compiled, eval_all};
 use crate::plan::{Expr, Plan};
 use crate::types::Datum;
 
-/// Some expressions, compiled once for many rows.
+/// A list of expressions, compiled once and evaluated for many rows.
 #[derive(Debug)]
 pub struct Evaluator {
     statement: Arc<Statement>,
@@ -18,12 +18,12 @@ pub struct Evaluator {
 }
 
 impl Evaluator {
-    /// Compiles expressions over one kind of row.
+    /// Compiles expressions that all refer to the same input row.
     pub fn new(expressions: &[Expr], context: &ExecContext) -> Result<Self> {
         Self::with_ctes(expressions, &[], context)
     }
 
-    /// The same, with common table expressions in sight, by number.
+    /// Like [`Evaluator::new`], with the given numbered CTEs in scope.
     pub fn with_ctes(
         expressions: &[Expr],
         ctes: &[(usize, Arc<Plan>)],
@@ -36,13 +36,13 @@ impl Evaluator {
         Ok(Self { statement, expressions })
     }
 
-    /// Appends the values over a row, one for each expression.
+    /// Evaluates each expression over `row` and appends the results to `out`.
     pub fn evaluate(&self, row: &[Datum], out: &mut Vec<Datum>) -> Result<()> {
         eval_all(&self.expressions, row, &Env::new(&self.statement), out)
     }
 }
 
-/// The value of one expression over one row; [`Evaluator`] for many rows.
+/// Evaluates one expression over one row. Use [`Evaluator`] for many rows.
 pub fn evaluate(expr: &Expr, row: &[Datum], context: &ExecContext) -> Result<Datum> {
     let mut out = Vec::with_capacity(1);
     Evaluator::new(std::slice::from_ref(expr), context)?.evaluate(row, &mut out)?;

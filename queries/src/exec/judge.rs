@@ -1,9 +1,9 @@
-//! Whether what others have changed touches the conditions of a SERIALIZABLE transaction.
+//! Detects conflicts between concurrent changes and the read predicates of a SERIALIZABLE transaction.
 //!
-//! What others change is held against them row by row, as it was and as it is ("precision locks": Jordan, Banerjee and
-//! Batman, 1981). A condition is touched if it picks a row that it did not pick, or the other way round, or if what was
-//! read of a row is another value. What cannot be evaluated again, such as a subquery, is taken to hold: so a
-//! condition may be touched by too much, and by nothing too little.
+//! The old and new version of each changed row are tested against each predicate ("precision locks": Jordan, Banerjee
+//! and Batman, 1981). There is a conflict if the row starts or stops matching, or if a column that was read has a new
+//! value. Predicates that cannot be re-evaluated, such as subqueries, count as true. The check can therefore report
+//! false conflicts but never misses a real one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,31 +25,31 @@ use crate::relation::{Access, Bound, Relation};
 use crate::types::Datum;
 use crate::types::context::Cancel;
 
-/// The changed rows that are held against all conditions together.
+/// The number of changed rows that are loaded at once and tested against all conditions.
 const ROWS_TOGETHER: usize = 1024;
 
-/// The index of `legs` that begins with the flight.
+/// The number of the `legs` index whose leading columns identify the flight.
 const LEGS_BY_FLIGHT: usize = 2;
 
-/// A row as it was and as it is; none where it is not there.
+/// A changed row: its aggregate, old version and new version. `None` means that the row does not exist in that version.
 type Change = (AggregateId, Option<Vec<Datum>>, Option<Vec<Datum>>);
 
-/// What conditions are judged by.
+/// The concurrent changes and snapshots that a transaction's conditions are validated against.
 #[derive(Debug)]
 pub struct Judged<'a> {
-    /// What others have changed.
+    /// The changes that other transactions have committed.
     pub changes: &'a Changes,
-    /// The aggregates that the transaction has changed itself: what follows from its changes and others' together is
-    /// in neither state.
+    /// The aggregates that the transaction itself changed. Neither snapshot shows the derived values that result from
+    /// combining its changes with the concurrent ones.
     pub own: &'a BTreeMap<AggregateId, Version>,
-    /// What the transaction has read.
+    /// The snapshot that the transaction read.
     pub before: &'a Snapshot,
-    /// What is there now.
+    /// The current snapshot.
     pub after: &'a Snapshot,
 }
 
 impl Judged<'_> {
-    /// The rotations that an airplane flew or flies.
+    /// Returns the rotations assigned to an airplane in either snapshot.
     fn flown(&self, registration: Registration) -> Result<BTreeSet<RotationId>> {
         let mut rotations = BTreeSet::new();
         for snapshot in [self.before, self.after] {
@@ -59,7 +59,7 @@ impl Judged<'_> {
         Ok(rotations)
     }
 
-    /// The airplanes that flew or fly a rotation.
+    /// Returns the airplanes assigned to a rotation in either snapshot.
     fn airplanes(&self, rotation: RotationId) -> Result<BTreeSet<Registration>> {
         let mut airplanes = BTreeSet::new();
         for snapshot in [self.before, self.after] {
@@ -69,7 +69,8 @@ impl Judged<'_> {
         Ok(airplanes)
     }
 
-    /// Rotations with all others of their airplanes: the step to the next one is checked, too.
+    /// Adds all other rotations of the same airplanes, because violations also cover the connection between consecutive
+    /// rotations.
     fn with_steps(&self, mut rotations: BTreeSet<RotationId>) -> Result<BTreeSet<RotationId>> {
         let mut airplanes = BTreeSet::new();
         for rotation in &rotations {
@@ -83,7 +84,7 @@ impl Judged<'_> {
 }
 
 impl Condition {
-    /// What the statement read of a row, if it asked for it.
+    /// Returns the columns that the scan would read from `row`, or `None` if the row does not match the condition.
     fn image(
         &self,
         row: Option<&Vec<Datum>>,
@@ -98,7 +99,7 @@ impl Condition {
             return None;
         }
         if let Some(version) = self.tracked.shared_version() {
-            // It says nothing of the row: what else its aggregate has changes it, too.
+            // Ignore the version, because changes to other rows of the aggregate also increment it.
             for (column, value) in self.columns.iter().zip(&mut read) {
                 if *column == version {
                     *value = Datum::Null;
@@ -108,7 +109,7 @@ impl Condition {
         Some(read)
     }
 
-    /// Whether one of the parts of indexes has the row.
+    /// Returns whether `row` lies in one of the scanned index ranges.
     fn finds(&self, row: &[Datum]) -> bool {
         match &*self.accesses.lock() {
             None => true,
@@ -139,7 +140,7 @@ impl Condition {
         above && below
     }
 
-    /// The rotations whose violations were looked up; none if others were, too.
+    /// Returns the rotations whose violations were looked up, or `None` if any access was not a lookup by rotation.
     fn rotations(&self) -> Option<BTreeSet<RotationId>> {
         let accesses = self.accesses.lock();
         let rotation = |access: &Access| match access {
@@ -152,7 +153,8 @@ impl Condition {
         accesses.as_ref()?.iter().map(rotation).collect()
     }
 
-    /// The first change that touches rows which follow from many others.
+    /// Returns the first changed aggregate that may affect a derived relation, such as violations, whose rows cannot be
+    /// compared by key.
     fn touched_by_any(&self, judged: &Judged<'_>) -> Result<Option<AggregateId>> {
         let rotations = match self.tracked {
             Tracked::ContinuityViolations | Tracked::GroundTimeViolations => self.rotations(),
@@ -184,7 +186,7 @@ impl Condition {
     }
 }
 
-/// The first aggregate whose change touches one of some conditions, if there is one.
+/// Returns the first aggregate whose concurrent change conflicts with one of `conditions`, if any.
 pub fn touched(
     conditions: &[Arc<Condition>],
     judged: &Judged<'_>,
@@ -292,7 +294,8 @@ impl Condition {
 }
 
 impl Condition {
-    /// The aggregates whose changes by others make, together with the transaction's own, what is in neither state.
+    /// Returns the aggregates that share derived columns with the transaction's own changes. A concurrent change to one
+    /// of them produces combined values that neither snapshot shows.
     fn own_beside(&self, judged: &Judged<'_>) -> Result<BTreeSet<AggregateId>> {
         let mut beside: BTreeSet<AggregateId> = judged.own.keys().copied().collect();
         if self.tracked == Tracked::Rotations {
@@ -314,11 +317,10 @@ impl Condition {
     }
 }
 
-/// The key of a row, with the aggregate that has changed.
+/// The aggregate that changed and the primary key of an affected row.
 type ChangedKey = (AggregateId, SmallVec<[Datum; 2]>);
 
-/// The keys of rows that follow from airplanes and their rotations: those of the airplanes or, for `airplane_rotations`, of
-/// each of their rotations.
+/// Returns the keys of the `airplanes` or `airplane_rotations` rows that changed airplanes and rotations may affect.
 fn keys_of_airplanes(tracked: Tracked, judged: &Judged<'_>) -> Result<Vec<ChangedKey>> {
     let mut keys = Vec::new();
     let text = |registration: Registration| Datum::text(registration.as_str());
@@ -342,7 +344,7 @@ fn keys_of_airplanes(tracked: Tracked, judged: &Judged<'_>) -> Result<Vec<Change
     Ok(keys)
 }
 
-/// The keys of a relation's rows that may have changed, each with its aggregate.
+/// Returns the keys of a relation's rows that may have changed, each with the aggregate responsible.
 fn changed_keys(
     tracked: Tracked,
     conditions: &[&Condition],
@@ -370,7 +372,7 @@ fn changed_keys(
     Ok(legs.into_iter().map(key).collect())
 }
 
-/// The legs of an aggregate, and perhaps others.
+/// Returns a superset of the legs that an aggregate holds.
 fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Result<Vec<LegId>> {
     let flight = match id {
         AggregateId::Rotation(rotation) => {
@@ -394,7 +396,7 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
     Ok(legs.into_iter().filter_map(id).collect())
 }
 
-/// Rows as they were and as they are.
+/// Reads the old and new version of the row for each key.
 fn changed_rows(
     relation: &dyn Relation,
     context: &ExecContext,

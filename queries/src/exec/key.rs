@@ -1,7 +1,7 @@
-//! Comparing and hashing values as keys: by the default order of their type, where equal values hash alike.
+//! Comparison and hashing of key values in the default order of their type. Equal values have equal hashes.
 //!
-//! A value's variant decides its order, so no type is passed; integers of different widths compare as numbers.
-//! Nulls are the caller's business: here they are equal to each other and above everything else.
+//! The `Datum` variant determines the order, so no type is passed. Integers of different widths compare numerically.
+//! Nulls equal each other and sort last, so callers that need SQL null semantics must check for them first.
 
 use std::cmp::Ordering;
 use std::hash::Hasher;
@@ -30,7 +30,7 @@ pub(crate) fn compare(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// Whether two values of one type are equal; two nulls are.
+/// Returns whether two values of the same type are equal. Two nulls count as equal.
 #[inline]
 pub(crate) fn equal(left: &Datum, right: &Datum) -> bool {
     match (left, right) {
@@ -40,7 +40,7 @@ pub(crate) fn equal(left: &Datum, right: &Datum) -> bool {
     }
 }
 
-/// The hash of a row of values.
+/// Hashes a row of values.
 #[inline]
 pub(crate) fn hash_row(values: &[Datum]) -> u64 {
     let mut hasher = FxHasher::default();
@@ -50,7 +50,7 @@ pub(crate) fn hash_row(values: &[Datum]) -> u64 {
     hasher.finish()
 }
 
-/// How a sort key orders: its direction and where its nulls go.
+/// The ordering of a sort key: ascending or descending, with nulls first or last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Direction {
     descending: bool,
@@ -58,15 +58,15 @@ pub(crate) struct Direction {
 }
 
 impl Direction {
-    /// Small values first, nulls last.
+    /// `ASC NULLS LAST`.
     pub(crate) const ASCENDING: Self = Self { descending: false, nulls_first: false };
 
-    /// That of a sort key.
+    /// Returns the ordering of a sort key.
     pub(crate) fn of(key: &SortKey) -> Self {
         Self { descending: key.descending, nulls_first: key.nulls_first }
     }
 
-    /// Any direction.
+    /// Creates an ordering from its two flags.
     #[cfg(test)]
     pub(crate) fn of_parts(descending: bool, nulls_first: bool) -> Self {
         Self { descending, nulls_first }
@@ -82,7 +82,7 @@ impl Direction {
         self.nulls_first
     }
 
-    /// Compares two values of the key.
+    /// Compares two values in this ordering.
     #[inline]
     pub(crate) fn compare(self, left: &Datum, right: &Datum) -> Ordering {
         match (left.is_null(), right.is_null()) {

@@ -23,7 +23,8 @@ const HELD_BYTES_MAX: usize = VALUE_BYTES_MAX + (128 << 20);
 /// The total size of a call's arguments. A function may need twice their size to build its result.
 const ARGUMENT_BYTES_MAX: usize = VALUE_BYTES_MAX / 2;
 
-/// The same on a connection's own thread, where no timeout can interrupt a function that takes quadratic time.
+/// The argument size limit on a connection's own thread, where no timeout can interrupt a function that takes quadratic
+/// time.
 const BRIEF_ARGUMENT_BYTES_MAX: usize = 16 << 10;
 
 /// A `jsonb` tree takes up to this multiple of its estimated size while a function copies it.
@@ -37,7 +38,7 @@ pub(crate) struct LargeValues {
     is_used: AtomicBool,
     /// Whether the statement runs on a connection's own thread.
     is_brief: bool,
-    /// Whether such a statement has stopped at a call with long arguments.
+    /// Whether the statement stopped at a call that exceeds [`BRIEF_ARGUMENT_BYTES_MAX`].
     is_outgrown: AtomicBool,
 }
 
@@ -50,12 +51,13 @@ enum Allocation {
 }
 
 impl LargeValues {
-    /// The values of a statement that runs on a connection's own thread.
+    /// Creates the tracker for a statement that runs on a connection's own thread.
     pub(crate) fn brief() -> Self {
         Self { is_brief: true, ..Self::default() }
     }
 
-    /// Whether the statement has failed only because it was brief, and has to run again on another thread.
+    /// Returns whether the statement failed only because of the lower limit on a connection's thread, and must be
+    /// retried on a worker thread.
     pub(crate) fn is_outgrown(&self) -> bool {
         self.is_outgrown.load(Ordering::Relaxed)
     }

@@ -1,4 +1,5 @@
-//! The memory budget of a statement: sorts, hash tables and materialised rows reserve what they hold.
+//! The memory and disk budgets of a statement. Sorts, hash tables and materialised rows reserve memory, and spill files
+//! reserve disk space.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -7,7 +8,7 @@ use rotabase_engine::db::Reserve;
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// What all operators of a statement hold together.
+/// The memory limit and usage shared by all operators of a statement.
 #[derive(Debug)]
 pub(crate) struct Budget {
     used: AtomicUsize,
@@ -15,29 +16,29 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    /// A budget of `max` bytes.
+    /// Creates a budget of `max` bytes.
     pub(crate) fn new(max: usize) -> Arc<Self> {
         Arc::new(Self { used: AtomicUsize::new(0), max })
     }
 }
 
-/// What all temporary files of a statement hold together.
+/// The size limit and usage shared by all temporary files of a statement.
 #[derive(Debug)]
 pub(crate) struct DiskBudget {
     used: AtomicU64,
     max: u64,
-    /// The part of the disk that stays free.
+    /// The free-space reserve of the database's disk.
     reserve: Option<Arc<Reserve>>,
 }
 
 impl DiskBudget {
-    /// A budget of `max` bytes.
+    /// Creates a budget of `max` bytes.
     pub(crate) fn new(max: u64, reserve: Option<Arc<Reserve>>) -> Arc<Self> {
         Arc::new(Self { used: AtomicU64::new(0), max, reserve })
     }
 }
 
-/// A temporary file's share of that, given back when dropped.
+/// One temporary file's share of a [`DiskBudget`], released on drop.
 #[derive(Debug)]
 pub(crate) struct DiskShare {
     budget: Arc<DiskBudget>,
@@ -45,12 +46,13 @@ pub(crate) struct DiskShare {
 }
 
 impl DiskShare {
-    /// An empty share.
+    /// Creates an empty share.
     pub(crate) fn new(budget: &Arc<DiskBudget>) -> Self {
         Self { budget: Arc::clone(budget), bytes: 0 }
     }
 
-    /// Takes more, or fails: with 53400 beyond the budget, with 53100 where the database would lack it.
+    /// Grows the share by `bytes`. Fails with 53400 if that exceeds the budget, or with 53100 if the disk's free space
+    /// is down to the reserve.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<()> {
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         if self.budget.reserve.as_ref().is_some_and(|reserve| reserve.is_full()) {
@@ -73,7 +75,7 @@ impl Drop for DiskShare {
     }
 }
 
-/// A share of the budget, given back when dropped.
+/// Memory reserved from a budget, released on drop.
 #[derive(Debug)]
 pub struct Reservation {
     budget: Arc<Budget>,
@@ -81,12 +83,12 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// An empty share.
+    /// Creates an empty reservation.
     pub(crate) fn new(budget: &Arc<Budget>) -> Self {
         Self { budget: Arc::clone(budget), bytes: 0 }
     }
 
-    /// Another empty share of the same budget.
+    /// Returns a new, empty reservation against the same budget.
     pub(crate) fn sibling(&self) -> Self {
         Self::new(&self.budget)
     }
@@ -96,7 +98,7 @@ impl Reservation {
         self.budget.max
     }
 
-    /// Takes more, or fails with 53200.
+    /// Reserves `bytes` more, or fails with 53200.
     pub(crate) fn grow(&mut self, bytes: usize) -> Result<()> {
         if self.try_grow(bytes) {
             return Ok(());
@@ -107,7 +109,7 @@ impl Reservation {
         )))
     }
 
-    /// Takes more if there is more.
+    /// Reserves `bytes` more if the budget allows it, and returns whether it did.
     pub(crate) fn try_grow(&mut self, bytes: usize) -> bool {
         let before = self.budget.used.fetch_add(bytes, Ordering::Relaxed);
         if before.saturating_add(bytes) > self.budget.max {
@@ -118,21 +120,21 @@ impl Reservation {
         true
     }
 
-    /// Takes more unless it would come to hold more than half of what the others leave: whoever can put rows on disk
-    /// leaves room for those that work on its rows.
+    /// Like [`Reservation::try_grow`], but limits this reservation to half of the memory that other reservations leave
+    /// free. Operators that can spill use it to leave memory for the operators that consume their rows.
     pub(crate) fn try_share(&mut self, bytes: usize) -> bool {
         let others = self.budget.used.load(Ordering::Relaxed).saturating_sub(self.bytes);
         let left = self.budget.max.saturating_sub(others);
         self.bytes.saturating_add(bytes) <= left / 2 && self.try_grow(bytes)
     }
 
-    /// Takes more, whatever there is: without one row nothing goes on.
+    /// Reserves `bytes` even if that exceeds the budget. An operator needs at least one row to make progress.
     pub(crate) fn take(&mut self, bytes: usize) {
         self.budget.used.fetch_add(bytes, Ordering::Relaxed);
         self.bytes += bytes;
     }
 
-    /// Gives everything back.
+    /// Releases all reserved memory.
     pub(crate) fn clear(&mut self) {
         self.budget.used.fetch_sub(self.bytes, Ordering::Relaxed);
         self.bytes = 0;

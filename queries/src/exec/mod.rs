@@ -1,28 +1,27 @@
-//! Runs plans: a batch of rows at a time, under a memory budget, cancellable between any two batches.
+//! The query executor. It runs optimised plans in batches of rows, within a memory budget, and checks for cancellation
+//! between batches.
 //!
-//! # How rows flow
+//! The binder has already resolved names and overloads, and table rows come from [`crate::relation::Relation`], so this
+//! module deals with neither SQL text nor table storage.
 //!
-//! [`Cursor::open`] compiles an optimised [`crate::plan::Plan`] into a tree of operators, with parameters and
-//! whatever else is constant within the statement filled into the expressions. Each [`Cursor::next`] pulls one
-//! batch from the root, which pulls from its inputs. Nothing runs between two calls, so a cursor can stay open
-//! for as long as its portal does; it is owned and `Send`.
+//! # Execution model
 //!
-//! Enclosing rows (of correlated subqueries and lateral joins) are never stored in the tree: every call passes
-//! the chain of them down, so one compiled tree serves all rows of the enclosing query.
+//! [`Cursor::open`] compiles an optimised [`crate::plan::Plan`] into a tree of operators, substituting parameters and
+//! other statement-level constants into the expressions. Each [`Cursor::next`] pulls one batch from the root, which
+//! pulls from its inputs. A cursor is owned and `Send`, and only advances when called, so it can stay open as long as
+//! its portal.
 //!
-//! A plan that is a key look-up, a short index range or a maintained count needs none of this:
-//! [`direct`] recognises it once, when it is planned, and [`DirectPlan::run`] reads it on the caller's thread.
+//! The outer rows of correlated subqueries and lateral joins are passed down with each call and never stored in the
+//! tree. One compiled tree therefore serves all rows of the outer query.
 //!
-//! # Stacks
+//! Key lookups, short index ranges and maintained counts bypass the operator tree. [`direct`] recognises them at
+//! planning time, and [`DirectPlan::run`] executes them on the caller's thread.
 //!
-//! Compilation and evaluation recurse over expressions and plans. Run them on threads with [`EXEC_STACK_BYTES`]
-//! of stack; what is nested deeper than that holds fails with 54001. Only [`DirectPlan::run`] is flat enough for
-//! any thread.
+//! # Stack usage
 //!
-//! # What this module must never know
-//!
-//! Names, SQL text, overloads: the binder has resolved them. Where rows come from: that is
-//! [`crate::relation::Relation`]'s business.
+//! Compilation and evaluation recurse over expressions and plans, so they must run on threads with [`EXEC_STACK_BYTES`]
+//! of stack. Nesting too deep for that stack fails with 54001. Only [`DirectPlan::run`] is shallow enough for any
+//! thread.
 
 mod build;
 mod builder;

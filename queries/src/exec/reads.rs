@@ -1,13 +1,15 @@
-//! What the statements of a transaction have read, for whoever commits it to have checked.
+//! The read set of a transaction. The executor fills it, and the session validates it at commit.
 //!
-//! Of a transaction below SERIALIZABLE these are rows: each belongs to an aggregate and was read at a version of it.
-//! As long as the aggregate has that version, its rows are as they were; once it has another one, the rows say whether
-//! what has changed was read. A transaction that is SERIALIZABLE keeps its conditions beside the aggregates
-//! ([`Condition`]): they say it of rows that were not there, too.
+//! Below SERIALIZABLE, the set holds rows, each with its aggregate and the version at which it was read. An unchanged
+//! version proves that the rows are unchanged. If the version differs, the recorded rows show whether the change
+//! affects anything that was read. A SERIALIZABLE transaction records predicates ([`Condition`]) beside the aggregates,
+//! which also cover rows that did not exist.
 //!
-//! The set is bounded, and what does not fit makes it coarser, never wrong: beyond [`READ_ROWS_MAX`] rows their
-//! aggregates count as read, beyond [`READ_AGGREGATES_MAX`] aggregates all of the most frequent kind, and beyond
-//! [`CONDITIONS_MAX`] conditions everything. It knows neither transactions nor how a version is checked.
+//! The set is bounded. On overflow it becomes coarser, but never misses a read:
+//!
+//! - Beyond [`READ_ROWS_MAX`] rows, their whole aggregates count as read.
+//! - Beyond [`READ_AGGREGATES_MAX`] aggregates, all aggregates of the most frequent kind count as read.
+//! - Beyond [`CONDITIONS_MAX`] conditions, everything counts as read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,19 +20,20 @@ use rotabase_engine::schedule::{AggregateId, LegId};
 
 use super::condition::Condition;
 
-/// The aggregates, and the legs that were looked for and not there, that a transaction remembers one by one.
+/// The maximum number of aggregates that a transaction tracks individually. The same limit applies to lookups of
+/// missing legs.
 pub const READ_AGGREGATES_MAX: usize = 10_000;
 
-/// The legs that it remembers one by one.
+/// The maximum number of legs that a transaction tracks individually.
 pub const READ_ROWS_MAX: usize = 50_000;
 
-/// The conditions that a SERIALIZABLE transaction remembers.
+/// The maximum number of conditions that a SERIALIZABLE transaction tracks.
 pub const CONDITIONS_MAX: usize = 10_000;
 
-/// The kinds of aggregates.
+/// The number of [`AggregateKind`] variants.
 const KINDS: usize = 4;
 
-/// A kind of aggregates.
+/// The type of a schedule aggregate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AggregateKind {
     /// Airports.
@@ -44,7 +47,7 @@ pub enum AggregateKind {
 }
 
 impl AggregateKind {
-    /// That of an aggregate.
+    /// Returns the kind of the aggregate that `id` identifies.
     pub fn of(id: &AggregateId) -> Self {
         match id {
             AggregateId::Airport(_) => Self::Airport,
@@ -64,18 +67,19 @@ impl AggregateKind {
     }
 }
 
-/// What of an aggregate was read.
+/// The part of an aggregate that a read depends on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// What a condition asks for, which is kept beside it.
+    /// The rows that match a [`Condition`], which is recorded separately.
     Conditional,
-    /// The row that is its own: an airport, an airplane, a rotation's name.
+    /// The aggregate's own row: an airport, an airplane or a rotation's name.
     Itself,
-    /// The same of a rotation without legs: who has also read legs has seen that none is in it.
+    /// The own row of a rotation that has no legs. If the transaction also scans `legs`, it has observed that the
+    /// rotation is empty.
     Bare,
-    /// That it has no legs.
+    /// The fact that a rotation has no legs.
     NoLegs,
-    /// A leg that it holds, or a rotation that an airplane flies, by its id.
+    /// One leg of the aggregate. For an airplane, the id is that of an assigned rotation.
     Leg(LegId),
     /// The time zone of an airport.
     TimeZone,
@@ -83,65 +87,65 @@ pub enum Part {
     Whole,
 }
 
-/// What was read of one aggregate.
+/// The parts of one aggregate that a transaction has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag is an independent kind of read")]
 pub struct PartsRead {
-    /// The oldest version that any of it was read at.
+    /// The oldest version at which any part was read.
     pub version: Version,
-    /// Whether all of it counts as read.
+    /// Whether the whole aggregate counts as read.
     pub whole: bool,
-    /// The version that its own row was read at.
+    /// The version at which the aggregate's own row was read, if it was.
     pub itself: Option<Version>,
-    /// Whether it was looked for legs and had none.
+    /// Whether the transaction looked for the rotation's legs and found none.
     pub no_legs: bool,
-    /// The legs that were read, each with the version at which it was first.
+    /// The legs that were read, each with the oldest version at which it was read.
     pub legs: BTreeMap<LegId, Version>,
     /// Whether the time zone of the airport was read.
     pub time_zone: bool,
-    /// Whether it had no legs when its own row was read.
+    /// Whether the rotation had no legs when its own row was read.
     bare: bool,
 }
 
-/// What a transaction has read; its statements, and portals that are read while others run, share it.
+/// A transaction's read set behind a lock, shared by its statements and open portals.
 #[derive(Debug, Default)]
 pub struct Reads {
     set: Mutex<ReadSet>,
-    /// Whether it keeps conditions instead of rows.
+    /// Whether predicates are recorded instead of rows.
     conditions: bool,
 }
 
-/// What was read, as it is checked.
+/// The aggregates, rows and predicates that a transaction has read, for validation at commit.
 #[derive(Clone, Debug, Default)]
 pub struct ReadSet {
     aggregates: BTreeMap<AggregateId, PartsRead>,
-    /// The legs in all of them.
+    /// The total number of legs recorded in `aggregates`.
     rows: usize,
     absent_legs: BTreeSet<LegId>,
     whole: [bool; KINDS],
-    /// Whether legs were read that were not looked up by their rotation.
+    /// Whether `legs` was read other than by leg id or rotation id.
     scanned_legs: bool,
     conditions: Vec<Arc<Condition>>,
-    /// Whether the versions of the aggregates do not stand for all conditions.
+    /// Whether some read cannot be validated by aggregate versions alone.
     beyond_versions: bool,
     /// The kinds that a SERIALIZABLE transaction has read without a condition.
     unconditional: [bool; KINDS],
-    /// Whether there were too many conditions.
+    /// Whether [`CONDITIONS_MAX`] was exceeded, so that everything counts as read.
     everything: bool,
 }
 
 impl Reads {
-    /// For a SERIALIZABLE transaction.
+    /// Creates a read set that records predicates, for a SERIALIZABLE transaction.
     pub fn of_conditions() -> Self {
         Self { set: Mutex::default(), conditions: true }
     }
 
-    /// Whether conditions are kept instead of rows.
+    /// Returns whether predicates are recorded instead of rows.
     pub(crate) fn keeps_conditions(&self) -> bool {
         self.conditions
     }
 
-    /// Notes parts of aggregates with the versions that they were read at; the oldest of each stays.
+    /// Records reads of aggregate parts. The oldest version of each part is kept.
     pub fn note(&self, read: impl IntoIterator<Item = (AggregateId, Version, Part)>) {
         let mut set = self.set.lock();
         for (id, version, part) in read {
@@ -149,7 +153,7 @@ impl Reads {
         }
     }
 
-    /// Notes that there is no leg with this id.
+    /// Records that a lookup found no leg with this id.
     pub fn note_absent_leg(&self, id: LegId) {
         let mut set = self.set.lock();
         if set.absent_legs.len() >= READ_AGGREGATES_MAX {
@@ -162,12 +166,12 @@ impl Reads {
         }
     }
 
-    /// Notes that legs are read that are not looked up by their rotation.
+    /// Records that `legs` was read other than by leg id or rotation id.
     pub(crate) fn note_scanned_legs(&self) {
         self.set.lock().scanned_legs = true;
     }
 
-    /// Keeps a condition.
+    /// Records a read predicate.
     pub(crate) fn note_condition(&self, condition: &Arc<Condition>) {
         let mut set = self.set.lock();
         if set.conditions.len() >= CONDITIONS_MAX {
@@ -189,27 +193,27 @@ impl Reads {
         }
     }
 
-    /// Notes that a condition was read that no version of an aggregate stands for.
+    /// Records a read that cannot be validated by aggregate versions alone.
     pub(crate) fn note_beyond_versions(&self) {
         self.set.lock().beyond_versions = true;
     }
 
-    /// Has an aggregate count as read no later than at `version`, if it was read at all: what was read later was
-    /// the transaction's own, and is not its own any more.
+    /// Caps the recorded read versions of an aggregate at `version`. Later versions came from the transaction's own
+    /// events, which it no longer holds.
     pub fn clamp(&self, id: &AggregateId, version: Version) {
         if let Some(read) = self.set.lock().aggregates.get_mut(id) {
             read.clamp(version);
         }
     }
 
-    /// What was read so far.
+    /// Returns a copy of the current read set.
     pub fn get(&self) -> ReadSet {
         self.set.lock().clone()
     }
 }
 
 impl PartsRead {
-    /// Has all of it count as read no later than at `version`.
+    /// Caps all recorded versions at `version`.
     pub fn clamp(&mut self, version: Version) {
         self.version = version.min(self.version);
         self.itself = self.itself.map(|read| version.min(read));
@@ -218,22 +222,22 @@ impl PartsRead {
 }
 
 impl ReadSet {
-    /// What was read of each aggregate.
+    /// Iterates over the aggregates that were read, with the parts read of each.
     pub fn aggregates(&self) -> impl Iterator<Item = (&AggregateId, &PartsRead)> {
         self.aggregates.iter()
     }
 
-    /// What was read of an aggregate.
+    /// Returns the parts read of one aggregate, if any.
     pub fn of(&self, id: &AggregateId) -> Option<&PartsRead> {
         self.aggregates.get(id)
     }
 
-    /// Whether it was seen that a rotation has no legs.
+    /// Returns whether the transaction observed that the rotation described by `read` has no legs.
     pub fn saw_no_legs(&self, read: &PartsRead) -> bool {
         read.no_legs || (read.bare && self.scanned_legs)
     }
 
-    /// Legs that were looked for and not there.
+    /// Returns the ids of legs that were looked up and not found.
     pub fn absent_legs(&self) -> &BTreeSet<LegId> {
         &self.absent_legs
     }
@@ -248,7 +252,7 @@ impl ReadSet {
         self.unconditional[kind.place()]
     }
 
-    /// Whether there were more conditions than are remembered.
+    /// Returns whether everything counts as read because [`CONDITIONS_MAX`] was exceeded.
     pub fn reads_everything(&self) -> bool {
         self.everything
     }
@@ -258,7 +262,7 @@ impl ReadSet {
         &self.conditions
     }
 
-    /// Whether anything was read that no version of an aggregate stands for.
+    /// Returns whether any read cannot be validated by aggregate versions alone.
     pub fn has_ranges(&self) -> bool {
         self.everything
             || self.beyond_versions
@@ -300,7 +304,7 @@ impl ReadSet {
         }
     }
 
-    /// Has the aggregates of all legs that were read count as read.
+    /// Replaces the per-leg records by marking their aggregates as wholly read.
     fn read_aggregates_of_rows(&mut self) {
         for read in self.aggregates.values_mut().filter(|read| !read.legs.is_empty()) {
             *read = PartsRead { version: read.version, whole: true, ..PartsRead::default() };
@@ -308,7 +312,7 @@ impl ReadSet {
         self.rows = 0;
     }
 
-    /// Has all aggregates of the kind count as read that most of them are of.
+    /// Marks all aggregates of the most frequent kind as read, which frees their entries.
     fn read_most_frequent(&mut self) {
         let mut counts = [0_usize; KINDS];
         self.aggregates.keys().for_each(|id| counts[AggregateKind::of(id).place()] += 1);
@@ -349,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_version_that_was_read_counts() {
+    fn keeps_the_oldest_read_version() {
         let reads = Reads::default();
         reads.note([
             (rotation(1), Version(3), Part::Itself),
@@ -372,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_limit_a_whole_kind_counts_as_read() {
+    fn aggregate_overflow_marks_a_whole_kind_as_read() {
         let reads = Reads::default();
         let airport = AggregateId::Airport("FRA".parse().unwrap());
         reads.note([(airport, Version(1), Part::Itself)]);
@@ -385,13 +389,13 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_limit_of_legs_their_aggregates_count_as_read() {
+    fn leg_overflow_marks_whole_aggregates_as_read() {
         let reads = Reads::default();
         reads.note([(rotation(1), Version(4), Part::Itself)]);
         reads.note((0..=READ_ROWS_MAX).map(|number| (rotation(2), Version(4), leg(number))));
         let read = reads.get();
         assert!(read.of(&rotation(2)).unwrap().whole && !read.of(&rotation(1)).unwrap().whole);
-        assert!(!read.has_ranges(), "a version stands for it");
+        assert!(!read.has_ranges(), "the aggregate version covers the read");
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! A hash table of rows: each distinct row once, numbered in the order of insertion.
+//! A hash set of rows that numbers them in insertion order.
 //!
-//! Grouping, DISTINCT, set operations, `IN` and hash joins all stand on it.
+//! Grouping, DISTINCT, set operations, `IN` and hash joins are built on it.
 
 use hashbrown::HashTable;
 
@@ -12,10 +12,10 @@ use crate::exec::memory::Reservation;
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 
-/// The bytes of a row's place in the table beside its values.
+/// The table's overhead per row, in bytes.
 const ENTRY_BYTES: usize = 24;
 
-/// Distinct rows of one width.
+/// A set of distinct rows of equal width.
 #[derive(Debug)]
 pub(crate) struct RowTable {
     width: usize,
@@ -26,7 +26,7 @@ pub(crate) struct RowTable {
 }
 
 impl RowTable {
-    /// An empty table.
+    /// Creates an empty table that charges the statement's memory budget.
     pub(crate) fn new(width: usize, statement: &Statement) -> Self {
         Self {
             width,
@@ -42,17 +42,17 @@ impl RowTable {
         self.hashes.len()
     }
 
-    /// A row by its number.
+    /// Returns the row with the given number.
     pub(crate) fn row(&self, number: usize) -> &[Datum] {
         &self.values[number * self.width..(number + 1) * self.width]
     }
 
-    /// The number of a row, if it is there.
+    /// Returns the number of `row`, if it is in the table.
     pub(crate) fn find(&self, row: &[Datum]) -> Option<usize> {
         self.find_hashed(hash_row(row), row)
     }
 
-    /// The number of the row, and whether it is new.
+    /// Inserts `row` if it is absent. Returns its number and whether it was inserted.
     pub(crate) fn insert(&mut self, row: &[Datum]) -> Result<(usize, bool)> {
         let hash = hash_row(row);
         if let Some(number) = self.find_hashed(hash, row) {
@@ -62,7 +62,7 @@ impl RowTable {
         self.place(hash, row).map(|number| (number, true))
     }
 
-    /// Puts a new row into the table.
+    /// Appends a row that is known to be absent, and returns its number.
     fn place(&mut self, hash: u64, row: &[Datum]) -> Result<usize> {
         let number = self.hashes.len();
         let place = u32::try_from(number).map_err(|_| {
@@ -78,7 +78,8 @@ impl RowTable {
         Ok(number)
     }
 
-    /// The same where rows can be put aside: none if the row is new and the memory does not hold it.
+    /// Like [`RowTable::insert`], for callers that can spill. Returns `None` if the row is new and does not fit in
+    /// memory. The first row is always accepted.
     pub(crate) fn try_insert(&mut self, row: &[Datum]) -> Result<Option<(usize, bool)>> {
         if let Some(number) = self.find(row) {
             return Ok(Some((number, false)));
@@ -93,7 +94,7 @@ impl RowTable {
         self.place(hash_row(row), row).map(|number| Some((number, true)))
     }
 
-    /// Forgets all rows.
+    /// Removes all rows and releases their reservation.
     pub(crate) fn clear(&mut self) {
         self.values.clear();
         self.hashes.clear();

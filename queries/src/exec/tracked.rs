@@ -1,4 +1,5 @@
-//! Which aggregates the rows of a relation come from, for [`super::Reads`] and [`super::condition`].
+//! Maps the rows and lookups of a relation to the aggregates that they depend on, for [`super::Reads`] and
+//! [`super::condition`].
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber, LegId, RotationId};
@@ -9,7 +10,7 @@ use crate::projection::Snapshot;
 use crate::relation::{Access, RelationSchema};
 use crate::types::Datum;
 
-/// A relation whose rows come from aggregates.
+/// A relation whose reads a transaction tracks, because its rows derive from aggregates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tracked {
     Airports,
@@ -23,21 +24,22 @@ pub(crate) enum Tracked {
     ScheduleViolations,
     /// The relation `changes`, in either schema.
     Changes,
-    /// What has happened, or follows from rows of several relations: every change may matter to it.
+    /// Any other relation, such as the event history or one derived from several tables. Every change may affect it.
     Happened,
 }
 
-/// Columns of `rotations` that follow from the legs.
+/// The columns of `rotations` that are derived from legs.
 const ROTATION_FROM_LEGS: std::ops::RangeInclusive<usize> = 2..=4;
 
-/// Those of `airplane_rotations`.
+/// The columns of `airplane_rotations` that are derived from legs.
 const FLOWN_FROM_LEGS: std::ops::RangeInclusive<usize> = 3..=4;
 
-/// `rotation_id` of `airplanes`: when the rotations of the airplane are flown says which one it is.
+/// The column `airplanes.rotation_id`. It is derived from legs, because the times of the airplane's rotations determine
+/// its value.
 const AIRPLANE_ROTATION: usize = 3;
 
 impl Tracked {
-    /// That of a relation; none for one that is no part of the schedule.
+    /// Classifies a relation. Returns `None` if it does not show schedule data.
     pub(crate) fn of(schema: &RelationSchema) -> Option<Self> {
         // Relations and functions of other schemas that show the schedule require the privileges of one of its tables.
         if schema.schema != crate::catalog::PUBLIC && schema.read_as.is_none() {
@@ -59,7 +61,7 @@ impl Tracked {
         })
     }
 
-    /// The columns that tell the aggregates of a row.
+    /// Returns the columns that identify the aggregates and versions that a row depends on.
     pub(crate) fn columns(self) -> &'static [usize] {
         match self {
             Self::Airports => &[0, 2],
@@ -78,7 +80,7 @@ impl Tracked {
         }
     }
 
-    /// Whether its rows are stored by a key, and do not follow from others.
+    /// Returns whether the relation's rows are stored under a primary key, as opposed to derived from other rows.
     pub(crate) fn has_own_rows(self) -> bool {
         matches!(
             self,
@@ -90,7 +92,7 @@ impl Tracked {
         )
     }
 
-    /// The column with a version that other rows of the aggregate change, too.
+    /// Returns the version column, if changes to other rows of the same aggregate also increment it.
     pub(crate) fn shared_version(self) -> Option<usize> {
         match self {
             Self::Rotations => Some(5),
@@ -99,7 +101,7 @@ impl Tracked {
         }
     }
 
-    /// Whether a column follows from legs that are rows of another table.
+    /// Returns whether a column is derived from rows of `legs`.
     pub(crate) fn follows_from_legs(self, column: usize) -> bool {
         match self {
             Self::Rotations => ROTATION_FROM_LEGS.contains(&column),
@@ -109,8 +111,8 @@ impl Tracked {
         }
     }
 
-    /// Notes the aggregate whose version stands for all that a look-up could find, now or later, for a transaction that
-    /// keeps conditions. Whether there is one. `columns` are those that are read.
+    /// Records the aggregate whose version covers every row that a lookup could find now or later, for a SERIALIZABLE
+    /// transaction. Returns whether there is such an aggregate. `columns` lists the columns that are read.
     pub(crate) fn note_version(
         self,
         access: &Access,
@@ -132,7 +134,8 @@ impl Tracked {
         Ok(true)
     }
 
-    /// Notes what is looked for and not there: the row of a key, the legs of a rotation.
+    /// Records a lookup itself, so that the read set also covers an empty result, such as a missing key or a rotation
+    /// without legs.
     pub(crate) fn note_access(
         self,
         access: &Access,
@@ -177,8 +180,8 @@ impl Tracked {
         Ok(())
     }
 
-    /// Notes rows, given as [`Tracked::columns`]. `counts` says whether the statement looks at how many legs a rotation
-    /// has.
+    /// Records rows that consist of [`Tracked::columns`]. `counts` is true if the statement reads a rotation's leg
+    /// count.
     pub(crate) fn note_rows<'r>(
         self,
         rows: impl Iterator<Item = &'r [Datum]>,
@@ -244,7 +247,7 @@ impl Tracked {
     }
 }
 
-/// Notes legs by their ids alone.
+/// Records reads of legs given only by id, looking up the aggregate that holds each.
 fn note_held(
     legs: &[Datum],
     snapshot: &Snapshot,
@@ -258,7 +261,7 @@ fn note_held(
     Ok(())
 }
 
-/// Notes that a rotation has no legs, if it has none.
+/// Records that a rotation has no legs, if that is the case.
 fn note_legs_of(id: &Datum, snapshot: &Snapshot, reads: &Reads) -> Result<()> {
     let Some(AggregateId::Rotation(id)) = rotation(id) else { return Ok(()) };
     if snapshot.rotation(id)?.is_none_or(|row| row.legs == 0) {
@@ -268,7 +271,7 @@ fn note_legs_of(id: &Datum, snapshot: &Snapshot, reads: &Reads) -> Result<()> {
     Ok(())
 }
 
-/// The key of an aggregate's own row in a table.
+/// Returns the primary key of an aggregate's own row in the table `tracked`, if it has one there.
 pub(crate) fn key_of(tracked: Tracked, id: &AggregateId) -> Option<Datum> {
     match (tracked, id) {
         (Tracked::Airports, AggregateId::Airport(code)) => Some(Datum::text(code.as_str())),
@@ -280,7 +283,7 @@ pub(crate) fn key_of(tracked: Tracked, id: &AggregateId) -> Option<Datum> {
     }
 }
 
-/// The columns of `legs` that say which flight a leg is of.
+/// Returns the values of the `legs` columns that identify a flight.
 pub(crate) fn flight_key(id: &FlightId) -> Vec<Datum> {
     let number = Datum::Int4(i32::from(id.number.get()));
     vec![Datum::text(id.carrier.as_str()), number, Datum::text(id.suffix.to_string())]
@@ -324,7 +327,7 @@ fn flight(carrier: &Datum, number: &Datum, suffix: &Datum) -> Option<AggregateId
     }))
 }
 
-/// The aggregate that holds a leg.
+/// Returns the aggregate that holds a leg.
 fn holder(leg: &Datum, snapshot: &Snapshot) -> Result<Option<AggregateId>> {
     let Datum::Uuid(id) = leg else { return Ok(None) };
     Ok(snapshot.leg(LegId(*id))?.map(|row| row.owner.aggregate()))

@@ -1,4 +1,5 @@
-//! How rows are found: indexes for scans, look-ups for joins, orders that need no sort, counts that need no scan.
+//! Access path selection. It chooses indexes for scans and index nested loops for joins, removes sorts that an index
+//! satisfies, and shortcuts `count(*)`, `min` and `max`.
 
 use std::sync::Arc;
 
@@ -13,12 +14,12 @@ use crate::plan::{
 use crate::relation::{Relation, RelationSchema};
 use crate::types::{Datum, PgType};
 
-/// Chooses for a plan, its subqueries and its common table expressions.
+/// Chooses the access paths of a plan, including its subqueries and CTEs.
 pub(super) fn choose(plan: &mut Plan, budget: &PlanningBudget) {
     choose_in(plan, false, budget);
 }
 
-/// The same, knowing whether all rows of the plan go into aggregates.
+/// Implements [`choose`]. `is_aggregated` is true if an aggregation consumes all rows of `plan`.
 fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
     if budget.is_interrupted() {
         return;
@@ -42,11 +43,12 @@ fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
     }
 }
 
-/// Whether all rows of a node's inputs go into aggregates: none of them is wanted first, or in the order of an index.
+/// Returns whether an aggregation consumes all rows of a node's inputs, so that neither early rows nor index order
+/// matter.
 fn aggregates_inputs(node: &PlanNode, is_aggregated: bool) -> bool {
     match node {
         PlanNode::Aggregate { group, aggregates, .. } => match &**aggregates {
-            // `take_extreme` may look at one row.
+            // `take_extreme` may reduce a single `min` or `max` to reading one row.
             [call] if group.is_empty() => !matches!(call.function.name, "min" | "max"),
             _ => true,
         },
@@ -89,16 +91,16 @@ fn choose_index(
     }
 }
 
-/// Whether an index is read rather than all rows. Each row that it leads to is looked up by itself, which takes as long
-/// as hundreds of rows do where columns are kept, and a range of it may be most of it.
+/// Returns whether an index access beats a full scan. A range of a secondary index can cover most of the table, and
+/// fetching one row through it costs as much as scanning hundreds from cached columns.
 fn is_worth_it(relation: &dyn Relation, columns: &[usize], access: &ScanAccess) -> bool {
     let ScanAccess::Index { index, .. } = access else { return true };
     let primary = relation.schema().indexes.get(*index).is_some_and(|index| index.primary);
     primary || !index_choice::is_range(access) || !relation.keeps_columns(columns)
 }
 
-/// Notes whether an index may lead to most rows of a relation that keeps columns; how many there are is seen when the plan
-/// is opened.
+/// Marks an index access as broad if it may match most rows of a relation with cached columns, and returns whether it
+/// did. The executor then chooses between the index and a columnar scan by the actual number of matches.
 fn note_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAccess) -> bool {
     let (index, equal, noted) = match access {
         ScanAccess::Index { index, prefix, broad, .. } => (*index, prefix.len(), broad),
@@ -110,7 +112,8 @@ fn note_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAcces
     *noted
 }
 
-/// A join whose few left rows can each be looked up on the right becomes a lateral one over an index.
+/// Turns a join into a lateral index lookup (an index nested loop) if its left input is small enough to make that
+/// cheaper than scanning the right table.
 fn prefer_lookups(plan: &mut Plan, budget: &PlanningBudget) {
     let PlanNode::Join { left, right, kind, on, lateral } = &mut plan.node else { return };
     if *lateral
@@ -138,7 +141,7 @@ fn prefer_lookups(plan: &mut Plan, budget: &PlanningBudget) {
         return;
     };
     let ScanAccess::Index { index, prefix, .. } = &choice.access else { return };
-    // An index that the right side's own conditions would use as well is no look-up.
+    // The index key must depend on the left row. Otherwise every lookup would read the same range.
     if prefix.is_empty() || !prefix.iter().any(refers_to_left) {
         return;
     }
@@ -162,7 +165,7 @@ fn prefer_lookups(plan: &mut Plan, budget: &PlanningBudget) {
     *lateral = true;
 }
 
-/// A join's condition as one of its right side: left columns are an enclosing row's.
+/// Rewrites a join condition as a predicate of the lateral right input, in which left columns are outer references.
 fn into_right_side(condition: &mut Expr, left_width: usize) {
     walk::transform(condition, 0, &mut |expr, level| match expr {
         Expr::Column(column, ty) if level == 0 => {
@@ -192,8 +195,8 @@ fn refers_to_left(key: &Expr) -> bool {
     found
 }
 
-/// Drops a sort whose input can be read in its order. Without a limit only the primary key is worth it: any
-/// other index costs a look-up for each row.
+/// Removes a sort if an index can return its input in order. Without a limit only the primary key qualifies, because
+/// any other index costs a lookup per row.
 fn drop_sort(plan: &mut Plan, limited: bool) {
     match &mut plan.node {
         PlanNode::Project { input, .. } => drop_sort(input, limited),
@@ -226,7 +229,8 @@ struct Key {
     descending: bool,
 }
 
-/// Makes a plan give its rows in an order, if an index of the scan below has it.
+/// Tries to make the scan under `plan` return its rows ordered by `keys` through an index. Returns whether it
+/// succeeded.
 fn order_input(plan: &mut Plan, mut keys: Vec<Key>, limited: bool) -> bool {
     match &mut plan.node {
         PlanNode::Project { input, expressions } => {
@@ -256,7 +260,7 @@ fn order_input(plan: &mut Plan, mut keys: Vec<Key>, limited: bool) -> bool {
     }
 }
 
-/// Reads no more of an index, that gives an order, than the conditions leave.
+/// Restricts an index scan that was chosen for its order to the range that the filter allows.
 fn narrow(
     schema: &RelationSchema,
     columns: &[usize],
@@ -317,7 +321,7 @@ fn order_scan(
     }
 }
 
-/// Whether an index behind a prefix gives the order of the keys, and whether backward.
+/// Returns `Some(backward)` if scanning an index with its first `prefix` columns fixed yields the order of `keys`.
 fn direction(schema: &RelationSchema, index: usize, prefix: usize, keys: &[Key]) -> Option<bool> {
     let index = schema.indexes.get(index)?;
     let (fixed, rest) = index.columns.split_at_checked(prefix)?;
@@ -328,17 +332,17 @@ fn direction(schema: &RelationSchema, index: usize, prefix: usize, keys: &[Key])
     let backward = keys.peek().is_some_and(|key| key.descending);
     for column in rest {
         let Some(key) = keys.next() else { return Some(backward) };
-        // Where nulls stand in an index is its own business, so only columns without them count.
+        // The position of nulls in an index is unspecified, so only `NOT NULL` columns qualify.
         let not_null = schema.columns.get(*column).is_some_and(|column| column.not_null);
         if key.column != *column || key.descending != backward || !not_null {
             return None;
         }
     }
-    // Behind all columns of a unique index there are no ties left to order.
+    // The columns of a unique index leave no ties, so any further keys are irrelevant.
     (keys.peek().is_none() || index.unique).then_some(backward)
 }
 
-/// `count(*)` of a whole relation is maintained.
+/// Replaces `count(*)` over a whole relation with its maintained row count.
 fn take_count(plan: &mut Plan) {
     let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = &mut plan.node else {
         return;
@@ -390,7 +394,7 @@ fn take_count(plan: &mut Plan) {
     };
 }
 
-/// `min` and `max` of a column that an index orders look at one row.
+/// Makes `min` or `max` of an indexed column read a single row in index order.
 fn take_extreme(plan: &mut Plan) {
     let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = &mut plan.node else {
         return;

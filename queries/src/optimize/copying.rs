@@ -1,4 +1,5 @@
-//! Decides whether a rewrite may copy expressions. Every such rewrite is optional, so a refusal leaves a correct plan.
+//! Limits how much rewrites may grow a plan by duplicating expressions. All such rewrites are optional, so skipping one
+//! leaves a correct plan.
 
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, references, size, walk};
@@ -9,7 +10,7 @@ const REPEATED_NODES_MAX: usize = 256;
 
 /// The expressions that compute the columns of a row.
 pub(super) struct Replacements<'a> {
-    /// Each column's expression and its size; none if the column has to be computed where it is.
+    /// Each column's expression and its size in nodes, or `None` if the column must not be inlined.
     columns: Vec<Option<(&'a Expr, usize)>>,
 }
 
@@ -18,7 +19,8 @@ impl<'a> Replacements<'a> {
         Self { columns: columns.map(|it| it.map(|it| (it, size::of_expression(it)))).collect() }
     }
 
-    /// Only the expressions that may be evaluated a second time: no volatile call, and no subquery.
+    /// Like [`Replacements::new`], but excludes expressions that are unsafe to evaluate twice: volatile calls and
+    /// subqueries.
     pub(super) fn repeatable(columns: impl Iterator<Item = Option<&'a Expr>>) -> Self {
         let is_repeatable =
             |it: &&Expr| references::is_repeatable(it) && !references::has_subquery(it);

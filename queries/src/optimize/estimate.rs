@@ -1,20 +1,21 @@
-//! Rough numbers of rows: enough to tell a key look-up from a big table, no more.
+//! Cardinality estimation from table sizes and fixed selectivities. It is only accurate enough to distinguish a key
+//! lookup from a large scan.
 
 use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetOperationKind, references, walk};
 use crate::relation::{Relation, RelationSchema};
 use crate::types::Datum;
 
-/// Rows of a common table expression, a function, and whatever else is not known.
+/// The assumed row count of CTEs, functions and other inputs of unknown size.
 const UNKNOWN: f64 = 100.0;
-/// The part of rows that an equality with a value that is not looked up leaves.
+/// The selectivity of an equality on an unindexed column.
 const EQUALITY: f64 = 0.1;
-/// The part that any other condition leaves.
+/// The selectivity of any other predicate.
 const CONDITION: f64 = 0.33;
-/// The part of rows that share a value of an index that is not unique.
+/// The selectivity of an equality on a non-unique index key.
 const SHARED_KEY: f64 = 0.001;
 
-/// About how many rows a plan gives.
+/// Estimates the number of rows that a plan returns.
 pub(crate) fn rows(plan: &Plan) -> f64 {
     let estimate = match &plan.node {
         PlanNode::Scan { relation, columns, access, filter, .. } => {
@@ -70,12 +71,12 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
     estimate.max(1.0)
 }
 
-/// The part of rows that the bounds of a column leave.
+/// Returns the selectivity of a column's lower and upper bounds.
 fn bounded([has_lower, has_upper]: [bool; 2]) -> f64 {
     CONDITION.powi(i32::from(has_lower) + i32::from(has_upper))
 }
 
-/// A number that stands in the statement, or is cast there.
+/// Returns the value of an integer literal, looking through casts.
 fn literal(expr: &Expr) -> Option<f64> {
     match expr {
         Expr::Literal(Datum::Int8(number), _) => Some(count(usize::try_from(*number).ok()?)),
@@ -85,7 +86,7 @@ fn literal(expr: &Expr) -> Option<f64> {
     }
 }
 
-/// About how many rows of a join there are.
+/// Estimates the rows of a join from the row counts of its inputs.
 pub(super) fn join(left: f64, right: f64, kind: JoinKind, on: Option<&Expr>, lateral: bool) -> f64 {
     let equal = on.is_some_and(has_equality);
     match kind {
@@ -97,8 +98,9 @@ pub(super) fn join(left: f64, right: f64, kind: JoinKind, on: Option<&Expr>, lat
     }
 }
 
-/// The most rows that an inner join gives where its condition names a unique key of a side: each row of the other finds one
-/// at most, and fewer if conditions have left a part of these. Each side comes with its estimated rows.
+/// Returns an upper bound on the rows of an inner join whose condition covers a unique key of one input, or infinity
+/// otherwise. Each row of the other input then has at most one match, scaled by the selectivity of the keyed input's
+/// filter. Each input comes with its estimated row count.
 fn matched((left, left_rows): (&Plan, f64), (right, right_rows): (&Plan, f64), on: &Expr) -> f64 {
     let width = left.columns.len();
     let equal: Vec<(usize, usize)> = walk::conjuncts_of(on)
@@ -127,19 +129,19 @@ fn matched((left, left_rows): (&Plan, f64), (right, right_rows): (&Plan, f64), o
     of_left.map_or(f64::INFINITY, |part| right_rows * part).min(of_right)
 }
 
-/// Whether a condition compares with `=` somewhere.
+/// Returns whether a predicate contains an equality anywhere.
 pub(crate) fn has_equality(condition: &Expr) -> bool {
     let mut found = false;
     walk::visit(condition, 0, &mut |expr, _| found |= is_equality(expr));
     found
 }
 
-/// The rows of a relation.
+/// Returns the estimated row count of a relation, which is at least 1.
 pub(crate) fn total(relation: &dyn Relation) -> f64 {
     count(usize::try_from(relation.estimate()).unwrap_or(usize::MAX)).max(1.0)
 }
 
-/// The rows with given values of an index's first columns.
+/// Estimates the rows that match given values for the first `prefix` columns of an index.
 pub(super) fn keyed(relation: &dyn Relation, index: usize, prefix: usize) -> f64 {
     let all = total(relation);
     let Some(index) = relation.schema().indexes.get(index) else { return all };
@@ -150,7 +152,7 @@ pub(super) fn keyed(relation: &dyn Relation, index: usize, prefix: usize) -> f64
     }
 }
 
-/// The rows that a condition leaves; of a scan it is known which columns have indexes.
+/// Estimates the rows that pass a predicate. For a scan's filter, `scan` lets the estimate use the relation's indexes.
 fn filtered(rows: f64, condition: &Expr, scan: Option<(&dyn Relation, &[usize])>) -> f64 {
     let conjuncts = walk::conjuncts_of(condition);
     let keys: Vec<usize> = conjuncts.iter().copied().filter_map(compared_column).collect();
@@ -165,7 +167,8 @@ fn filtered(rows: f64, condition: &Expr, scan: Option<(&dyn Relation, &[usize])>
     })
 }
 
-/// The index of which most first columns are among the keys.
+/// Returns the best index for equalities on the columns `keys`, with the length of its matched prefix. A complete
+/// unique key wins, then the longest prefix.
 pub(super) fn best_index(schema: &RelationSchema, keys: &[usize]) -> Option<(usize, usize)> {
     let prefixes = schema.indexes.iter().enumerate().map(|(place, index)| {
         let prefix = index.columns.iter().take_while(|column| keys.contains(column)).count();
@@ -177,7 +180,7 @@ pub(super) fn best_index(schema: &RelationSchema, keys: &[usize]) -> Option<(usi
         .map(|(place, prefix, _)| (place, prefix))
 }
 
-/// The column of an equality with something that does not depend on the row.
+/// Returns the column that `conjunct` equates with a row-independent value, if any.
 fn compared_column(conjunct: &Expr) -> Option<usize> {
     let Expr::Call(call) = conjunct else { return None };
     if !is_equality(conjunct) {
@@ -191,7 +194,7 @@ fn compared_column(conjunct: &Expr) -> Option<usize> {
     }
 }
 
-/// Whether an expression is `=` of plain types.
+/// Returns whether an expression is a built-in equality comparison.
 pub(super) fn is_equality(expr: &Expr) -> bool {
     matches!(expr, Expr::Call(call) if comparison(call.function) == Some(Comparison::Equal))
 }

@@ -1,11 +1,12 @@
-//! `GROUPING(..)`: which group expressions a row's grouping set leaves out.
+//! Lowers `GROUPING(..)`, the bit mask of group expressions that a row's grouping set omits, to a constant or an array
+//! lookup.
 
 use std::sync::Arc;
 
 use crate::plan::{Expr, Plan, PlanNode, walk};
 use crate::types::{ArrayValue, Datum, PgType};
 
-/// The grouping sets behind a row, and the column that says which of them it is of.
+/// The grouping sets of an aggregation, and the column that holds each row's set number if there are several sets.
 struct Sets<'a> {
     sets: &'a [Vec<usize>],
     column: Option<usize>,
@@ -30,7 +31,7 @@ fn lower_expression(expr: &mut Expr, sets: Option<&Sets<'_>>) {
     }
 }
 
-/// The grouping sets that the input rows of a node are of.
+/// Returns the grouping sets of the aggregation that feeds `node`, if any.
 fn source(node: &PlanNode) -> Option<Sets<'_>> {
     let (PlanNode::Filter { input, .. }
     | PlanNode::Project { input, .. }
@@ -62,7 +63,8 @@ fn source(node: &PlanNode) -> Option<Sets<'_>> {
     }
 }
 
-/// The mask of one set is a constant; that of several is looked up in an array of all masks, from bound 0.
+/// Builds the replacement for a `GROUPING` call: a constant for one grouping set, and otherwise a zero-based array of
+/// masks indexed by the set number.
 fn mask(places: &[usize], sets: Option<&Sets<'_>>) -> Expr {
     let Some(sets) = sets else { return Expr::Literal(Datum::Int4(0), PgType::Int4) };
     let masks = sets.sets.iter().map(|set| {

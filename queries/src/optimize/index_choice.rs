@@ -1,4 +1,4 @@
-//! Which index finds the rows that a scan's conditions ask for.
+//! Matches the predicates of a scan against a relation's indexes and picks the best access path.
 
 use super::copying::may_repeat_in_key;
 use crate::budget::PlanningBudget;
@@ -7,21 +7,21 @@ use crate::plan::{Expr, ScanAccess, references};
 use crate::relation::{Index, RelationSchema};
 use crate::types::{Datum, PgType};
 
-/// An access path and what it leaves to be checked.
+/// An access path with its residual predicates.
 pub(super) struct Choice {
-    /// How to find the rows.
     pub(super) access: ScanAccess,
-    /// The conditions that it does not decide.
+    /// The predicates that the access path does not enforce.
     pub(super) rest: Vec<Expr>,
 }
 
-/// What a condition says of one column of the relation.
+/// An indexable constraint on one column: a comparison with a value, or membership in an array.
 enum Said {
     Compared(Comparison, Expr),
     Among(Expr),
 }
 
-/// The best access path for some conditions over the columns read, if any index helps.
+/// Returns the best index access for `conditions`, whose column references are positions in `read`. Returns `None` if
+/// no index applies.
 pub(super) fn choose(
     schema: &RelationSchema,
     read: &[usize],
@@ -30,7 +30,8 @@ pub(super) fn choose(
 ) -> Option<Choice> {
     let mut said: Vec<Option<(usize, Said)>> =
         conditions.iter().map(|condition| of_column(condition, schema, read)).collect();
-    // Behind the conditions, which stay whatever is made of these.
+    // Append the key lists implied by `OR`s. They are numbered after the conditions, so using one leaves its `OR` in
+    // the residual filter.
     said.extend(conditions.iter().map(|condition| {
         one_of_keys(condition, schema, read).filter(|_| may_repeat_in_key(condition, budget))
     }));
@@ -44,7 +45,7 @@ pub(super) fn choose(
     Some(Choice { access, rest: rest.map(|(_, condition)| condition.clone()).collect() })
 }
 
-/// The part of one index that some conditions leave, if they say anything of its first column: a range of it.
+/// Returns a range scan of one specific index, if `conditions` bound its first column.
 pub(super) fn range(
     schema: &RelationSchema,
     read: &[usize],
@@ -61,18 +62,19 @@ pub(super) fn range(
     Some(Choice { access, rest: rest.map(|(_, condition)| condition.clone()).collect() })
 }
 
-/// Whether an access reads a range of an index, which may be most of it.
+/// Returns whether an access scans an index without an equality prefix, which may cover most of the table.
 pub(super) fn is_range(access: &ScanAccess) -> bool {
     matches!(access, ScanAccess::Index { prefix, .. } if prefix.is_empty())
 }
 
-/// How good an index is: its class, how much it decides, and the first of equals.
+/// The rank of an access path, where higher is better: its class, how many columns and bounds it constrains, and a
+/// preference for earlier indexes.
 type Score = (u8, usize, std::cmp::Reverse<usize>);
 
-/// An access path with its score and the conditions that it decides.
+/// An access path with its score and the numbers of the predicates that it enforces.
 type Candidate = (Score, ScanAccess, Vec<usize>);
 
-/// What one index makes of the conditions.
+/// Builds the best access path through one index, if the constraints allow any.
 fn candidate(
     place: usize,
     index: &Index,
@@ -126,7 +128,8 @@ fn candidate(
     ))
 }
 
-/// What an index finds by several values of its first column, with the number of bounds that the second one has.
+/// Builds a multi-key lookup for an `IN` or `= ANY` on an index's first column. Returns the number of bounds on the
+/// second column, the access path and the predicates used.
 fn among_keys(
     place: usize,
     index: &Index,
@@ -152,7 +155,8 @@ fn among_keys(
     Some((used.len() - 1, access, used))
 }
 
-/// The bounds that conditions give a column of an index; notes which they are.
+/// Returns the lower and upper bound for the index column at position `column`, and adds the predicates that supply
+/// them to `used`.
 fn bounds(
     index: &Index,
     column: usize,
@@ -180,15 +184,15 @@ fn bounds(
     [lower, upper]
 }
 
-/// Whether an index holds all rows that have no null in its first columns: those with a null in another one may
-/// be missing from it.
+/// Returns whether an index contains every row whose leading `first` index columns are not null. Rows with a null in a
+/// later index column may be missing from it.
 pub(super) fn holds_all_rows(index: &Index, schema: &RelationSchema, first: usize) -> bool {
     let never_null =
         |column: &usize| schema.columns.get(*column).is_some_and(|column| column.not_null);
     index.columns.iter().skip(first).all(never_null)
 }
 
-/// What a condition says of a column, when the other side does not depend on the row.
+/// Extracts the column and constraint of a predicate that compares a column with a row-independent value.
 fn of_column(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Option<(usize, Said)> {
     let column = |expr: &Expr| match expr {
         Expr::Column(column, _) => read.get(*column).copied(),
@@ -223,7 +227,8 @@ fn of_column(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Optio
     }
 }
 
-/// The values that a key has to be one of for an `OR` to hold, if each of its branches names some.
+/// Derives a list of primary or foreign key values from an `OR` whose branches all restrict that key to specific
+/// values.
 fn one_of_keys(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Option<(usize, Said)> {
     let Expr::Or(branches) = condition else { return None };
     let keys = schema.indexes.iter().filter(|index| index.primary).map(|index| &index.columns);
@@ -239,7 +244,7 @@ fn one_of_keys(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Opt
         })
 }
 
-/// The values that a column has to be one of for a condition to hold.
+/// Returns the values that a predicate restricts `column` to, if it does.
 fn named_in(
     condition: &Expr,
     column: usize,
@@ -256,7 +261,7 @@ fn named_in(
     }
 }
 
-/// A value as a key of a column's type; none if it depends on the row or is of another type.
+/// Converts a value to an index key of type `ty`. Returns `None` if it depends on the row or has an incompatible type.
 fn key(value: &Expr, ty: PgType) -> Option<Expr> {
     if !is_fixed(value) {
         return None;

@@ -1,4 +1,5 @@
-//! The order of inner joins: small inputs first, and never a cross product where a condition connects.
+//! Greedy ordering of inner joins. It starts with the smallest input, and avoids cross products wherever a predicate
+//! connects two inputs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,11 +9,11 @@ use crate::optimize::copying::may_copy;
 use crate::optimize::{estimate, pushdown};
 use crate::plan::{Call, Expr, JoinKind, OutputColumn, Plan, PlanNode, references, walk};
 
-/// How many rows of a table may be read in the time of one look-up in it.
+/// The cost of one index lookup, in sequentially scanned rows.
 pub(super) const LOOKUP_ROWS: f64 = 8.0;
 
-/// The inputs of joined inner joins and all conditions over them. Columns are numbered over all inputs in the
-/// order they stand in.
+/// A flattened tree of inner joins: its inputs and all predicates over them. Columns are numbered consecutively across
+/// the inputs.
 #[derive(Default)]
 struct Graph {
     inputs: Vec<Plan>,
@@ -22,7 +23,7 @@ struct Graph {
     conditions: Vec<Expr>,
 }
 
-/// A part of the joins that is put together: one input or several, and where each of its columns comes from.
+/// One input or a join of several, with the graph column behind each of its output columns.
 struct Joined {
     plan: Plan,
     /// The number of the input that it started with.
@@ -31,7 +32,7 @@ struct Joined {
     rows: f64,
 }
 
-/// The conditions over several inputs. Each is ready once all of its inputs but one are joined.
+/// The predicates that reference several inputs. Each becomes ready once all but one of its inputs are joined.
 struct SharedConditions {
     /// Each condition with its inputs that are not joined yet, until a join takes it.
     conditions: Vec<Option<(BTreeSet<usize>, Expr)>>,
@@ -54,13 +55,13 @@ impl SharedConditions {
         self.conditions.push(Some((needs, condition)));
     }
 
-    /// The conditions that a join with an input can decide.
+    /// Returns the predicates that can be evaluated once `input` is joined.
     fn connecting(&self, input: usize) -> Vec<&Expr> {
         let ready = self.ready[input].iter().filter_map(|number| self.conditions[*number].as_ref());
         ready.map(|(_, condition)| condition).collect()
     }
 
-    /// Marks an input as joined and returns the conditions that this join decides.
+    /// Marks an input as joined and returns the predicates that this join must evaluate.
     fn join(&mut self, input: usize) -> Vec<Expr> {
         let mut decided = Vec::new();
         for number in std::mem::take(&mut self.needing[input]) {
@@ -85,7 +86,8 @@ fn positions(columns: &[usize]) -> Vec<usize> {
     positions
 }
 
-/// Orders an inner join and those directly below it, under conditions over its rows.
+/// Reorders an inner join and the inner joins directly below it. `conditions` are additional predicates over its
+/// output.
 pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
     let columns = Arc::clone(&plan.columns);
     let mut graph = Graph::default();
@@ -117,7 +119,8 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
 }
 
 impl Graph {
-    /// Takes an inner join apart; gives what its columns are over the graph's.
+    /// Adds the inputs and predicates of a join tree to the graph. Returns its output columns as expressions over the
+    /// graph's columns.
     fn flatten(&mut self, plan: Plan) -> Vec<Expr> {
         match plan.node {
             PlanNode::Join { left, right, kind: JoinKind::Inner, on, lateral: false } => {
@@ -163,7 +166,7 @@ impl Graph {
         outputs
     }
 
-    /// The inputs that a condition needs.
+    /// Returns the inputs that a predicate references.
     fn needs(&self, condition: &Expr) -> BTreeSet<usize> {
         references::columns(condition).into_iter().map(|column| self.input_of(column)).collect()
     }
@@ -173,7 +176,7 @@ impl Graph {
         self.starts.partition_point(|start| *start <= column) - 1
     }
 
-    /// Where two columns are equal and one equals a constant, so does the other.
+    /// Propagates constants through equalities: `a = b AND a = 1` implies `b = 1`.
     fn spread_constants(&mut self, budget: &PlanningBudget) {
         let mut equalities: BTreeMap<usize, Vec<(&Call, usize)>> = BTreeMap::new();
         let mut constants: Vec<(usize, &Expr)> = Vec::new();
@@ -212,7 +215,7 @@ impl Graph {
         self.conditions.append(&mut implied);
     }
 
-    /// Joins all inputs; gives also the conditions that must stay on top.
+    /// Joins all inputs greedily. Also returns the volatile predicates, which must stay above the joins.
     fn join(mut self, budget: &PlanningBudget) -> (Joined, Vec<Expr>) {
         let (movable, rest): (Vec<Expr>, Vec<Expr>) =
             std::mem::take(&mut self.conditions).into_iter().partition(references::is_repeatable);
@@ -251,7 +254,7 @@ impl Graph {
     }
 }
 
-/// Whether a projection only picks columns, so that it can be taken apart.
+/// Returns whether a projection only selects columns, so that it can be flattened.
 fn only_picks(expressions: &[Expr]) -> bool {
     expressions.iter().all(|expr| matches!(expr, Expr::Column(..)))
 }
@@ -262,7 +265,8 @@ fn smallest(waiting: &[Joined]) -> usize {
     best.map_or(0, |(place, _)| place)
 }
 
-/// The input to join next: one that a condition connects, and of these the one that gives the fewest rows.
+/// Picks the next input to join. It prefers inputs that a predicate connects, and among those the smallest estimated
+/// result.
 fn best_next(joined: &Joined, waiting: &[Joined], shared: &SharedConditions) -> usize {
     let cost = |candidate: &Joined| {
         let conditions = shared.connecting(candidate.input);
@@ -277,7 +281,7 @@ fn best_next(joined: &Joined, waiting: &[Joined], shared: &SharedConditions) -> 
     best.map_or(0, |(place, _)| place)
 }
 
-/// The keys of an input that equalities with a joined part give.
+/// Returns the columns of `input` that appear in equality predicates.
 fn keys_of(input: &Joined, conditions: &[&Expr]) -> Vec<usize> {
     let mut keys = Vec::new();
     for condition in conditions {
@@ -296,7 +300,7 @@ fn keys_of(input: &Joined, conditions: &[&Expr]) -> Vec<usize> {
     keys
 }
 
-/// The rows of an input that one look-up by the keys finds, if it can be looked up.
+/// Estimates the rows per index lookup into `input`. Returns `None` if no index matches the join keys.
 fn lookup_rows(input: &Joined, conditions: &[&Expr]) -> Option<f64> {
     let PlanNode::Scan { relation, columns, .. } = &input.plan.node else { return None };
     let keys = keys_of(input, conditions).into_iter().filter_map(|key| columns.get(key).copied());
@@ -307,7 +311,7 @@ fn lookup_rows(input: &Joined, conditions: &[&Expr]) -> Option<f64> {
 fn joined_rows(left: &Joined, right: &Joined, conditions: &[&Expr]) -> f64 {
     if let Some(found) = lookup_rows(right, conditions) {
         let PlanNode::Scan { relation, .. } = &right.plan.node else { return left.rows };
-        // Of what is found, the input's own conditions keep a part.
+        // Scale the matches by the selectivity of the input's own filter.
         return (left.rows * found * right.rows / estimate::total(&**relation)).max(1.0);
     }
     let on = conditions.first().copied();
@@ -316,7 +320,7 @@ fn joined_rows(left: &Joined, right: &Joined, conditions: &[&Expr]) -> f64 {
 }
 
 impl Joined {
-    /// Joins an input on. The side to be looked up or hashed goes to the right.
+    /// Joins `next` to this plan, placing the side to look up or hash on the right.
     fn with(self, next: Self, mut on: Vec<Expr>) -> Self {
         let conditions: Vec<&Expr> = on.iter().collect();
         let rows = joined_rows(&self, &next, &conditions);

@@ -1,21 +1,19 @@
-//! Makes a bound plan cheap to run, without changing its rows.
+//! The rule-based query optimiser. It rewrites a plan from the binder into an equivalent plan that is cheaper to
+//! execute.
 //!
-//! 1. [`grouping`]: `GROUPING(..)` becomes a look-up by the number of the grouping set.
-//! 2. [`unnest`]: `EXISTS` and `IN` conditions become semi and anti joins.
-//! 3. [`pushdown`]: conditions go down as far as they can, through projections, joins and set operations into
-//!    scans; outer joins become inner ones where a condition says so; [`join_order`] orders inner joins.
-//! 4. [`prune`]: columns that nobody asks for are not read.
-//! 5. [`access`]: scans get their index, joins look right rows up where that is cheaper than reading them all,
-//!    sorts go away where an index gives the order, counts are taken from where they are maintained.
+//! 1. [`grouping`] lowers `GROUPING(..)` to a lookup by grouping set number.
+//! 2. [`unnest`] turns `EXISTS` and `IN` predicates into semi and anti joins.
+//! 3. [`pushdown`] moves predicates through projections, joins and set operations into scans, and turns outer joins
+//!    into inner joins where a predicate allows it. It calls [`join_order`] to order inner joins.
+//! 4. [`prune`] removes unused columns.
+//! 5. [`access`] chooses indexes and index nested loop joins, removes sorts that an index satisfies, and uses
+//!    maintained row counts.
 //!
-//! Plans are cached, so parameters are not known here: everything chosen holds for all their values. What a
-//! literal decides is decided here, what a parameter decides when the plan is opened.
+//! Plans are cached, so the optimiser sees neither snapshots nor parameter values, and each choice must be valid for
+//! all of them. Decisions that depend on a parameter are made when execution starts. The only statistic is
+//! [`crate::relation::Relation::estimate`].
 //!
-//! A rewrite that copies expressions asks [`copying`] first, so a plan grows by a bounded number of nodes.
-//!
-//! # What this module must never know
-//!
-//! Names, snapshots, statistics beyond [`crate::relation::Relation::estimate`].
+//! A rewrite that duplicates expressions checks with [`copying`] first, which bounds the growth of the plan.
 
 mod access;
 mod copying;
@@ -37,13 +35,13 @@ use crate::budget::PlanningBudget;
 use crate::error::Result;
 use crate::plan::{Expr, Plan, PlanNode, size, walk};
 
-/// Rewrites a bound plan into one that gives the same rows faster. Every plan goes through here before it is run.
+/// Rewrites a bound plan into an equivalent, faster one. Every plan must be optimised before it is executed.
 #[must_use]
 pub fn optimize(plan: Plan) -> Plan {
     apply_rules(plan, &PlanningBudget::default())
 }
 
-/// Like [`optimize`], with the caller's budget. Fails only if that is cancelled or outgrown.
+/// Like [`optimize`], with the caller's planning budget. Fails only if planning is cancelled or exceeds that budget.
 pub fn optimize_within(plan: Plan, budget: &PlanningBudget) -> Result<Plan> {
     if budget.is_brief() {
         budget.note_work(size::of_plan(&plan));
@@ -52,7 +50,7 @@ pub fn optimize_within(plan: Plan, budget: &PlanningBudget) -> Result<Plan> {
     budget.check_interrupt().map(|()| plan)
 }
 
-/// After an interrupt the costly rules leave the plan as it is.
+/// Applies all rules. Once the budget is interrupted, the expensive rules leave the plan unchanged.
 fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     grouping::lower(&mut plan);
     let mut plan = rewrite(plan, budget);
@@ -60,7 +58,7 @@ fn apply_rules(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     plan
 }
 
-/// All but the choice of access paths, which looks at the whole plan at once.
+/// Applies unnesting, pushdown and pruning. Access paths are chosen afterwards, in one pass over the whole plan.
 fn rewrite(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     if budget.is_interrupted() {
         return plan;
@@ -71,7 +69,7 @@ fn rewrite(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     if budget.is_interrupted() { plan } else { prune::prune_root(plan) }
 }
 
-/// Rewrites the plans of subqueries and common table expressions, each by itself.
+/// Rewrites the plan of each subquery and CTE independently.
 fn rewrite_subqueries(plan: &mut Plan, budget: &PlanningBudget) {
     fn of_expression(expr: &mut Expr, budget: &PlanningBudget) {
         walk::parts_mut(expr, &mut |part| of_expression(part, budget));
@@ -94,12 +92,12 @@ fn rewrite_in_place(plan: &mut Plan, budget: &PlanningBudget) {
     *plan = rewrite(take(plan), budget);
 }
 
-/// A plan to stand where another one is taken from.
+/// Returns an empty placeholder plan.
 fn nothing() -> Plan {
     Plan::new(PlanNode::Values(Vec::new()), Vec::new())
 }
 
-/// Takes a plan out of its place.
+/// Moves a plan out of its parent, leaving a placeholder.
 fn take(plan: &mut Plan) -> Plan {
     std::mem::replace(plan, nothing())
 }

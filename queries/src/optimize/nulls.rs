@@ -1,9 +1,9 @@
-//! Which conditions cannot be true of a row whose columns from one side are all null: they turn outer joins into
-//! inner ones.
+//! Detects null-rejecting predicates, which cannot be true if all columns of one join input are null. They allow outer
+//! joins to become inner joins.
 
 use crate::plan::{Expr, references};
 
-/// Whether a condition is never true when all the given columns are null.
+/// Returns whether a predicate can never be true if all columns selected by `of_side` are null.
 pub(super) fn rejects_nulls(condition: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     match condition {
         Expr::And(inputs) => inputs.iter().any(|input| rejects_nulls(input, of_side)),
@@ -19,7 +19,7 @@ pub(super) fn rejects_nulls(condition: &Expr, of_side: &dyn Fn(usize) -> bool) -
     }
 }
 
-/// Whether an expression is null when all the given columns are.
+/// Returns whether an expression must be null if all columns selected by `of_side` are null.
 fn is_null(expr: &Expr, of_side: &dyn Fn(usize) -> bool) -> bool {
     match expr {
         Expr::Column(column, _) => of_side(*column),

@@ -1,4 +1,4 @@
-//! Columns that nobody asks for are neither read nor carried along.
+//! Column pruning: removes unused columns from scans and intermediate results.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use crate::plan::{
     references, walk,
 };
 
-/// Where the columns of a plan are after pruning; none for those that are gone.
+/// Maps each column of a plan to its position after pruning, or to `None` if it was removed.
 type PrunedColumns = Vec<Option<usize>>;
 
-/// Prunes a plan of which every column is wanted.
+/// Prunes the inside of a plan while keeping all of its output columns.
 pub(super) fn prune_root(plan: Plan) -> Plan {
     let all = all_columns(&plan);
     exactly(plan, &all)
@@ -21,7 +21,7 @@ fn all_columns(plan: &Plan) -> BTreeSet<usize> {
     (0..plan.columns.len()).collect()
 }
 
-/// A plan of exactly the wanted columns, in their order.
+/// Prunes a plan to exactly the `wanted` columns, adding a projection if necessary.
 fn exactly(plan: Plan, wanted: &BTreeSet<usize>) -> Plan {
     let columns: Vec<OutputColumn> =
         wanted.iter().map(|column| plan.columns[*column].clone()).collect();
@@ -47,7 +47,7 @@ fn identity(width: usize) -> PrunedColumns {
     (0..width).map(Some).collect()
 }
 
-/// Where the kept ones of some columns are.
+/// Returns the column mapping that results from keeping only the `kept` columns.
 fn compacted(width: usize, kept: impl Fn(usize) -> bool) -> PrunedColumns {
     let mut next = 0;
     let places = (0..width).map(|column| {
@@ -59,13 +59,13 @@ fn compacted(width: usize, kept: impl Fn(usize) -> bool) -> PrunedColumns {
     places.collect()
 }
 
-/// The columns at the places that are left.
+/// Returns the columns that the mapping keeps.
 fn remaining(columns: &Arc<[OutputColumn]>, places: &PrunedColumns) -> Arc<[OutputColumn]> {
     let left = columns.iter().zip(places).filter(|(_, place)| place.is_some());
     left.map(|(column, _)| column.clone()).collect()
 }
 
-/// Keeps at least the wanted columns of a plan.
+/// Prunes a plan to a superset of the `wanted` columns, and returns it with its column mapping.
 fn prune(plan: Plan, wanted: &BTreeSet<usize>) -> (Plan, PrunedColumns) {
     let Plan { node, columns } = plan;
     match node {
@@ -183,7 +183,7 @@ fn project_set(
     columns: &Arc<[OutputColumn]>,
     wanted: &BTreeSet<usize>,
 ) -> (Plan, PrunedColumns) {
-    // The functions decide how many rows there are, wanted or not.
+    // Set-returning functions determine the row count, so they stay even if their values are unused.
     let is_set = |column: usize| matches!(items[column], ProjectSetItem::Set(_));
     let places = compacted(items.len(), |column| wanted.contains(&column) || is_set(column));
     let columns = remaining(columns, &places);
@@ -193,7 +193,7 @@ fn project_set(
     (with_input(node, input, BTreeSet::new(), columns).0, places)
 }
 
-/// Gives a node its input, pruned to what the node's expressions and its parent need.
+/// Attaches `input` to `node`, pruned to the columns that the node's expressions and its parent need.
 fn with_input(
     mut node: PlanNode,
     input: Plan,
@@ -216,7 +216,7 @@ fn with_input(
     (Plan { node, columns }, places)
 }
 
-/// Nodes that give the columns of their input.
+/// Prunes a node that passes its input columns through: a filter, sort, limit or `DISTINCT`.
 fn passing(
     mut node: PlanNode,
     columns: Arc<[OutputColumn]>,
@@ -253,7 +253,7 @@ fn passing(
     (Plan { node: plan.node, columns }, places)
 }
 
-/// A literal orders nothing.
+/// Removes constant sort keys, which do not affect the order.
 fn drop_constant_keys(node: &mut PlanNode) {
     if let PlanNode::Sort { keys, .. } = node {
         keys.retain(|key: &SortKey| {

@@ -1,4 +1,5 @@
-//! Conditions go down to where their columns come from.
+//! Predicate pushdown: moves predicates as close to the scans as possible. It also merges adjacent projections and
+//! simplifies outer joins.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,12 +13,12 @@ use crate::plan::{
     references, walk,
 };
 
-/// A plan that gives the rows of another one for which all conditions, over its columns, hold.
+/// Returns `plan` filtered by `conditions`, with these and the plan's own predicates pushed down as far as possible.
 pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -> Plan {
     if budget.is_interrupted() {
         return filter(plan, conditions);
     }
-    // What may differ from call to call is evaluated where it stands.
+    // Volatile predicates must be evaluated at their original position.
     let (movable, fixed): (Vec<Expr>, Vec<Expr>) =
         conditions.into_iter().partition(references::is_repeatable);
     let Plan { node, columns } = plan;
@@ -55,7 +56,7 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
     filter(pushed, fixed)
 }
 
-/// A filter on top, unless there is no condition.
+/// Wraps a plan in a filter, unless `conditions` is empty.
 fn filter(plan: Plan, conditions: Vec<Expr>) -> Plan {
     let Some(predicate) = walk::conjunction(conditions) else { return plan };
     let columns = Arc::clone(&plan.columns);
@@ -78,7 +79,7 @@ fn project(
     filter(merge_projects(input, expressions, columns), up)
 }
 
-/// A projection over another one is one, as long as nothing is computed twice.
+/// Merges two adjacent projections, unless that would evaluate an expression twice.
 fn merge_projects(input: Plan, mut expressions: Vec<Expr>, columns: Arc<[OutputColumn]>) -> Plan {
     let PlanNode::Project { input: below, expressions: inner } = input.node else {
         return Plan { node: PlanNode::Project { input: Box::new(input), expressions }, columns };
@@ -87,7 +88,8 @@ fn merge_projects(input: Plan, mut expressions: Vec<Expr>, columns: Arc<[OutputC
     for expression in &expressions {
         walk::visit(expression, 0, &mut |expr, level| {
             if let Some((column, _)) = references::column_at(expr, level) {
-                // Inside of a subquery it would be computed for each of its rows.
+                // A use inside a subquery counts as repeated, because it would be evaluated for each of the subquery's
+                // rows.
                 uses[column] += if level > 0 { 2 } else { 1 };
             }
         });
@@ -122,7 +124,7 @@ fn set_operation(
     filter(Plan { node: PlanNode::SetOperation { kind, all, left, right }, columns }, up)
 }
 
-/// The nodes with one input, and those with none: what cannot pass stays above.
+/// Handles all other node types. Predicates that cannot pass through the node stay in a filter above it.
 fn single_input(
     mut node: PlanNode,
     columns: Arc<[OutputColumn]>,
@@ -153,7 +155,8 @@ fn single_input(
     filter(Plan { node, columns }, up)
 }
 
-/// Splits conditions over a node's rows into those that hold below, rewritten, and those that stay above.
+/// Splits predicates into those that can move below `node`, rewritten over its input, and those that must stay above
+/// it.
 fn passing(
     node: &PlanNode,
     conditions: Vec<Expr>,
@@ -195,7 +198,7 @@ fn passing(
     }
 }
 
-/// Conditions all of whose columns stand for known expressions go through, rewritten over these.
+/// Splits predicates into those whose columns can all be replaced, in rewritten form, and the rest.
 fn through(
     replacements: &Replacements<'_>,
     conditions: Vec<Expr>,
@@ -217,7 +220,7 @@ fn partition_columns(call: &WindowCall) -> BTreeSet<usize> {
     columns.map(|(column, _)| column).collect()
 }
 
-/// An aggregation over a projection that only picks columns reads them itself.
+/// Merges a projection that only selects columns into the aggregation above it.
 fn merge_aggregate_input(node: &mut PlanNode) {
     let PlanNode::Aggregate { input, .. } = node else { return };
     let PlanNode::Project { expressions, .. } = &input.node else { return };
@@ -260,7 +263,7 @@ fn push_join(
     }
 }
 
-/// The kind that an outer join amounts to under conditions that reject its null-extended rows.
+/// Returns the simpler join kind that results if `conditions` reject an outer join's null-extended rows.
 fn strengthened(kind: JoinKind, conditions: &[Expr], left_width: usize) -> JoinKind {
     let rejects = |of_side: &dyn Fn(usize) -> bool| {
         conditions.iter().any(|condition| rejects_nulls(condition, of_side))
@@ -280,7 +283,7 @@ fn strengthened(kind: JoinKind, conditions: &[Expr], left_width: usize) -> JoinK
     }
 }
 
-/// A join that stays where it is: outer, semi, anti and lateral joins.
+/// Pushes predicates into a join that cannot be reordered: an outer, semi, anti or lateral join.
 fn push_ordered_join(
     parts: JoinParts,
     columns: Arc<[OutputColumn]>,

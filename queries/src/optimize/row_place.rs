@@ -1,4 +1,4 @@
-//! Rows that a condition names by their `ctid` are found by their keys.
+//! Rewrites predicates on `ctid` into predicates on the primary key, so that they can use an index.
 
 use super::copying::may_repeat_in_key;
 use crate::budget::PlanningBudget;
@@ -7,16 +7,16 @@ use crate::plan::{Call, Expr};
 use crate::types::functions::{ScalarFunction, resolve_operator};
 use crate::types::{Datum, PgType};
 
-/// Every `ctid` is above the first of these and below the second.
+/// Exclusive lower and upper bounds on all `ctid` values.
 const LIMITS: [i64; 2] = [0, 0xffff_ffff << 16];
 
-/// A row's `ctid` in an expression: the table, and the columns of the key.
+/// The arguments of a `ctid` expression: the table and its primary key columns.
 struct Place<'a> {
     table: &'a Expr,
     key: &'a [Expr],
 }
 
-/// Writes conditions that all have to hold for a row of a table in such a way that an index can be used.
+/// Rewrites the `ctid` predicates among the conjuncts of a scan's filter.
 pub(super) fn by_keys(conditions: Vec<Expr>, budget: &PlanningBudget) -> Vec<Expr> {
     if conditions.iter().all(|condition| by_key(condition).is_none()) {
         return conditions;
@@ -31,7 +31,7 @@ pub(super) fn by_keys(conditions: Vec<Expr>, budget: &PlanningBudget) -> Vec<Exp
     rewritten
 }
 
-/// What a condition over a `ctid` says of the key.
+/// Returns the primary key predicates equivalent to a `ctid` predicate, or `None` if it cannot be rewritten.
 fn by_key(condition: &Expr) -> Option<Vec<Expr>> {
     match condition {
         Expr::Call(call) => {
@@ -76,7 +76,8 @@ fn place(expr: &Expr) -> Option<Place<'_>> {
     }
 }
 
-/// `ctid = value`, and comparisons that hold for each `ctid`, as clients write them who read a table in parts.
+/// Rewrites `ctid = value` into key equalities. Also drops range comparisons that hold for every `ctid`, which clients
+/// send when they read a table in chunks.
 fn compared(
     function: &ScalarFunction,
     place: &Place<'_>,
@@ -103,7 +104,7 @@ fn compared(
     }
 }
 
-/// A column of the key of the row that has a `ctid`.
+/// Returns an expression for key column `number` of the row whose `ctid` is `value`.
 fn field(place: &Place<'_>, value: &Expr, number: usize) -> Expr {
     let arguments = vec![place.table.clone(), value.clone()];
     let key = Call { function: &ROW_KEY, arguments, ty: PgType::Record, position: None };

@@ -1,7 +1,8 @@
-//! `EXISTS` and `IN` among the conditions of a query become semi and anti joins, where that means the same.
+//! Subquery unnesting: turns `EXISTS`, `NOT EXISTS` and `IN` predicates into semi and anti joins where the result is
+//! the same.
 //!
-//! `NOT IN` stays: a null among the rows makes it unknown, which no join says. So does everything whose plan uses
-//! enclosing rows elsewhere than in conditions at its top.
+//! `NOT IN` is not unnested, because a null in the subquery makes it unknown, which an anti join cannot express.
+//! Neither is a subquery that has outer references anywhere but in its top-level predicates.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::types::PgType;
 /// The most conditions of one filter that become joins. Each makes the plan one level deeper.
 const UNNESTED_CONDITIONS_MAX: usize = 64;
 
-/// Unnests the subqueries in all filters of a plan (not of its subqueries, which are rewritten by themselves).
+/// Unnests the subqueries in all filters of a plan. Filters inside subqueries are handled when those are rewritten.
 pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(super::take(input), budget));
     let PlanNode::Filter { input, predicate } = plan.node else { return plan };
@@ -42,7 +43,7 @@ pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     }
 }
 
-/// Joins the input with a condition's subquery, or gives both back.
+/// Turns a subquery predicate into a join with `input`. If that is not possible, returns both arguments in `Err`.
 fn joined(
     input: Plan,
     condition: Expr,
@@ -69,7 +70,8 @@ fn joined(
     Ok(Plan { node, columns })
 }
 
-/// The rows of a subquery without its correlated conditions, and these as a join condition.
+/// Decorrelates a subquery. Returns its plan without the correlated predicates, and those predicates as a join
+/// condition.
 fn pulled_up(
     subquery: &Subquery,
     left_width: usize,
@@ -77,7 +79,7 @@ fn pulled_up(
 ) -> Option<(Plan, Option<Expr>)> {
     let mut on = Vec::new();
     let (plan, outputs) = match &subquery.kind {
-        // An uncorrelated one is better asked once than joined.
+        // Evaluating an uncorrelated `EXISTS` once is cheaper than a join.
         SubqueryKind::Exists if !subquery.correlated => return None,
         SubqueryKind::Exists => (without_outputs(&subquery.plan), None),
         SubqueryKind::Quantified { left, operators, all: false } => {
@@ -136,7 +138,7 @@ fn same_class(left: PgType, right: PgType) -> bool {
     (integer(left) && integer(right)) || (text(left) && text(right))
 }
 
-/// What `EXISTS` looks at: which columns come out, in which order, and whether twice, does not matter.
+/// Strips the top-level projections, sorts and `DISTINCT`s, which do not affect `EXISTS`.
 fn without_outputs(plan: &Plan) -> Plan {
     match &plan.node {
         PlanNode::Project { input, .. }
@@ -146,8 +148,9 @@ fn without_outputs(plan: &Plan) -> Plan {
     }
 }
 
-/// Takes the conditions off the top of a plan: what is below, the conditions over its rows, and what the plan's
-/// columns are over its rows. None if these expressions would grow too much.
+/// Removes the correlated predicates and projections from the top of a plan. Returns the remaining plan, the
+/// predicates, and the original output columns as expressions over it. Returns `None` if a projection contains a
+/// subquery or the expressions would grow too much.
 fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
     let outputs = |plan: &Plan| -> Vec<Expr> {
         plan.columns
@@ -189,7 +192,7 @@ fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Ex
     }
 }
 
-/// The expressions with their columns replaced; none if any would grow too much.
+/// Inlines `columns` into the expressions. Returns `None` if any would grow too much.
 fn substituted(
     expressions: Vec<Expr>,
     columns: &[Expr],
@@ -205,7 +208,7 @@ fn filtered(input: Plan, conditions: Vec<Expr>) -> Plan {
     Plan { node: PlanNode::Filter { input: Box::new(input), predicate }, columns }
 }
 
-/// Whether a condition refers to the row that its query stands in.
+/// Returns whether a predicate references the immediately enclosing query.
 fn refers_to_enclosing(condition: &Expr) -> bool {
     let mut found = false;
     walk::visit(condition, 0, &mut |expr, level| {
@@ -214,7 +217,7 @@ fn refers_to_enclosing(condition: &Expr) -> bool {
     found
 }
 
-/// A subquery's plan becomes a join's side: the row that it stood in is no longer around it.
+/// Adjusts the outer references of a subquery's plan that becomes a join input, and so has one enclosing query fewer.
 fn lift_plan(plan: &mut Plan) {
     walk::transform_plan(plan, 0, &mut |expr, level| {
         if let Expr::Outer { depth, .. } = expr
@@ -225,7 +228,8 @@ fn lift_plan(plan: &mut Plan) {
     });
 }
 
-/// A subquery's condition becomes a join's: columns of the row it stood in are the left ones, its own the right.
+/// Rewrites a subquery's predicate as a join condition: outer references become left columns, and its own columns
+/// become right columns.
 fn lift_condition(condition: &mut Expr, left_width: usize) {
     walk::transform(condition, 0, &mut |expr, level| match expr {
         Expr::Column(column, _) if level == 0 => *column += left_width,

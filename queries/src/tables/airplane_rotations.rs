@@ -1,4 +1,5 @@
-//! `airplane_rotations`: which airplane flies which rotations, and when; how it is stored, and the commands that change it.
+//! The `airplane_rotations` table, which assigns rotations to airplanes: its columns, its storage layout, and the
+//! commands that modify it.
 
 use std::sync::Arc;
 
@@ -69,11 +70,11 @@ pub(super) static COLUMNS: [Column<()>; 5] = [
     },
 ];
 
-/// The place of `registration`.
+/// The position of the `registration` column.
 pub const REGISTRATION: usize = place(&COLUMNS, "registration");
-/// The place of `rotation_id`.
+/// The position of the `rotation_id` column.
 pub const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
-/// The place of `rotation`, the name.
+/// The position of the `rotation` column, which holds the rotation's name.
 pub const ROTATION: usize = place(&COLUMNS, "rotation");
 const FIRST_DEPARTURE: usize = place(&COLUMNS, "first_departure");
 const LAST_ARRIVAL: usize = place(&COLUMNS, "last_arrival");
@@ -151,13 +152,14 @@ fn given_row(row: &InsertRow) -> GivenRow<'_> {
     GivenRow { table: "airplane_rotations", column: |place| &COLUMNS[place].definition, row }
 }
 
-/// The airplane and the rotation of a row.
+/// Returns a row's primary key: the airplane's registration and the rotation's id.
 pub fn key_of(row: &InsertRow) -> Result<(Registration, RotationId)> {
     let row = given_row(row);
     Ok((row.parse(REGISTRATION)?, RotationId(row.required_uuid(ROTATION_ID)?)))
 }
 
-/// A new row as it will be, where its rotation is there: with the name, and when it is flown.
+/// Fills in the name and times of a new row from its rotation. Does nothing if the key is invalid or the rotation does
+/// not exist.
 pub fn complete(row: &mut InsertRow, snapshot: &Snapshot) -> Result<()> {
     let Ok((registration, rotation)) = key_of(row) else { return Ok(()) };
     let Some(rotation) = snapshot.rotation(rotation)? else { return Ok(()) };
@@ -177,7 +179,7 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
     Ok(RowChange { requests, versioned_by: 0, row })
 }
 
-/// Nothing of a row can change but by its key, which stays.
+/// Returns no commands, because all columns are immutable or maintained.
 pub(super) fn update(old: &[Datum]) -> RowChange {
     RowChange { requests: CommandRequests::new(), versioned_by: 0, row: old.to_vec() }
 }

@@ -1,4 +1,4 @@
-//! `airplanes`: its columns, how it is stored, and the commands that change it.
+//! The `airplanes` table: its columns, its storage layout, and the commands that modify it.
 
 use std::sync::Arc;
 
@@ -20,14 +20,14 @@ use crate::relation::{ForeignKey, Index, RelationSchema};
 use crate::types::Datum;
 use crate::types::PgType::{Int8, Interval, Text, Uuid};
 
-/// An airplane as statements give it: with one rotation at most.
+/// An airplane as a SQL row specifies it, with at most one rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct GivenAirplane {
     row: AirplaneRow,
     rotation: Option<RotationId>,
 }
 
-/// How a column is read.
+/// Extracts a column's value from an airplane.
 type Read = fn(&GivenAirplane) -> Datum;
 
 pub(super) static COLUMNS: [Column<Read>; 6] = [
@@ -123,7 +123,8 @@ impl Table for Airplanes {
             Layout {
                 table: table::ROTATION_AIRPLANES,
                 parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
-                // An airplane has an entry for each of its rotations; that of the one which counts now is the row's.
+                // The index has an entry for each assigned rotation, but only the one that `rotation_id` currently
+                // shows matches the row.
                 rows: Some(|versions, key, _, keys| {
                     let registration = Fields(&key[17..]).code(REGISTRATION_BYTES)?;
                     let rotation = RotationId(Fields(&key[1..]).uuid()?);
@@ -157,7 +158,7 @@ fn read(row: &InsertRow) -> Result<GivenAirplane> {
     Ok(GivenAirplane { row: airplane, rotation: row.uuid(ROTATION_ID)?.map(RotationId) })
 }
 
-/// What has become of an airplane by commands, of which the first is its own.
+/// Combines an airplane's new row with the commands that produce it. The first command must target the airplane.
 fn changed(airplane: &GivenAirplane, requests: CommandRequests) -> RowChange {
     let row = COLUMNS.iter().map(|column| (column.value)(airplane)).collect();
     RowChange { versioned_by: 0, requests, row }
@@ -174,7 +175,7 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
         requests.push(request(id, Command::AssignRotation(rotation)));
     }
     let mut change = changed(&airplane, requests);
-    // An assignment is a change, and this one belongs to the airplane's beginning.
+    // Assigning a rotation increments the revision, so reset it for a new airplane.
     if revision != 1 || rotation.is_some() {
         change.requests.push(request(id, Command::Revise(revision)));
     }
@@ -187,7 +188,7 @@ pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
     let (was, rotation) = (before.row, airplane.rotation);
     let revision = was.revision.wrapping_add(i64::from(airplane != before));
     let AirplaneRow { registration, aircraft_type, minimum_ground_time, .. } = airplane.row;
-    // Only what differs is asked for: another session may be changing the rest.
+    // Send only the fields that changed, because another session may be changing the others.
     let command = Command::ChangeAirplane {
         aircraft_type: (was.aircraft_type != aircraft_type).then_some(aircraft_type),
         minimum_ground_time: (was.minimum_ground_time != minimum_ground_time)

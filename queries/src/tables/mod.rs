@@ -1,7 +1,8 @@
-//! The projections as relations of SQL.
+//! The schedule tables of SQL. Each is a [`Relation`] over the projections or the event log. For writable tables, this
+//! module also translates inserted, updated and deleted rows into commands ([`command`]).
 //!
-//! A row that has a null in a column of an index is not in that index: open legs are not in the index by
-//! rotation, rotations without a name not in that by name.
+//! An index omits rows that have a null in an indexed column. For example, open legs are not in the index by rotation,
+//! and unnamed rotations are not in the index by name.
 
 pub mod airplane_rotations;
 mod airplanes;
@@ -47,7 +48,7 @@ pub(crate) use functions::{FUNCTIONS, function_relation};
 #[cfg(test)]
 pub(crate) use {events::EventsRelation, stored::Projected};
 
-// What columns of several tables have in common.
+// Text shared by the column definitions of several tables.
 const IDENTITY: &str = "the identity of the row";
 const NEW_ID: &str = "gen_random_uuid()";
 const NO_TIME: &str = "'00:00:00'::interval";
@@ -56,7 +57,7 @@ const REVISION: &str = "Counts the changes of what can be written: for mappers' 
 const VERSION: &str =
     "How many events there were; to be given in WHERE for optimistic concurrency.";
 
-/// What SQL can select from of some projections.
+/// Returns all schedule relations that SQL can query, backed by `projections`.
 pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
     let estimates = projections.estimates();
     vec![

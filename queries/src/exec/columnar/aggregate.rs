@@ -1,9 +1,9 @@
-//! Groups and aggregates, gathered by all readers at once.
+//! Parallel hash aggregation over columns.
 //!
-//! Each reader takes chunks, finds the groups of their rows and feeds the aggregates; at the end the groups of all are
-//! put together. Many groups would miss the processor's caches with each row: a reader that has found so many lays them
-//! aside in parts by their keys' hash and begins anew, and at the end the readers put the parts together, each of which
-//! fits into the caches.
+//! Each reader thread takes chunks, assigns their rows to groups and updates its own aggregate states. The partial
+//! results are merged at the end. A large hash table would cause a CPU cache miss per row, so a reader that has many
+//! groups flushes them into partitions by key hash and starts with an empty table. The readers then merge each
+//! partition separately, which fits in the cache.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,10 +27,11 @@ use super::groups::{Groups, KeyShape, Seen};
 use super::states::{Plain, States};
 use crate::column::index;
 
-/// The groups that a reader finds before it lays them aside, if it can: what its tables take then fits into the caches.
+/// The number of groups at which a reader flushes its hash table into partitions, so that the table stays in the CPU
+/// cache.
 const GROUPS_MAX: usize = 1 << 14;
 
-/// The parts in which groups are laid aside, as a power of two.
+/// The number of hash partitions. It must be a power of two.
 const PARTS: u32 = 64;
 
 struct Aggregation {
@@ -40,18 +41,18 @@ struct Aggregation {
     wanted: Vec<bool>,
 }
 
-/// What is to be gathered.
+/// The group key and aggregate calls of an aggregation.
 #[derive(Clone)]
 struct Work {
     shape: KeyShape,
-    /// Whether all rows are one group, which is there even without rows.
+    /// Whether there is no `GROUP BY`, so that all rows form one group, which exists even for empty input.
     total: bool,
     calls: Vec<Plain>,
-    /// The groups after which a reader lays them aside; none if it cannot.
+    /// The group count at which a reader flushes into partitions, or `None` if an aggregate does not support that.
     groups_max: Option<usize>,
 }
 
-/// Groups with their aggregates: those of one reader, of a part, or of all.
+/// Groups with their aggregate states, for one reader, one partition or the whole input.
 struct Partial<const K: usize> {
     groups: Groups<K>,
     total: bool,
@@ -59,17 +60,17 @@ struct Partial<const K: usize> {
     numbers: Vec<u32>,
 }
 
-/// What one reader has gathered: what it found last, and what it has laid aside.
+/// One reader's result: its current hash table and the partitions that it has flushed.
 struct Gathered<const K: usize> {
     partial: Partial<K>,
     parts: Vec<Partial<K>>,
     memory: Reservation,
 }
 
-/// Groups as rows.
+/// A source that returns the finished groups, one row each.
 struct AggregateSource<const K: usize> {
     parts: Vec<Partial<K>>,
-    /// The part and the number of each group, in the order in which they come out.
+    /// The partition and number of each group, in output order.
     order: Vec<(u32, u32)>,
     columns: Vec<FlowColumn>,
     wanted: Vec<bool>,
@@ -77,7 +78,7 @@ struct AggregateSource<const K: usize> {
     memory: Vec<Reservation>,
 }
 
-/// The flow of an aggregation with one grouping set.
+/// Compiles an aggregation with one grouping set. Returns `None` if it cannot run on columns.
 pub(super) fn stage(
     builder: &mut Builder<'_>,
     input: &Plan,
@@ -101,7 +102,7 @@ pub(super) fn stage(
     let looked_at = shape.columns().chain(calls.iter().flat_map(Plain::columns));
     input.stage.narrow(&wanted(looked_at, input.columns.len()));
     let keys = keys.iter().map(|(_, column)| match column.kind {
-        // Its values come out one by one.
+        // Dictionary keys are decoded into individual values on output.
         ColumnKind::Dictionary => FlowColumn { kind: ColumnKind::Any, ..*column },
         _ => *column,
     });
@@ -133,7 +134,7 @@ impl<const K: usize> Partial<K> {
         self.groups.bytes() + self.states.iter().map(States::bytes).sum::<usize>()
     }
 
-    /// Takes in the rows of a chunk.
+    /// Aggregates the selected rows of a chunk.
     fn add(&mut self, chunk: &Chunk, env: &Env<'_>) -> Result<()> {
         let (columns, rows) = (&chunk.columns, &chunk.rows);
         let groups = if self.total {
@@ -159,10 +160,10 @@ impl<const K: usize> Partial<K> {
         Ok(())
     }
 
-    /// Appends the groups to their parts.
+    /// Appends each group to the partition that its key hashes to.
     fn lay_aside(&self, parts: &mut [Self]) {
         let mut numbers = vec![Vec::new(); parts.len()];
-        let count = u32::try_from(self.groups.len()).expect("groups are numbered so");
+        let count = u32::try_from(self.groups.len()).expect("group numbers fit in u32");
         for number in 0..count {
             numbers[index(self.groups.part(number, PARTS))].push(number);
         }
@@ -180,7 +181,7 @@ impl<const K: usize> Partial<K> {
 }
 
 impl<const K: usize> Gathered<K> {
-    /// What one reader does; none if the memory does not hold the groups.
+    /// Aggregates chunks on one reader thread until none remain. Returns `None` if the groups do not fit in memory.
     fn read(work: &Work, pieces: &Pieces<'_>, env: &Env<'_>) -> Result<Option<Self>> {
         let memory = env.statement.reservation();
         let mut gathered = Self { partial: Partial::new(work), parts: Vec::new(), memory };
@@ -211,7 +212,7 @@ impl<const K: usize> Gathered<K> {
     }
 }
 
-/// What all readers have gathered, put together, in parts that have no group in common.
+/// Merges the results of all readers into partitions with disjoint groups.
 fn put_together<const K: usize>(
     work: &Work,
     rows: u64,
@@ -219,7 +220,7 @@ fn put_together<const K: usize>(
 ) -> Result<Vec<Partial<K>>> {
     if gathered.iter().all(|it| it.parts.is_empty()) {
         let mut partials = gathered.iter_mut().map(|it| {
-            // What is left has no groups.
+            // Take the reader's groups and leave an empty table.
             std::mem::replace(&mut it.partial, Partial::new(work))
         });
         let Some(mut all) = partials.next() else {
@@ -259,12 +260,12 @@ impl Aggregation {
         let parts = put_together(work, source.rows(), &mut gathered)?;
         let mut order = Vec::with_capacity(parts.iter().map(Partial::len).sum());
         for (part, groups) in (0..).zip(&parts) {
-            let count = u32::try_from(groups.len()).expect("groups are numbered so");
+            let count = u32::try_from(groups.len()).expect("group numbers fit in u32");
             order.extend((0..count).map(|number| (part, number)));
         }
         if ordered {
             let seen = |(part, number): &(u32, u32)| parts[index(*part)].seen(*number);
-            // Long runs are in order already: those of each reader.
+            // The groups of each reader already form long sorted runs.
             order.sort_by_cached_key(seen);
         }
         let memory = gathered.into_iter().map(|it| it.memory).collect();

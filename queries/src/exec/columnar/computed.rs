@@ -1,4 +1,4 @@
-//! Columns that are computed from others, row by row, beside them.
+//! The columnar stage that evaluates expressions row by row and appends the results as new columns.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, unwanted, wanted};
 use super::scan;
 use crate::column::index;
 
-/// Expressions over the columns of a flow, gathered while the plan above it is looked at.
+/// Expressions to compute over a flow's columns, collected while the parent plan node is compiled.
 #[derive(Debug, Default)]
 pub(super) struct Expressions {
     expressions: Vec<Expr>,
@@ -24,8 +24,9 @@ pub(super) struct Expressions {
 }
 
 impl Expressions {
-    /// The column that an expression is, of those of a flow and of what is computed beside them; none if its values are
-    /// not of fixed width, or if it needs more than the row.
+    /// Returns the position and type of the column that will hold `expression`, adding a computed column unless it is a
+    /// plain column reference. Returns `None` if its type has no fixed width or it depends on more than the current
+    /// row.
     pub(super) fn column(
         &mut self,
         expression: &Expr,
@@ -66,7 +67,7 @@ struct ComputedSource {
 }
 
 impl Flow {
-    /// The columns with those that are computed behind them.
+    /// Extends the flow with a computed column for each expression.
     pub(super) fn computed(
         self,
         builder: &mut Builder<'_>,
@@ -109,7 +110,7 @@ impl Stage for Computed {
 }
 
 impl Computation {
-    /// The column for the rows of a chunk that count; what stands at the others has no meaning.
+    /// Computes the column for the selected rows of a chunk. The values at other positions are unspecified.
     fn column(&self, chunk: &Chunk, values: &mut [Datum], env: &Env<'_>) -> Result<Arc<Column>> {
         let length = chunk.rows.last().map_or(0, |last| index(*last) + 1);
         let mut column = Column::with_capacity(self.column.kind, length);

@@ -1,4 +1,4 @@
-//! Conditions over columns: which rows of a chunk they keep.
+//! The columnar filter stage, which removes rows from a chunk's selection vector.
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -16,7 +16,7 @@ use crate::types::Datum;
 
 use super::flow::{Chunk, Source, Stage};
 
-/// Conditions that all have to hold, in the order in which they are looked at.
+/// A conjunction of predicates, in evaluation order.
 #[derive(Debug)]
 pub(crate) struct Filter {
     conditions: Vec<Condition>,
@@ -24,13 +24,13 @@ pub(crate) struct Filter {
 }
 
 enum Condition {
-    /// A column with a value that is not null.
+    /// Compares a column with a non-null constant.
     Value { column: usize, comparison: Comparison, value: Datum },
-    /// A column with another one.
+    /// Compares two columns.
     Columns { left: usize, right: usize, comparison: Comparison },
-    /// Whether a column is null.
+    /// `IS NULL` or `IS NOT NULL` on a column.
     Null { column: usize, negated: bool },
-    /// Row by row, over the columns that it names.
+    /// Any other predicate, evaluated row by row over the columns that it references.
     Rows { predicate: Compiled, columns: Vec<usize> },
 }
 
@@ -46,7 +46,8 @@ impl fmt::Debug for Condition {
 }
 
 impl Filter {
-    /// Compiles a condition over rows of some width; none if it needs enclosing rows or subqueries.
+    /// Compiles a predicate over rows of `width` columns. Returns `None` if it is volatile or contains outer references
+    /// or subqueries.
     pub(crate) fn compile(
         builder: &mut Builder<'_>,
         condition: Option<&Expr>,
@@ -64,7 +65,7 @@ impl Filter {
         Ok(Some(Self { conditions, width }))
     }
 
-    /// The rows for which all conditions hold, of as many as there are, ascending.
+    /// Returns the numbers of the rows in `0..count` that pass the filter, in ascending order.
     pub(super) fn rows(
         &self,
         columns: &[Arc<Column>],
@@ -93,7 +94,7 @@ impl Filter {
         Ok(())
     }
 
-    /// Whether no row can pass, since a condition without columns does not hold.
+    /// Returns whether a constant predicate rejects every row.
     pub(super) fn keeps_nothing(&self) -> bool {
         self.conditions.iter().any(|condition| match condition {
             Condition::Rows { predicate: Compiled::Constant(constant), .. } => {
@@ -103,7 +104,7 @@ impl Filter {
         })
     }
 
-    /// The columns that the conditions look at.
+    /// Returns the columns that the predicates reference.
     pub(super) fn columns(&self) -> Vec<usize> {
         let of = |condition: &Condition| match condition {
             Condition::Value { column, .. } | Condition::Null { column, .. } => vec![*column],
@@ -114,11 +115,11 @@ impl Filter {
     }
 }
 
-/// The stage that keeps what a filter keeps of another's rows.
+/// A stage that applies a [`Filter`] to its input.
 pub(super) struct Filtered {
     input: Box<dyn Stage>,
     filter: Arc<Filter>,
-    /// The columns that the filter looks at.
+    /// For each column, whether the filter references it.
     looked_at: Vec<bool>,
 }
 
@@ -128,7 +129,7 @@ struct FilteredSource {
 }
 
 impl Filtered {
-    /// What `filter` keeps of rows of so many columns.
+    /// Creates a stage that filters an input of `width` columns.
     pub(super) fn new(input: Box<dyn Stage>, filter: Filter, width: usize) -> Self {
         let looked_at = super::flow::wanted(filter.columns(), width);
         Self { input, filter: Arc::new(filter), looked_at }
@@ -163,7 +164,8 @@ impl Source for FilteredSource {
     }
 }
 
-/// Whether an expression depends on nothing but its row and the statement, whenever and wherever it is evaluated.
+/// Returns whether an expression depends only on its row and the statement, so that any thread can evaluate it at any
+/// time.
 pub(super) fn is_own(expr: &Expr) -> bool {
     let mut own = references::is_repeatable(expr);
     walk::visit(expr, 0, &mut |expr, _| {
@@ -266,7 +268,8 @@ impl Condition {
     }
 }
 
-/// Keeps the rows of which `holds` is true for the order of two numbers; false if the columns are of different kinds.
+/// Keeps the rows whose values in the two columns satisfy `comparison`. Returns `false`, leaving `rows` unchanged, if
+/// there is no fast path for these column kinds.
 fn compare_columns(
     left: &Column,
     right: &Column,
@@ -287,7 +290,8 @@ fn compare_columns(
     true
 }
 
-/// Keeps the rows whose value compares so with `value`; false if that is of another kind.
+/// Keeps the rows that satisfy `comparison` against `value`. Returns `false`, leaving `rows` unchanged, if there is no
+/// fast path for these types.
 fn compare_value(
     column: &Column,
     value: &Datum,
@@ -319,7 +323,7 @@ fn compare_value(
     true
 }
 
-/// The first bytes of a text as a code, and whether there are more.
+/// Packs the leading bytes of a string into a code, and returns whether the string is longer than the code.
 fn code_of(text: &str) -> (u32, bool) {
     if let Some(code) = code(text) {
         return (code, false);
@@ -333,7 +337,7 @@ fn code_of(text: &str) -> (u32, bool) {
 
 #[inline]
 fn retain(rows: &mut Vec<u32>, comparison: Comparison, order: impl Fn(usize) -> Ordering) {
-    // One loop for each comparison, so that none of them asks which it is.
+    // A separate loop per operator keeps this match out of the inner loop.
     match comparison {
         Comparison::Equal => rows.retain(|row| order(index(*row)).is_eq()),
         Comparison::NotEqual => rows.retain(|row| order(index(*row)).is_ne()),

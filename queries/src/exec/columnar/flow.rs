@@ -1,14 +1,13 @@
-//! What is worked on by columns: a part of a plan whose operators hand columns to each other instead of rows.
+//! Columnar pipelines. A flow is a subplan whose stages pass chunks of columns to each other instead of rows.
 //!
-//! A [`Flow`] is compiled from the plan of a scan and of filters, plain projections, joins, windows and aggregations
-//! above it, as far as each of them can be done by columns: one stage for each. Opening the stages makes a chain of
-//! [`Source`]s. Windows, aggregations and the right sides of joins read all of their input then; the others work on a
-//! chunk when it is read. Any number of threads read chunks of a source at once, so the whole chain above a piece of a
-//! table is run by the thread that reads it.
+//! A [`Flow`] has one stage for a scan and one for each filter, column projection, join, window or aggregation above it
+//! that supports columns. Opening the stages creates a chain of [`Source`]s. Windows, aggregations and the right sides
+//! of joins consume their whole input at that point. The other stages process a chunk when it is read. Many threads can
+//! read a source concurrently, and each runs the whole chain for its piece of the table.
 //!
-//! If a stage cannot be opened (the table has no columns for this snapshot, the transaction notes what it reads, or the
-//! memory does not hold what is gathered), nothing has come out yet, and the plan is run by rows instead, which can go
-//! to disk. Both give the same answers.
+//! A stage cannot be opened if the table has no cached columns for the snapshot, the transaction tracks its reads, or
+//! the stage's state does not fit in memory. No output exists at that point, so execution falls back to the row-based
+//! operators, which can spill. Both paths return the same result.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,58 +26,59 @@ use crate::readers::{PARALLEL_ROWS_MIN, readers};
 use super::filter::{Filter, Filtered};
 use super::{aggregate, join, scan, window};
 
-/// Rows by columns, and which of them count.
+/// A group of rows stored as columns, with a selection vector.
 #[derive(Clone, Debug)]
 pub(super) struct Chunk {
-    /// Where it stands among those of its source: rows come in the order of this and of their numbers. [`Pieces`] says it.
+    /// The chunk's position within its source, assigned by [`Pieces`]. Rows are ordered by this position and then by
+    /// row number.
     pub(super) place: u64,
-    /// The keys of the rows, of a table.
+    /// The primary keys of the rows, if the chunk comes from a table.
     pub(super) keys: Option<Arc<Column>>,
-    /// The columns; those that nobody looks at may be empty.
+    /// The columns. Unused ones may be empty.
     pub(super) columns: Vec<Arc<Column>>,
-    /// The numbers of the rows that count, ascending.
+    /// The selection vector: the numbers of the selected rows, in ascending order.
     pub(super) rows: Vec<u32>,
 }
 
-/// Chunks to be read, by many threads at once.
+/// An opened stage, from which many threads can read chunks concurrently.
 pub(super) trait Source: Send + Sync {
-    /// What there is to read, in order.
+    /// Returns the ranges to read, in output order.
     fn pieces(&self) -> VecDeque<Piece>;
 
-    /// Reads what a piece begins with, and says what is left of it.
+    /// Reads the first chunk of `piece`, and returns it with the unread remainder of the piece.
     fn read(&self, piece: Piece, env: &Env<'_>) -> Result<(Chunk, Option<Piece>)>;
 
-    /// About how many rows there are.
+    /// Returns the estimated number of rows.
     fn rows(&self) -> u64;
 }
 
-/// A step of a flow that is not run yet.
+/// A compiled step of a flow. Opening it yields a [`Source`].
 pub(super) trait Stage: Send {
-    /// Says of which of its columns the values are looked at.
+    /// Specifies which output columns are used, so that the stage can skip the others.
     fn narrow(&mut self, wanted: &[bool]);
 
-    /// Begins, with the chunks in the order of the rows if they have to be; none if it has to be done by rows. It may
-    /// be opened again, and begins anew then.
+    /// Starts execution. If `ordered` is set, the output keeps the order of the input rows. Returns `None` if the plan
+    /// must fall back to row-based execution. Opening the stage again restarts it.
     fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>>;
 }
 
-/// A column of a flow.
+/// The type of a column in a flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FlowColumn {
-    /// What its values are.
+    /// The physical representation of the values.
     pub(super) kind: ColumnKind,
-    /// Whether they may be null.
+    /// Whether the column can contain nulls.
     pub(super) nullable: bool,
 }
 
-/// A part of a plan that is worked on by columns.
+/// A subplan compiled for columnar execution.
 pub(crate) struct Flow {
     pub(super) columns: Vec<FlowColumn>,
     pub(super) stage: Box<dyn Stage>,
 }
 
 impl Flow {
-    /// The flow that does the work of a plan; none if it cannot be done by columns.
+    /// Compiles a plan into a flow, or returns `None` if it cannot run on columns.
     pub(crate) fn of(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
         if !builder.allows_columnar(plan) {
             return Ok(None);
@@ -108,7 +108,7 @@ impl Flow {
                 aggregate::stage(builder, input, group, aggregates)
             }
             PlanNode::Distinct { input, on: None } => {
-                // Rows that differ are the groups by all columns.
+                // DISTINCT is equivalent to grouping by all columns.
                 let columns = input.columns.iter().enumerate();
                 let group: Vec<Expr> = columns.map(|(at, it)| Expr::Column(at, it.ty)).collect();
                 if group.is_empty() {
@@ -120,7 +120,8 @@ impl Flow {
         }
     }
 
-    /// The same for a plan whose rows another stage takes.
+    /// Like [`Flow::of`], for the input of another stage. Adds the counters for `EXPLAIN ANALYZE` if they are
+    /// requested.
     pub(super) fn input(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Self>> {
         let flow = Self::of(builder, plan)?;
         let counters = builder.counters(plan);
@@ -132,7 +133,7 @@ impl Flow {
         }))
     }
 
-    /// The rows for which a condition holds; none if it needs more than the row.
+    /// Adds a filter stage. Returns `None` if the predicate depends on more than the current row.
     pub(super) fn filtered(
         self,
         builder: &mut Builder<'_>,
@@ -145,7 +146,7 @@ impl Flow {
         Ok(Some(Self { stage: Box::new(Filtered::new(stage, filter, columns.len())), columns }))
     }
 
-    /// Some of the columns; none if an expression is not a plain column.
+    /// Adds a projection stage. Returns `None` if an expression is not a plain column reference.
     fn projected(self, expressions: &[Expr]) -> Option<Self> {
         let column = |expression: &Expr| match expression {
             Expr::Column(column, _) => Some(*column),
@@ -159,12 +160,12 @@ impl Flow {
     }
 }
 
-/// A column of no values, in the place of one that nobody looks at.
+/// Returns an empty placeholder for an unused column.
 pub(super) fn unwanted(kind: ColumnKind) -> Arc<Column> {
     Arc::new(Column::with_capacity(kind, 0))
 }
 
-/// The columns that are wanted among so many.
+/// Returns a mask of length `width` in which `columns` are set.
 pub(super) fn wanted(columns: impl IntoIterator<Item = usize>, width: usize) -> Vec<bool> {
     let mut wanted = vec![false; width];
     for column in columns {
@@ -175,11 +176,11 @@ pub(super) fn wanted(columns: impl IntoIterator<Item = usize>, width: usize) -> 
     wanted
 }
 
-/// Some columns of another stage's.
+/// A stage that selects and reorders the columns of its input.
 struct Projected {
     input: Box<dyn Stage>,
     of: Vec<usize>,
-    /// The columns of the input.
+    /// The number of input columns.
     width: usize,
 }
 
@@ -216,7 +217,7 @@ impl Source for ProjectedSource {
     }
 }
 
-/// Counts what another stage does, for `EXPLAIN ANALYZE`.
+/// A stage that records its input's rows and time for `EXPLAIN ANALYZE`.
 struct Counting {
     input: Box<dyn Stage>,
     counters: Arc<Counters>,
@@ -260,23 +261,23 @@ impl Source for Counted {
     }
 }
 
-/// The pieces of a source, for all readers.
+/// A work queue that distributes the pieces of a source among reader threads.
 pub(super) struct Pieces<'s> {
     source: &'s dyn Source,
     left: Mutex<VecDeque<Numbered>>,
 }
 
-/// A piece, its number, and how often something of it has been read already.
+/// A piece's number, the number of chunks already read from it, and its unread remainder.
 type Numbered = (u32, u32, Piece);
 
 impl<'s> Pieces<'s> {
-    /// All of them.
+    /// Creates a queue of all pieces of `source`.
     pub(super) fn of(source: &'s dyn Source) -> Self {
         let pieces = (0..).zip(source.pieces()).map(|(number, piece)| (number, 0, piece));
         Self { source, left: Mutex::new(pieces.collect()) }
     }
 
-    /// Reads the next chunk. None after the last.
+    /// Reads the next chunk, or returns `None` if the queue is empty.
     pub(super) fn next(&self, env: &Env<'_>) -> Result<Option<Chunk>> {
         env.check()?;
         let Some((number, part, piece)) = self.left.lock().pop_front() else { return Ok(None) };
@@ -288,39 +289,40 @@ impl<'s> Pieces<'s> {
         Ok(Some(chunk))
     }
 
-    /// Nobody needs more of them.
+    /// Discards the remaining pieces, so that all readers stop.
     pub(super) fn stop(&self) {
         self.left.lock().clear();
     }
 
-    /// Has every reader do its work, or the statement itself where that is not worth it.
+    /// Runs `work` on every reader thread and collects the results. For a small source, runs it once on the calling
+    /// thread.
     pub(super) fn read_by_all<T: Send>(
         &self,
         work: impl Fn() -> Result<T> + Sync,
     ) -> Result<Vec<T>> {
         match readers_for(self.source.rows()) {
             None => Ok(vec![work()?]),
-            // A reader that panics takes the statement with it, and the hook for panics has told of it.
+            // A panic in a reader propagates to the statement, and the panic hook has already reported it.
             Some(pool) => pool.broadcast(|_| work()).into_iter().collect(),
         }
     }
 }
 
-/// The readers, if there are enough rows for them.
+/// Returns the reader thread pool if `rows` is large enough to benefit from parallelism.
 pub(super) fn readers_for(rows: u64) -> Option<&'static ThreadPool> {
     if rows >= PARALLEL_ROWS_MIN { readers() } else { None }
 }
 
-/// The pieces of so many numbered rows.
+/// Splits the row numbers `0..rows` into pieces.
 pub(super) fn numbered(rows: usize) -> VecDeque<Piece> {
-    /// The rows of a piece.
+    /// The number of rows per piece.
     const ROWS: usize = 1 << 13;
     let number = |row: usize| u128::try_from(row).unwrap_or(u128::MAX);
     let piece = |from: usize| Piece { from: number(from), to: Some(number(rows.min(from + ROWS))) };
     (0..rows).step_by(ROWS).map(piece).collect()
 }
 
-/// The rows of such a piece.
+/// Returns the row numbers of a piece that [`numbered`] created.
 pub(super) fn numbers(piece: Piece) -> std::ops::Range<usize> {
     let number = |number: u128| usize::try_from(number).unwrap_or(usize::MAX);
     number(piece.from)..piece.to.map_or(usize::MAX, number)

@@ -1,4 +1,5 @@
-//! Groups of rows by columns of fixed width: a key is a few words, so that hashing and comparing it needs no call.
+//! A hash table that groups rows by fixed-width columns. Each key is packed into a few 64-bit words, so that hashing
+//! and comparison are inlined.
 
 use std::sync::Arc;
 
@@ -12,24 +13,25 @@ use crate::types::Datum;
 use super::flow::FlowColumn;
 use crate::column::index;
 
-/// The words of the longest key.
+/// The maximum key length, in 64-bit words.
 pub(super) const KEY_WORDS_MAX: usize = 4;
 
-/// The bytes of a group beside its key: its place in the table and when it was first seen.
+/// The overhead per group in bytes, apart from its key: the hash table entry and the position of its first row.
 const ENTRY_BYTES: usize = 24;
 
-/// Which columns make up a key, and where they are in it.
+/// The layout of a packed key: its columns and their offsets, in 32-bit half-words.
 #[derive(Clone, Debug)]
 pub(super) struct KeyShape {
-    /// Each column, its kind, and the first of its halves of words.
+    /// The number, kind and half-word offset of each key column.
     columns: Vec<(usize, ColumnKind, usize)>,
-    /// The half that says which columns are null, one bit each, if any may be.
+    /// The offset of the null bitmap, which has one bit per column. `None` if no column is nullable.
     nulls: Option<usize>,
     halves: usize,
 }
 
 impl KeyShape {
-    /// The shape of a key of some columns, each with its number; none if it is too long or has values of any type.
+    /// Lays out a key over the given numbered columns. Returns `None` if the key is too long or a column has no fixed
+    /// width.
     pub(super) fn of(columns: &[(usize, FlowColumn)]) -> Option<Self> {
         let mut halves = 0;
         let mut placed = Vec::with_capacity(columns.len());
@@ -49,17 +51,17 @@ impl KeyShape {
         (halves <= 2 * KEY_WORDS_MAX).then_some(Self { columns: placed, nulls, halves })
     }
 
-    /// The words of a key.
+    /// Returns the key length in 64-bit words.
     pub(super) fn words(&self) -> usize {
         self.halves.div_ceil(2)
     }
 
-    /// The columns of the key.
+    /// Returns the numbers of the key columns.
     pub(super) fn columns(&self) -> impl Iterator<Item = usize> + '_ {
         self.columns.iter().map(|(column, ..)| *column)
     }
 
-    /// Appends the keys of some rows.
+    /// Replaces `keys` with the packed keys of `rows`.
     fn keys<const K: usize>(&self, of: &[Arc<Column>], rows: &[u32], keys: &mut Vec<[u64; K]>) {
         keys.clear();
         keys.resize(rows.len(), [0; K]);
@@ -69,7 +71,7 @@ impl KeyShape {
             let (Some(nulls), Some(flags)) = (&column.nulls, self.nulls) else { continue };
             for (key, row) in keys.iter_mut().zip(rows) {
                 if nulls[index(*row)] {
-                    // Whatever stands at the place of a null, it is the same key.
+                    // The value stored for a null is arbitrary, so clear it to make all nulls equal.
                     clear(key, *half, width(column));
                     put(key, flags, 1 << bit);
                 }
@@ -77,7 +79,7 @@ impl KeyShape {
         }
     }
 
-    /// The value of a column of a key, by its place among them; of a dictionary's if it is of one.
+    /// Unpacks the key column at position `bit`. A dictionary-encoded column is decoded through `dictionary`.
     fn value<const K: usize>(
         &self,
         key: &[u64; K],
@@ -108,7 +110,7 @@ impl KeyShape {
 
 const MASK: u64 = 0xFFFF_FFFF;
 
-/// The halves of a word that a column's values take.
+/// Returns the width of a column's values in 32-bit half-words.
 fn width(column: &Column) -> usize {
     match column.values {
         Values::Int4(_) | Values::Code(_) | Values::Placed(..) => 1,
@@ -165,39 +167,41 @@ fn clear<const K: usize>(key: &mut [u64; K], half: usize, width: usize) {
     }
 }
 
-/// Groups that were seen, numbered in the order in which they were.
+/// A set of group keys, numbered in order of first appearance.
 #[derive(Debug)]
 pub(super) struct Groups<const K: usize> {
     shape: KeyShape,
-    /// The numbers of the groups, each with a part of its key's hash: growing and most misses do not look at keys.
+    /// The partial hash and number of each group. Storing the hash lets resizing and most misses avoid reading the
+    /// keys.
     table: HashTable<(u32, u32)>,
     keys: Vec<[u64; K]>,
-    /// Where each was first seen: groups come out in this order, whoever worked on what.
+    /// The first row of each group. Groups are output in this order, regardless of how chunks were distributed among
+    /// threads.
     first: Vec<Seen>,
     rows: Vec<[u64; K]>,
-    /// The values of the key's columns that are places among them.
+    /// For each key column, its dictionary if it is dictionary-encoded.
     dictionaries: Vec<Option<Arc<Vec<Datum>>>>,
 }
 
-/// The chunk and the row in which a group was first seen.
+/// The chunk position and row number at which a group first appeared.
 pub(super) type Seen = (u64, u32);
 
 impl<const K: usize> Groups<K> {
-    /// No groups yet.
+    /// Creates an empty table.
     pub(super) fn new(shape: KeyShape) -> Self {
         let dictionaries = vec![None; shape.columns.len()];
         let (keys, first, rows) = (Vec::new(), Vec::new(), Vec::new());
         Self { shape, table: HashTable::new(), keys, first, rows, dictionaries }
     }
 
-    /// Makes room for more of them.
+    /// Reserves capacity for `groups` more groups.
     pub(super) fn reserve(&mut self, groups: usize) {
         self.table.reserve(groups, |(hash, _)| spread(*hash));
         self.keys.reserve(groups);
         self.first.reserve(groups);
     }
 
-    /// Forgets all, but keeps the room.
+    /// Removes all groups but keeps the allocated capacity.
     pub(super) fn clear(&mut self) {
         self.table.clear();
         self.keys.clear();
@@ -209,12 +213,12 @@ impl<const K: usize> Groups<K> {
         self.keys.len()
     }
 
-    /// Roughly the bytes that they take.
+    /// Returns the approximate memory usage in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.len() * (ENTRY_BYTES + size_of::<[u64; K]>() + size_of::<Seen>())
     }
 
-    /// Finds the groups of some rows of a chunk, in their order; new ones are made.
+    /// Fills `numbers` with the group number of each of `rows`, creating groups as needed.
     pub(super) fn find(
         &mut self,
         columns: &[Arc<Column>],
@@ -229,7 +233,7 @@ impl<const K: usize> Groups<K> {
         numbers.reserve(rows.len());
         let mut last = None;
         for (key, row) in keys.iter().zip(rows) {
-            // Rows that stand together are often of one group.
+            // Adjacent rows often belong to the same group.
             let number = match last {
                 Some((known, number)) if known == key => number,
                 _ => self.number(key, (chunk, *row))?,
@@ -241,7 +245,8 @@ impl<const K: usize> Groups<K> {
         Ok(())
     }
 
-    /// The groups of some rows whose key is that of `shape`, in their order, and [`NO_ROW`] for those that there are not.
+    /// Returns the group number of each of `rows`, or [`NO_ROW`] if its group does not exist. `shape` locates the key
+    /// in `columns`.
     pub(super) fn look_up(
         &self,
         shape: &KeyShape,
@@ -270,13 +275,14 @@ impl<const K: usize> Groups<K> {
         }
     }
 
-    /// The part that a group belongs to, of as many as there are: a power of two.
+    /// Returns the hash partition of a group. `parts` must be a power of two.
     pub(super) fn part(&self, number: u32, parts: u32) -> u32 {
-        // Neither the first nor the last bits, which tables look at.
+        // Use the middle bits, because the hash table uses the highest and lowest ones.
         hash(&self.keys[index(number)]) >> 16 & (parts - 1)
     }
 
-    /// Appends some groups of others without looking for them: these are to be merged with others again.
+    /// Appends some groups of `other` without indexing or deduplicating them. The result is only valid as input to
+    /// [`Groups::merge`].
     pub(super) fn append(&mut self, other: &Self, numbers: &[u32]) {
         self.keys.extend(numbers.iter().map(|number| other.keys[index(*number)]));
         self.first.extend(numbers.iter().map(|number| other.first[index(*number)]));
@@ -291,7 +297,7 @@ impl<const K: usize> Groups<K> {
         }
     }
 
-    /// Takes in the groups of others, and says which of these each of them is.
+    /// Merges the groups of `other` into this table, and returns the new number of each.
     pub(super) fn merge(&mut self, other: &Self) -> Result<Vec<u32>> {
         self.adopt_dictionaries(other);
         let mut numbers = Vec::with_capacity(other.len());
@@ -304,12 +310,12 @@ impl<const K: usize> Groups<K> {
         Ok(numbers)
     }
 
-    /// Where a group was first seen.
+    /// Returns the position of a group's first row.
     pub(super) fn seen(&self, number: u32) -> Seen {
         self.first[index(number)]
     }
 
-    /// The value of a column of a group's key, by its place among them.
+    /// Returns the value of a group's key column at position `column`.
     pub(super) fn value(&self, number: u32, column: usize) -> Datum {
         let dictionary = self.dictionaries[column].as_deref();
         self.shape.value(&self.keys[index(number)], column, dictionary)
@@ -338,7 +344,7 @@ impl<const K: usize> Groups<K> {
     }
 }
 
-/// The half of a key's hash that all words have a part in: the upper one, as it is made by multiplying (as in `FxHash`).
+/// Computes a multiplicative hash, as in `FxHash`, and returns its upper half, which depends on all words of the key.
 #[inline]
 fn hash<const K: usize>(key: &[u64; K]) -> u32 {
     const FACTOR: u64 = 0xF135_7AEA_2E62_A9C5;
@@ -346,7 +352,7 @@ fn hash<const K: usize>(key: &[u64; K]) -> u32 {
     u32::try_from((hash ^ hash >> 29).wrapping_mul(FACTOR) >> 32).unwrap_or_default()
 }
 
-/// That as a table wants it, which looks at the first and the last bits.
+/// Repeats a 32-bit hash in both halves of a word, because the hash table uses the highest and lowest bits.
 #[inline]
 fn spread(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
@@ -384,7 +390,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_group_is_its_values(
+        fn packing_merging_and_partitioning_preserve_group_keys(
             rows in prop::collection::vec(
                 (prop::option::of(-2..2i64), "[A-C]{0,4}", prop::option::of(any::<u128>().prop_map(|it| it << 127 | it & 1)), -1..2i32),
                 1..60,
@@ -399,7 +405,7 @@ mod tests {
                 (3, ColumnKind::Date, false),
             ];
             let kinds = kinds.map(|(place, kind, nullable)| (place, FlowColumn { kind, nullable }));
-            // All four are too long together.
+            // A key of all four columns exceeds the maximum length.
             prop_assert!(KeyShape::of(&kinds).is_none());
             let columns: Vec<_> = order.iter().filter(|it| **it != order[3]).map(|it| kinds[*it]).collect();
             let shape = KeyShape::of(&columns).unwrap();
@@ -426,7 +432,7 @@ mod tests {
             for (own, number) in (0..).zip(&numbers) {
                 prop_assert_eq!(values(&first, *number), values(&second, own));
             }
-            // What is laid aside in parts is all that there was, each in the part that its key says.
+            // Partitioning by key hash neither loses nor duplicates groups.
             let all: Vec<u32> = (0..u32::try_from(first.len()).unwrap()).collect();
             let mut parts: [Groups<4>; 4] = std::array::from_fn(|_| Groups::new(shape.clone()));
             for (part, aside) in (0..).zip(&mut parts) {
@@ -438,7 +444,7 @@ mod tests {
                 prop_assert_eq!(whole.len(), of_part.len());
             }
             prop_assert_eq!(parts.iter().map(Groups::len).sum::<usize>(), first.len());
-            // What was seen in earlier chunks comes first, and nothing twice.
+            // Groups from earlier chunks come first, and no group appears twice.
             let mut ordered = all;
             ordered.sort_by_key(|number| first.seen(*number));
             let mut texts: Vec<String> = ordered.iter().map(|it| values(&first, *it)).collect();

@@ -1,8 +1,8 @@
-//! Joins of a flow with what is small: the right side is read into memory, by rows, and becomes columns; each chunk of the
-//! left side looks its rows up.
+//! The columnar hash join. The small right side is read through its row-based operator and converted to columns in
+//! memory. Each chunk of the left side then probes it.
 //!
-//! Where no two right rows have the same keys, a chunk keeps its columns as they are, and gets those of the right side
-//! beside them. What has many partners for each row is joined by rows.
+//! If the right keys are unique, a chunk keeps its columns and the right columns are appended. Joins with many matches
+//! per row fall back to row-based execution.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, unwanted, wanted};
 use super::groups::{Groups, KeyShape};
 use crate::column::index;
 
-/// The most right rows with the same keys: a chunk may grow so many times.
+/// The maximum number of right rows per key, which bounds the factor by which a chunk can grow.
 const PARTNERS_MAX: usize = 16;
 
 struct Join {
@@ -34,33 +34,33 @@ struct Join {
     right_keys: Vec<Compiled>,
     kind: JoinKind,
     keys: Keys,
-    /// The columns of the right rows.
+    /// The types of the right columns.
     columns: Vec<FlowColumn>,
-    /// The left columns that are wanted, and the right ones.
+    /// For each left and then each right column, whether it is used.
     wanted: Vec<bool>,
 }
 
-/// How keys are compared.
+/// The layout of the join keys.
 #[derive(Clone)]
 struct Keys {
-    /// What they are.
+    /// The kind of each key column.
     kinds: Vec<ColumnKind>,
-    /// Those of left rows, in their columns, and those of right rows, in columns of their own.
+    /// The key layout over the left input's columns. `right` is the layout over the evaluated right keys.
     left: KeyShape,
     right: KeyShape,
 }
 
-/// The right rows by their keys, and what is joined with them.
+/// An opened join: the hash table of right rows, and the left source that probes it.
 struct JoinSource<const K: usize> {
     left: Arc<dyn Source>,
     left_width: usize,
     kind: JoinKind,
     keys: Keys,
     groups: Groups<K>,
-    /// The first right row of each group, and the next one with the same keys of each row.
+    /// The first right row of each group. `next` chains each row to the next one with the same key.
     first: Vec<u32>,
     next: Vec<u32>,
-    /// Whether no two of them have the same keys.
+    /// Whether all right keys are distinct.
     unique: bool,
     columns: Vec<Arc<Column>>,
     wanted: Vec<bool>,
@@ -68,7 +68,8 @@ struct JoinSource<const K: usize> {
     memory: Reservation,
 }
 
-/// The flow of a join that keeps all that comes out to the left rows.
+/// Compiles a join whose output follows the left rows: inner, left, semi or anti. Returns `None` if it cannot run on
+/// columns.
 pub(super) fn stage(
     builder: &mut Builder<'_>,
     left: &Plan,
@@ -112,7 +113,7 @@ pub(super) fn stage(
     }
 }
 
-/// What a column of rows becomes. Any of them may be null.
+/// Returns the columnar type for a right column. It is always nullable.
 fn right_column(ty: PgType) -> FlowColumn {
     let kind = super::scan::fixed(ty).unwrap_or(match ty {
         PgType::Text | PgType::Bool => ColumnKind::Dictionary,
@@ -122,7 +123,8 @@ fn right_column(ty: PgType) -> FlowColumn {
 }
 
 impl Keys {
-    /// Those of a join; none if they are anything but plain left columns of fixed width, or too long.
+    /// Lays out the join keys. Returns `None` unless the left keys are plain fixed-width columns that fit in a packed
+    /// key.
     fn of(left: &[Expr], right: &[Expr], columns: &[FlowColumn]) -> Option<Self> {
         if left.is_empty() {
             return None;
@@ -136,7 +138,7 @@ impl Keys {
             if *ty != right.ty() || dictionary {
                 return None;
             }
-            // Rows with nulls are looked for by nobody.
+            // Null keys never match, so the packed key needs no null bitmap.
             let not_null = FlowColumn { nullable: false, ..column.1 };
             of_left.push((column.0, not_null));
             of_right.push((at, not_null));
@@ -146,7 +148,7 @@ impl Keys {
     }
 }
 
-/// Right rows being read.
+/// The right side of a join while it is being loaded.
 struct Gathering {
     keys: Vec<Column>,
     columns: Vec<Gathered>,
@@ -154,10 +156,10 @@ struct Gathering {
     memory: Reservation,
 }
 
-/// A column of right rows being read.
+/// A right column while it is being loaded.
 struct Gathered {
     column: Column,
-    /// The places of the values that there are, of a dictionary.
+    /// For a dictionary-encoded column, the distinct values with their dictionary indexes.
     places: Option<RowTable>,
     wanted: bool,
 }
@@ -196,9 +198,9 @@ impl Gathered {
 }
 
 impl Gathering {
-    /// Takes in a row, if it can have partners; false if the memory does not hold it.
+    /// Adds a right row, skipping it if its key cannot match. Returns `false` if it does not fit in memory.
     fn push(&mut self, keys: &[Datum], row: &[Datum]) -> Result<bool> {
-        /// What a row takes beside its values: keys, and its place among others.
+        /// The estimated overhead per row in bytes, for its key and hash table entry.
         const ROW_BYTES: usize = 96;
         if keys.iter().any(Datum::is_null)
             || !self.keys.iter().zip(keys).all(|(c, key)| fits(c, key))
@@ -219,10 +221,10 @@ impl Gathering {
     }
 }
 
-/// Whether a value can be one of a column's.
+/// Returns whether `value` is representable in `column`.
 fn fits(column: &Column, value: &Datum) -> bool {
     match (column.kind, value) {
-        // A longer text is none that a left row has.
+        // A string that does not fit in a code cannot equal any left key.
         (ColumnKind::Code, Datum::Text(text)) => {
             text.len() <= CODE_BYTES_MAX && !text.contains('\0')
         }
@@ -231,7 +233,7 @@ fn fits(column: &Column, value: &Datum) -> bool {
 }
 
 impl Join {
-    /// Reads the right side; none if the memory does not hold it.
+    /// Loads the right side. Returns `None` if it does not fit in memory.
     fn gather(&mut self, env: &Env<'_>) -> Result<Option<Gathering>> {
         let right = self.wanted.iter().skip(self.left_width);
         let columns = self.columns.iter().zip(right);
@@ -272,7 +274,7 @@ impl Join {
         let mut first = vec![NO_ROW; groups.len()];
         let mut partners = vec![0_usize; groups.len()];
         let mut next = vec![NO_ROW; numbers.len()];
-        // From the last on, so that each leads to the one after it.
+        // Iterate in reverse, so that each chain lists its rows in input order.
         for (row, group) in rows.iter().zip(&numbers).rev() {
             next[index(*row)] = std::mem::replace(&mut first[index(*group)], *row);
             partners[index(*group)] += 1;
@@ -316,7 +318,7 @@ impl Stage for Join {
 }
 
 impl<const K: usize> JoinSource<K> {
-    /// The first right row of each left row of a chunk that counts; none for what has no partner.
+    /// Returns the first matching right row for each selected row of a left chunk, or [`NO_ROW`] if there is no match.
     fn partners(&self, chunk: &Chunk) -> Vec<u32> {
         let groups = self.groups.look_up(&self.keys.left, &chunk.columns, &chunk.rows);
         let first = |group: u32| if group == NO_ROW { NO_ROW } else { self.first[index(group)] };
@@ -341,7 +343,7 @@ impl<const K: usize> JoinSource<K> {
         }
     }
 
-    /// Each row with its only partner: the columns stay where they are.
+    /// Joins a chunk whose rows have at most one match each, without copying the left columns.
     fn join_one(&self, chunk: &mut Chunk, partners: &[u32]) {
         let inner = self.kind == JoinKind::Inner;
         let length = chunk.rows.last().map_or(0, |last| index(*last) + 1);
@@ -358,7 +360,7 @@ impl<const K: usize> JoinSource<K> {
         }
     }
 
-    /// Each row with all of its partners.
+    /// Joins a chunk by repeating each left row once per match.
     fn join_all(&self, chunk: &mut Chunk, partners: &[u32]) {
         let (mut left, mut right) = (Vec::new(), Vec::new());
         for (row, partner) in chunk.rows.iter().zip(partners) {

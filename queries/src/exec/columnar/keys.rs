@@ -1,4 +1,5 @@
-//! Keys of fixed width whose order as numbers is that of the rows: partitions, orders, and where nulls stand in them.
+//! Normalised sort keys: fixed-width encodings whose numeric order equals the row order, including direction and null
+//! placement.
 
 use std::ops::Range;
 
@@ -7,28 +8,29 @@ use crate::plan::{Expr, SortKey};
 
 use super::flow::FlowColumn;
 
-/// The bytes of the longest key.
+/// The maximum key length in bytes.
 pub(super) const KEY_BYTES_MAX: usize = 32;
 
-/// The words of the longest key.
+/// The maximum key length in 64-bit words.
 pub(super) const KEY_WORDS_MAX: usize = KEY_BYTES_MAX / 8;
 
-/// A key as words, the most significant first, and the number of its row.
+/// A key, most significant word first, and its row number.
 pub(super) type Entry<const W: usize> = ([u64; W], u32);
 
-/// A column of the key.
+/// One column of a sort key.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KeyColumn {
     pub(super) column: usize,
     bytes: usize,
-    /// Whether a byte before it says if it is null.
+    /// Whether a null marker byte precedes the value.
     nullable: bool,
     descending: bool,
     nulls_first: bool,
 }
 
 impl KeyColumn {
-    /// The column that an expression is, in the order that it has in a sort; none if it is no plain column.
+    /// Creates the key column for `expression` with the direction of `order`. Returns `None` unless the expression is a
+    /// plain fixed-width column.
     pub(super) fn of(
         expression: &Expr,
         order: Option<&SortKey>,
@@ -51,12 +53,12 @@ impl KeyColumn {
         })
     }
 
-    /// The bytes that it takes of the key.
+    /// Returns the number of bytes that the column occupies in the key.
     pub(super) fn width(&self) -> usize {
         self.bytes + usize::from(self.nullable)
     }
 
-    /// Puts the values that a column has in some rows into the keys, from a byte on.
+    /// Encodes the column's values for `rows` into `keys`, at byte offset `at`.
     fn put(
         &self,
         column: &Column,
@@ -74,7 +76,7 @@ impl KeyColumn {
         }
         let flip = if self.descending { u128::MAX } else { 0 };
         let mut put = |place: usize, bytes: &[u8; 16]| {
-            // Whatever stands at the place of a null, all nulls are equal.
+            // The value stored for a null is arbitrary, so skip it to make all nulls equal.
             if !column.is_null(first + place) {
                 keys[place][at..at + self.bytes].copy_from_slice(&bytes[16 - self.bytes..]);
             }
@@ -92,25 +94,25 @@ impl KeyColumn {
             Values::Code(values) => values[rows].iter().enumerate().for_each(|(place, value)| {
                 put(place, &(u128::from(*value) ^ flip).to_be_bytes());
             }),
-            // `of` has none of these.
+            // `KeyColumn::of` rejects these columns.
             Values::Placed(..) => {}
         }
     }
 }
 
-/// The bytes of keys together.
+/// Returns the total width of the key columns in bytes.
 pub(super) fn width(keys: &[KeyColumn]) -> usize {
     keys.iter().map(KeyColumn::width).sum()
 }
 
-/// The keys of some rows of columns, with the rows' numbers, of which there are no more than 32 bits tell apart. A key has
-/// so many words, and no more bytes than they have.
+/// Returns the key and row number of each of `rows`. Row numbers must fit in 32 bits, and the key must fit in `W`
+/// words.
 pub(super) fn entries<const W: usize>(
     keys: &[KeyColumn],
     columns: &[&Column],
     rows: Range<usize>,
 ) -> Vec<Entry<W>> {
-    /// The rows whose keys are made together, of which the bytes stay in the cache.
+    /// The number of keys encoded at a time, small enough to stay in the CPU cache.
     const ROWS: usize = 256;
     let mut entries = Vec::with_capacity(rows.len());
     let mut first = rows.start;

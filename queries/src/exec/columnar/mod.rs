@@ -1,14 +1,20 @@
-//! Work on many values of a column at a time, over relations that keep columns ([`crate::column`]).
+//! Columnar execution, for relations that keep cached columns ([`crate::column`]).
 //!
-//! [`by_columns`] is the one door: it is given each plan with the operator that runs it by rows, and puts one around that
-//! if the work can be done by columns. A part of a plan then becomes a [`flow`]: scans ([`scan`]), conditions that narrow
-//! down a list of row numbers ([`filter`]), joins with what is small ([`join`]), windows that look at neighbours
-//! ([`window`]), expressions computed beside columns ([`computed`]), and groups with plain aggregates ([`aggregate`])
-//! hand columns to each other, each chunk worked on by the thread that reads it. Rows are made of what comes out at the
-//! end ([`rows`]). The first rows of an order are found before they are made ([`top`]).
+//! The entry point is [`by_columns`]. It receives each plan node with its row-based operator, and wraps that operator
+//! if the node can run on columns. The subplan then becomes a pipeline, called a [`flow`], whose stages pass chunks of
+//! columns to each other. The thread that reads a chunk also processes it. The stages are:
 //!
-//! Both ways give the same rows. Which one it is, is known when the plan is opened: the table may have no columns for a
-//! snapshot, and a transaction may have to note the rows that it reads.
+//! - [`scan`]: table scans.
+//! - [`filter`]: predicates, which shrink a chunk's selection vector.
+//! - [`join`]: hash joins with a small right side.
+//! - [`window`]: window functions that depend on neighbouring rows.
+//! - [`computed`]: expressions evaluated into additional columns.
+//! - [`aggregate`]: grouping with simple aggregates.
+//!
+//! [`rows`] converts the output to rows. [`top`] selects the first rows of a sort before that conversion.
+//!
+//! Both paths return the same rows. The choice is made when execution starts, because the table may have no cached
+//! columns for the snapshot, or the transaction may need to track its reads.
 
 mod aggregate;
 mod computed;

@@ -1,8 +1,8 @@
-//! Rows put in order for windows: partition by partition, and within each by keys.
+//! Sorts rows for columnar window functions, by `PARTITION BY` and then by `ORDER BY`.
 //!
-//! Where there are few partitions, their rows are told apart by hashing, counted, put into their places, and each partition
-//! is sorted by itself by the rest of the keys: that is a fraction of sorting all rows by all keys. Where there are many,
-//! or none, all rows are sorted.
+//! With few partitions, rows are assigned to partitions by hashing and arranged with a counting sort. Each partition is
+//! then sorted by the order keys alone, which is much cheaper than a full sort. With many partitions or no
+//! `PARTITION BY`, all rows are sorted by all keys.
 
 use std::sync::Arc;
 
@@ -19,13 +19,13 @@ use super::groups::{Groups, KeyShape};
 use super::keys::{self, Entry, KEY_BYTES_MAX, KEY_WORDS_MAX, KeyColumn};
 use crate::column::index;
 
-/// The most partitions that are told apart by hashing.
+/// The maximum number of partitions for the hash-based strategy.
 const PARTITIONS_MAX: usize = 1 << 16;
 
-/// The rows whose keys are made by one thread.
+/// The number of rows per parallel key-encoding task.
 const ROWS: usize = 1 << 15;
 
-/// By what rows are put in order.
+/// The partition and order keys of a window.
 #[derive(Clone)]
 pub(super) struct Order {
     partition: Vec<KeyColumn>,
@@ -33,17 +33,17 @@ pub(super) struct Order {
     order: Vec<KeyColumn>,
 }
 
-/// Rows in order.
+/// The result of sorting: a row permutation and its partition boundaries.
 #[derive(Debug)]
 pub(super) struct Ordered {
-    /// The number of each row.
+    /// The row numbers in sorted order.
     pub(super) rows: Vec<u32>,
-    /// The places where partitions begin, ascending; the first is zero if there are rows.
+    /// The ascending offsets in `rows` at which partitions start. The first is 0 unless there are no rows.
     pub(super) starts: Vec<u32>,
 }
 
 impl Order {
-    /// That of a partition and an order; none if their keys are too long together.
+    /// Combines partition and order keys. Returns `None` if their total width exceeds the maximum key length.
     pub(super) fn new(
         columns: &[FlowColumn],
         partition: Vec<KeyColumn>,
@@ -57,12 +57,12 @@ impl Order {
         Some(Self { partition, shape, order })
     }
 
-    /// The columns that it looks at.
+    /// Returns the columns that the keys reference.
     pub(super) fn columns(&self) -> impl Iterator<Item = usize> + '_ {
         self.partition.iter().chain(&self.order).map(|key| key.column)
     }
 
-    /// Puts rows in order, of which there are fewer than 2^32; none if the memory does not hold their keys.
+    /// Sorts `rows` rows, which must be fewer than 2^32. Returns `None` if their keys do not fit in memory.
     pub(super) fn sort(
         &self,
         columns: &[Arc<Column>],
@@ -70,11 +70,11 @@ impl Order {
         memory: &mut Reservation,
     ) -> Result<Option<Ordered>> {
         let pool = readers_for(u64::try_from(rows).unwrap_or(u64::MAX));
-        // The numbers of partitions and of rows.
+        // Each row needs a partition number and a row number.
         if !memory.try_share(rows * 2 * size_of::<u32>()) {
             return Ok(None);
         }
-        // Keys as they are made, and where they are sorted.
+        // Each key is held twice: as encoded, and in the array being sorted.
         let mut holds = |entry: usize| memory.try_share(rows * 2 * entry);
         if let Some(shape) = &self.shape {
             let partitions = match shape.words() {
@@ -152,16 +152,16 @@ impl Order {
     }
 }
 
-/// Which rows are of which partition.
+/// The assignment of rows to partitions.
 struct Partitions {
-    /// The partition of each row, numbered as they were found.
+    /// The partition of each row. Partitions are numbered in order of first appearance.
     numbers: Vec<u32>,
-    /// The first row of each.
+    /// The first row of each partition.
     first: Vec<u32>,
 }
 
 impl Partitions {
-    /// Those of some rows; none if there are many.
+    /// Assigns rows to partitions. Returns `None` if there are more than [`PARTITIONS_MAX`].
     fn find<const K: usize>(
         shape: &KeyShape,
         columns: &[Arc<Column>],
@@ -180,12 +180,12 @@ impl Partitions {
                 return Ok(None);
             }
         }
-        let count = u32::try_from(groups.len()).expect("groups are numbered so");
+        let count = u32::try_from(groups.len()).expect("group numbers fit in u32");
         let first = (0..count).map(|number| groups.seen(number).1).collect();
         Ok(Some(Self { numbers: all, first }))
     }
 
-    /// The place of each partition in their order.
+    /// Returns the rank of each partition in partition key order.
     fn ranks(&self, keys: &[KeyColumn], columns: &[Arc<Column>]) -> Vec<u32> {
         let first: Vec<Column> =
             columns
@@ -209,7 +209,7 @@ impl Partitions {
     }
 }
 
-/// The keys of all rows, in parts.
+/// Encodes the keys of all rows, in batches that may run in parallel.
 fn made<const W: usize>(
     keys: &[KeyColumn],
     columns: &[Arc<Column>],
@@ -225,7 +225,7 @@ fn made<const W: usize>(
     }
 }
 
-/// Sorts the slices that begin at some places.
+/// Splits `entries` at the offsets `starts` and sorts each slice.
 fn sort_slices<const W: usize>(
     mut entries: &mut [Entry<W>],
     starts: &[u32],
@@ -258,7 +258,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn partitions_are_sorted_as_if_all_rows_were(
+        fn partitioned_sort_matches_full_sort(
             rows in prop::collection::vec((prop::option::of(-3..3i32), 0..4i64), 0..200),
         ) {
             let kinds = [(ColumnKind::Int4, true), (ColumnKind::Int8, false)];
@@ -279,7 +279,7 @@ mod tests {
             let all = order.sort(&values, rows.len(), &mut memory).unwrap().unwrap();
             prop_assert_eq!(&by_partition.rows, &all.rows);
             prop_assert_eq!(&by_partition.starts, &all.starts);
-            // Nulls stand together, behind all others.
+            // Nulls form one partition, which sorts last.
             let mut expected: Vec<u32> = (0..u32::try_from(rows.len()).unwrap()).collect();
             expected.sort_by_key(|row| {
                 let (group, value) = rows[index(*row)];

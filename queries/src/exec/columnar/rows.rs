@@ -1,4 +1,5 @@
-//! Rows made of columns: those of a flow, piece by piece, read ahead by the readers.
+//! The bridge between columnar and row-based execution: an operator that converts a flow's chunks to rows, with
+//! read-ahead on the reader threads, or falls back to the row-based operator.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,17 +19,17 @@ use super::flow::{Flow, Source, readers_for};
 use super::top;
 use crate::column::index;
 
-/// The pieces that one statement has read ahead at most. With the rows of a piece it bounds the memory.
+/// The maximum number of pieces that one flow reads ahead. Together with the piece size, it bounds memory usage.
 const AHEAD_MAX: usize = 8;
 
-/// Rows of a flow.
+/// Converts the output of a flow to batches of rows.
 struct ColumnRows {
     flow: Flow,
     statement: Arc<Statement>,
     open: Option<OpenFlow>,
 }
 
-/// The rows of a piece, and what is left of it.
+/// The result of reading a piece: a batch of rows and the piece's unread remainder.
 type Read = Result<(Batch, Option<Piece>)>;
 
 struct OpenFlow {
@@ -37,15 +38,15 @@ struct OpenFlow {
     pool: Option<&'static ThreadPool>,
     pieces: VecDeque<Piece>,
     reading: VecDeque<Receiver<Read>>,
-    /// How many pieces are read at once: few as long as few rows may be wanted.
+    /// The number of pieces to read concurrently. It starts at 1 and doubles, in case the caller needs only a few rows.
     ahead: usize,
 }
 
-/// The operator of a plan that works by columns, or by rows where that cannot be.
+/// An operator that runs a plan on columns if possible, and otherwise uses the row-based operator.
 struct ByColumns {
     rows: ColumnRows,
     otherwise: BoxOperator,
-    /// Whether the first few rows are found sooner by rows: those of a table, whichever they are.
+    /// Whether the row-based operator is faster when only a few rows are requested, as for an unfiltered scan.
     few_by_rows: bool,
     state: RunBy,
 }
@@ -57,8 +58,8 @@ enum RunBy {
     Rows,
 }
 
-/// The operator of a plan, given that which works by rows. What stands above a flow without being a part of it takes its
-/// rows.
+/// Wraps a plan node's row-based operator in a columnar one if the node supports it, and otherwise returns it
+/// unchanged. Either way, the parent operator receives rows.
 pub(crate) fn by_columns(
     builder: &mut Builder<'_>,
     plan: &Plan,
@@ -83,7 +84,7 @@ impl Operator for ByColumns {
             let columns = !few && self.rows.open(&env)?;
             self.state = if columns { RunBy::Columns } else { RunBy::Rows };
             if !columns {
-                // What both share may have been read.
+                // The failed attempt may have consumed inputs that both operators share.
                 self.otherwise.rewind();
             }
         }
@@ -109,7 +110,7 @@ impl ColumnRows {
         Self { flow, statement: Arc::clone(statement), open: None }
     }
 
-    /// Begins; false if it cannot be done by columns.
+    /// Opens the flow. Returns `false` if it cannot run on columns.
     fn open(&mut self, env: &Env<'_>) -> Result<bool> {
         let Some(source) = self.flow.stage.open(true, env)? else { return Ok(false) };
         let (pool, pieces) = (readers_for(source.rows()), source.pieces());
@@ -119,7 +120,7 @@ impl ColumnRows {
         Ok(true)
     }
 
-    /// The rows of the next piece, never none; `None` after the last.
+    /// Returns the next non-empty batch, or `None` at the end.
     fn next(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         let Some(open) = &mut self.open else { return Ok(None) };
         loop {
@@ -132,7 +133,7 @@ impl ColumnRows {
                 Some(pool) => {
                     open.read_ahead(pool, &self.statement);
                     let Some(first) = open.reading.pop_front() else { return Ok(None) };
-                    // The sender is gone without a word only if its thread has panicked.
+                    // The channel closes without a result only if the reader thread panicked.
                     first.recv().map_err(|_| SqlError::internal("a reader has failed"))??
                 }
             };
@@ -145,7 +146,7 @@ impl ColumnRows {
         }
     }
 
-    /// Forgets what is read.
+    /// Closes the flow and discards the rows that were read ahead.
     fn rewind(&mut self) {
         self.open = None;
     }
@@ -162,7 +163,7 @@ impl OpenFlow {
             pool.spawn(move || {
                 let rows = read(&*source, width, piece, &statement);
                 drop((source, statement));
-                // Nobody listens once the statement has ended.
+                // The receiver is gone if the statement has ended.
                 let _ = sender.send(rows);
             });
             self.reading.push_back(receiver);
@@ -172,7 +173,7 @@ impl OpenFlow {
 }
 
 impl Drop for OpenFlow {
-    /// Waits for what is being read: whoever reads holds the snapshot, and through it the store.
+    /// Waits for reads in flight, because they keep the snapshot, and through it the store, open.
     fn drop(&mut self) {
         for piece in self.reading.drain(..) {
             let _ = piece.recv();
@@ -180,7 +181,7 @@ impl Drop for OpenFlow {
     }
 }
 
-/// The rows of a piece.
+/// Reads the first chunk of a piece and converts it to rows.
 fn read(source: &dyn Source, width: usize, piece: Piece, statement: &Statement) -> Read {
     let (chunk, left) = source.read(piece, &Env::new(statement))?;
     let mut values = Vec::with_capacity(chunk.rows.len() * width);

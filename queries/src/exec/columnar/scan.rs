@@ -1,4 +1,4 @@
-//! Scans of whole tables that keep columns.
+//! The columnar scan stage, which reads a whole table from its cached columns.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,23 +15,23 @@ use crate::types::PgType;
 use super::filter::Filter;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage};
 
-/// An index is left for columns if it finds more than one row of so many. Columns would be faster with fewer, too, but may
-/// have to be made first.
+/// A columnar scan replaces an index scan that matches more than one in this many rows. Columns would also win at lower
+/// selectivity, but the cache may have to be built first.
 const ROWS_PER_FOUND: u64 = 100;
 
-/// All of a relation.
+/// Some cached columns of a relation, to be read in full.
 #[derive(Debug)]
 pub(super) struct Whole {
     relation: Arc<dyn Relation>,
     columns: Vec<usize>,
-    /// The index by which the rows are found, unless they are many.
+    /// The index access that the optimiser chose. It takes precedence unless it matches many rows.
     index: Option<scan::Source>,
 }
 
-/// A scan of a whole relation that keeps its columns.
+/// A scan node that can be executed on its relation's cached columns.
 pub(super) struct Scanned<'p> {
     pub(super) relation: &'p Arc<dyn Relation>,
-    /// The columns that are read.
+    /// The numbers of the relation's columns to read.
     pub(super) of: &'p [usize],
     access: &'p ScanAccess,
     pub(super) filter: Option<&'p Expr>,
@@ -39,7 +39,7 @@ pub(super) struct Scanned<'p> {
 }
 
 impl<'p> Scanned<'p> {
-    /// The scan that a plan is, if it is one.
+    /// Returns `None` unless `plan` is a scan that can use cached columns.
     pub(super) fn of(plan: &'p Plan) -> Option<Self> {
         let PlanNode::Scan { relation, columns, access, filter, .. } = &plan.node else {
             return None;
@@ -57,7 +57,7 @@ impl<'p> Scanned<'p> {
         Some(Self { relation, of: columns, access, filter: filter.as_ref(), columns: kept })
     }
 
-    /// That as a flow; none if the filter needs more than the row.
+    /// Compiles the scan into a flow. Returns `None` if its filter depends on more than the current row.
     pub(super) fn flow(self, builder: &mut Builder<'_>) -> Result<Option<Flow>> {
         let Some(mut whole) = Whole::of(self.relation, self.of) else { return Ok(None) };
         if !matches!(self.access, ScanAccess::Full) {
@@ -73,12 +73,12 @@ impl<'p> Scanned<'p> {
     }
 }
 
-/// What the values of a type are where they are kept as a column.
+/// Returns the representation of a type in the column cache.
 fn kind(ty: PgType) -> Option<ColumnKind> {
     if ty == PgType::Text { Some(ColumnKind::Code) } else { fixed(ty) }
 }
 
-/// What all values of a type are, if they are of fixed width.
+/// Returns the column kind for a fixed-width type, or `None` for other types.
 pub(super) fn fixed(ty: PgType) -> Option<ColumnKind> {
     Some(match ty {
         PgType::Int4 => ColumnKind::Int4,
@@ -91,14 +91,16 @@ pub(super) fn fixed(ty: PgType) -> Option<ColumnKind> {
 }
 
 impl Whole {
-    /// These columns of it, if they are kept; if none is wanted, one of them tells how many rows there are.
+    /// Returns `None` unless the relation caches all of `columns`. If `columns` is empty, column 0 is read to count the
+    /// rows.
     pub(super) fn of(relation: &Arc<dyn Relation>, columns: &[usize]) -> Option<Self> {
         let columns = if columns.is_empty() { vec![0] } else { columns.to_vec() };
         let kept = relation.keeps_columns(&columns);
         kept.then(|| Self { relation: Arc::clone(relation), columns, index: None })
     }
 
-    /// Its columns; none if they are not kept, or if the transaction notes which rows it reads.
+    /// Opens the cached columns. Returns `None` if they are unavailable, the transaction tracks its reads, or the index
+    /// is selective enough to use instead.
     pub(super) fn open(&self, env: &Env<'_>) -> Result<Option<Arc<dyn ColumnSource>>> {
         let context = &env.statement.context;
         if context.reads.is_some() {
@@ -113,7 +115,7 @@ impl Whole {
     }
 }
 
-/// The flow of a scan.
+/// Compiles a scan node into a flow, if it can use cached columns.
 pub(super) fn stage(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
     match Scanned::of(plan) {
         Some(scan) => scan.flow(builder),
@@ -126,21 +128,21 @@ struct Scan {
     filter: Arc<Filter>,
 }
 
-/// What a filter keeps of a table.
+/// A source that reads a table's columns and applies a filter.
 pub(super) struct ScanSource {
     table: Arc<dyn ColumnSource>,
     filter: Arc<Filter>,
 }
 
 impl ScanSource {
-    /// What `filter` keeps.
+    /// Creates a source for the rows of `table` that pass `filter`.
     pub(super) fn new(table: Arc<dyn ColumnSource>, filter: &Arc<Filter>) -> Self {
         Self { table, filter: Arc::clone(filter) }
     }
 }
 
 impl Stage for Scan {
-    /// Plans read no more columns than are needed.
+    /// Does nothing, because the optimiser has already pruned the scan's columns.
     fn narrow(&mut self, _: &[bool]) {}
 
     fn open(&mut self, _: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {

@@ -1,4 +1,5 @@
-//! Aggregates over columns: one state for each group, all of one aggregate side by side.
+//! Columnar implementations of `count`, `min`, `max`, `sum` and `avg`. Each aggregate keeps its states in arrays
+//! indexed by group number.
 
 use std::hash::BuildHasher as _;
 use std::sync::Arc;
@@ -18,19 +19,19 @@ use super::filter::Filter;
 use super::flow::FlowColumn;
 use crate::column::index;
 
-/// An aggregate that needs no rows.
+/// An aggregate call that can be computed directly on columns.
 #[derive(Clone, Debug)]
 pub(super) struct Plain {
     kind: Kind,
     column: Option<usize>,
-    /// Which rows it looks at.
+    /// The call's `FILTER` clause.
     filter: Option<Arc<Filter>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Count,
-    /// Of values that differ.
+    /// `count(DISTINCT ..)`.
     CountDistinct,
     Min(ColumnKind),
     Max(ColumnKind),
@@ -38,22 +39,22 @@ enum Kind {
     Average,
 }
 
-/// The states of an aggregate, by group.
+/// The states of one aggregate call, indexed by group number.
 #[derive(Debug)]
 pub(super) struct States {
     plain: Plain,
-    /// How many values each has seen.
+    /// The number of values aggregated in each group.
     counts: Vec<i64>,
-    /// The sums, or the values that are ahead of the others: meaningless where nothing was counted.
+    /// The running sum, minimum or maximum of each group. It is meaningless if the group's count is 0.
     values: Vec<i64>,
-    /// The groups with the values that they have seen, where these have to differ, and where to find them.
+    /// The distinct (group, value) pairs for `count(DISTINCT ..)`. `places` is a hash index into this list.
     seen: Vec<(u32, u128)>,
     places: HashTable<u32>,
 }
 
 impl Plain {
-    /// The aggregate that a call is over some columns and what is computed beside them; none if it needs rows. Its
-    /// condition is still to be [set](Self::set_filter).
+    /// Compiles an aggregate call, adding its argument to `computed` if needed. Returns `None` if it requires row-based
+    /// execution. The caller must [set](Self::set_filter) the `FILTER` clause separately.
     pub(super) fn of(
         call: &AggregateCall,
         columns: &[FlowColumn],
@@ -61,7 +62,7 @@ impl Plain {
     ) -> Option<Self> {
         let argument = match &*call.arguments {
             [] => None,
-            // What is computed of rows that are left out could fail.
+            // The argument would also be evaluated for rows that `FILTER` excludes, where it could fail.
             [expression] if call.filter.is_some() && !matches!(expression, Expr::Column(..)) => {
                 return None;
             }
@@ -76,25 +77,25 @@ impl Plain {
             (Kind::Count, true) if kind.is_some_and(|kind| kind != ColumnKind::Any) => {
                 Kind::CountDistinct
             }
-            // The smallest of some values is that of those that differ.
+            // DISTINCT does not affect `min` and `max`.
             (kind @ (Kind::Min(_) | Kind::Max(_)), _) | (kind, false) => kind,
             (_, true) => return None,
         };
         Some(Self { kind, column, filter: None })
     }
 
-    /// Looks at the rows that a filter keeps.
+    /// Restricts the aggregate to the rows that pass `filter`.
     pub(super) fn set_filter(&mut self, filter: Filter) {
         self.filter = Some(Arc::new(filter));
     }
 
-    /// The columns that it looks at.
+    /// Returns the columns that the argument and the filter reference.
     pub(super) fn columns(&self) -> impl Iterator<Item = usize> + '_ {
         let filter = self.filter.iter().flat_map(|filter| filter.columns());
         self.column.into_iter().chain(filter)
     }
 
-    /// The column that its results are.
+    /// Returns the type of the result column.
     pub(super) fn result(&self) -> FlowColumn {
         let (kind, nullable) = match self.kind {
             Kind::Count | Kind::CountDistinct => (ColumnKind::Int8, false),
@@ -105,13 +106,13 @@ impl Plain {
         FlowColumn { kind, nullable }
     }
 
-    /// Whether the states of some groups can be taken out of all.
+    /// Returns whether the states can be split by group into hash partitions.
     pub(super) fn can_be_cut(&self) -> bool {
         self.kind != Kind::CountDistinct
     }
 }
 
-/// What a function does with a column.
+/// Returns the columnar implementation of `function` for an argument of this kind, if there is one.
 fn kind_of(function: &AggregateFunction, column: Option<ColumnKind>) -> Option<Kind> {
     let ordered = |column: ColumnKind| {
         use ColumnKind::{Any, Dictionary, Uuid};
@@ -130,20 +131,20 @@ fn kind_of(function: &AggregateFunction, column: Option<ColumnKind>) -> Option<K
 }
 
 impl States {
-    /// The states of no groups.
+    /// Creates the states of an aggregate, with no groups yet.
     pub(super) fn new(plain: Plain) -> Self {
         let (counts, values, seen) = (Vec::new(), Vec::new(), Vec::new());
         Self { plain, counts, values, seen, places: HashTable::new() }
     }
 
-    /// Roughly the bytes that they take.
+    /// Returns the approximate memory usage in bytes.
     pub(super) fn bytes(&self) -> usize {
-        /// A value that was seen, and its place in a table that is not full.
+        /// The size of one distinct value, including its slot in a partly filled hash table.
         const SEEN_BYTES: usize = size_of::<(u32, u128)>() + 10;
         (self.counts.len() + self.values.len()) * size_of::<i64>() + self.seen.len() * SEEN_BYTES
     }
 
-    /// Makes room for new groups.
+    /// Extends the states to `groups` groups.
     pub(super) fn grow(&mut self, groups: usize) {
         self.counts.resize(groups, 0);
         if !matches!(self.plain.kind, Kind::Count | Kind::CountDistinct) {
@@ -151,13 +152,13 @@ impl States {
         }
     }
 
-    /// Forgets the states of groups, which can [be cut](Plain::can_be_cut), but keeps the room.
+    /// Removes all states but keeps the allocated capacity. The aggregate must be [partitionable](Plain::can_be_cut).
     pub(super) fn clear(&mut self) {
         self.counts.clear();
         self.values.clear();
     }
 
-    /// Takes in some rows of a chunk, which are of these groups; of the only group if none are named.
+    /// Aggregates `rows` of a chunk. `groups` gives the group of each row, or is `None` if there is no `GROUP BY`.
     pub(super) fn add(
         &mut self,
         columns: &[Arc<Column>],
@@ -232,7 +233,7 @@ impl States {
         if self.places.find(hash(&entry), |at| seen[index(*at)] == entry).is_some() {
             return;
         }
-        // Beyond what 32 bits number there is no memory for them.
+        // The memory budget runs out long before 2^32 values.
         let at = u32::try_from(seen.len()).expect("fewer than 2^32 values are seen");
         self.places.insert_unique(hash(&entry), at, |at| hash(&seen[index(*at)]));
         seen.push(entry);
@@ -248,7 +249,7 @@ impl States {
             Values::Code(values) => {
                 self.take_each(kind, column, rows, groups, |row| i64::from(values[row]));
             }
-            // Plain::of has none of these.
+            // `Plain::of` rejects these columns.
             Values::Uuid(_) | Values::Placed(..) => {}
         }
     }
@@ -271,7 +272,7 @@ impl States {
         }
     }
 
-    /// Takes in a value that stands for `count` ones.
+    /// Combines a partial result over `count` values into a group's state.
     #[inline]
     fn fold(&mut self, kind: Kind, group: usize, value: i64, count: i64) {
         let state = &mut self.values[group];
@@ -279,14 +280,14 @@ impl States {
         match kind {
             Kind::Min(_) => *state = if first { value } else { value.min(*state) },
             Kind::Max(_) => *state = if first { value } else { value.max(*state) },
-            // 2^31 values of 32 bits are within 64.
+            // The sum of 2^31 32-bit values fits in 64 bits.
             Kind::Sum | Kind::Average => *state = state.wrapping_add(value),
             Kind::Count | Kind::CountDistinct => {}
         }
         self.counts[group] += count;
     }
 
-    /// Takes in the states of others, whose groups are these.
+    /// Merges the states of `other`. `groups` maps its group numbers to those of `self`.
     pub(super) fn merge(&mut self, other: &Self, groups: &[u32]) {
         if self.plain.kind == Kind::CountDistinct {
             for (group, value) in &other.seen {
@@ -304,7 +305,7 @@ impl States {
         }
     }
 
-    /// Appends the states of some groups of others, which can [be cut](Plain::can_be_cut).
+    /// Appends the states of some groups of `other`. The aggregate must be [partitionable](Plain::can_be_cut).
     pub(super) fn append(&mut self, other: &Self, groups: &[u32]) {
         self.counts.extend(groups.iter().map(|group| other.counts[index(*group)]));
         if !other.values.is_empty() {
@@ -312,7 +313,7 @@ impl States {
         }
     }
 
-    /// The value of a group.
+    /// Returns the aggregate's final value for a group.
     pub(super) fn value(&self, group: u32) -> Result<Datum> {
         let group = index(group);
         let count = self.counts[group];

@@ -1,4 +1,5 @@
-//! The first rows of a whole table in some order: found by the columns that order and filter them, and made only then.
+//! Columnar top-N for `ORDER BY .. LIMIT` over a table scan. It selects the rows using only the sort and filter
+//! columns, and then reads the other columns of just those rows (late materialisation).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,36 +19,38 @@ use super::keys::{self, KEY_BYTES_MAX, KEY_WORDS_MAX, KeyColumn};
 use super::scan::{ScanSource, Scanned, Whole};
 use crate::column::index;
 
-/// Who wants more rows has them sorted by rows: each is looked up by itself here.
+/// The largest limit for columnar top-N. Each result row is fetched individually, so larger limits use the row-based
+/// sort.
 const TOP_ROWS_MAX: usize = 1024;
 
-/// A row's words and its key; rows of equal words are in the order of the table.
+/// A row's normalised sort key and primary key. The primary key breaks ties, which preserves table order.
 type Candidate = ([u64; KEY_WORDS_MAX], u128);
 
 struct ColumnTop {
-    /// The columns that order and filter.
+    /// The columns needed for sorting and filtering.
     narrow: Whole,
     filter: Arc<Filter>,
     keys: Vec<KeyColumn>,
-    /// All columns that are wanted.
+    /// All output columns.
     wide: Whole,
-    /// Those of the scan that is not run, for `EXPLAIN ANALYZE`.
+    /// The `EXPLAIN ANALYZE` counters of the scan that this operator replaces.
     counters: Option<Arc<Counters>>,
-    /// The same by rows.
+    /// The row-based sort to fall back to.
     otherwise: BoxOperator,
     by_rows: bool,
     bound: Option<usize>,
     done: bool,
 }
 
-/// What is looked for, for all readers.
+/// The parameters and work queue of a top-N search, shared by all reader threads.
 struct Search<'a> {
     pieces: Pieces<'a>,
     keys: &'a [KeyColumn],
     count: usize,
 }
 
-/// Builds a sort that looks for the first rows by columns around one that works by rows, or gives that one back.
+/// Wraps the row-based sort `otherwise` in a columnar top-N operator if its input supports that, and otherwise returns
+/// it unchanged.
 pub(crate) fn build(
     builder: &mut Builder<'_>,
     input: &Plan,
@@ -95,7 +98,8 @@ pub(crate) fn build(
 }
 
 impl Search<'_> {
-    /// What one reader finds: the first rows of the pieces that it reads, and how many rows it has looked at.
+    /// Searches on one reader thread. Returns the best candidates in the pieces that it read, and the number of rows
+    /// that passed the filter.
     fn read(&self, env: &Env<'_>) -> Result<(Vec<Candidate>, usize)> {
         let mut best: Vec<Candidate> = Vec::new();
         let mut worst: Option<Candidate> = None;
@@ -121,7 +125,7 @@ impl Search<'_> {
     }
 }
 
-/// Keeps the first candidates, and gives the last of them; there are more than so many, and more than none.
+/// Keeps the `count` best candidates and returns the worst of them. Requires `0 < count < best.len()`.
 fn cut(best: &mut Vec<Candidate>, count: usize) -> Candidate {
     let (_, last, _) = best.select_nth_unstable(count - 1);
     let last = *last;
@@ -130,7 +134,7 @@ fn cut(best: &mut Vec<Candidate>, count: usize) -> Candidate {
 }
 
 impl ColumnTop {
-    /// The first rows; none if that has to be done by rows.
+    /// Returns the first `count` rows, or `None` if the row-based sort must be used.
     fn find(&self, count: usize, env: &Env<'_>) -> Result<Option<Batch>> {
         let (Some(narrow), Some(wide)) = (self.narrow.open(env)?, self.wide.open(env)?) else {
             return Ok(None);

@@ -1,7 +1,7 @@
-//! Windows that look at neighbours (`lag`, `lead`, `row_number`).
+//! Columnar implementations of the window functions `lag`, `lead` and `row_number`.
 //!
-//! All rows are gathered by all readers at once, as far as anything looks at their columns, and put in order
-//! ([`super::partitions`]). What comes out is picked from the gathered columns when it is read.
+//! The reader threads materialise the needed columns of all input rows in parallel. The rows are then sorted
+//! ([`super::partitions`]), and each output chunk is gathered from the materialised columns on demand.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,24 +21,24 @@ use super::keys::KeyColumn;
 use super::partitions::{Order, Ordered};
 use crate::column::index;
 
-/// What is asked of a row's partition.
+/// A supported window function call.
 #[derive(Clone, Copy, Debug)]
 enum Neighbour {
-    /// The value of a column in the row before.
+    /// `lag`: the value of a column in the previous row.
     Before(usize),
-    /// The value of a column in the row after.
+    /// `lead`: the value of a column in the next row.
     After(usize),
-    /// The number of the row, from 1.
+    /// `row_number`.
     Number,
 }
 
 struct Window {
     input: Box<dyn Stage>,
-    /// Those of the input.
+    /// The types of the input columns.
     columns: Vec<FlowColumn>,
     order: Order,
     calls: Vec<Neighbour>,
-    /// The columns that are wanted of the input's and of the calls.
+    /// For each input column and then each call, whether its output is used.
     wanted: Vec<bool>,
 }
 
@@ -49,7 +49,7 @@ struct WindowSource {
     wanted: Vec<bool>,
 }
 
-/// Columns of all rows.
+/// The materialised columns of all input rows.
 struct Gathered {
     columns: Vec<Arc<Column>>,
     rows: usize,
@@ -57,7 +57,7 @@ struct Gathered {
     memory: Vec<Reservation>,
 }
 
-/// The flow of windows that all have one partition and order.
+/// Compiles window calls that share one `PARTITION BY` and `ORDER BY`. Returns `None` if they cannot run on columns.
 pub(super) fn stage(
     builder: &mut Builder<'_>,
     input: &Plan,
@@ -82,7 +82,8 @@ pub(super) fn stage(
     Ok(Some(Flow { columns, stage: Box::new(stage) }))
 }
 
-/// The order of all calls; none if they differ in it, it is no plain columns, or too long.
+/// Returns the sort order common to all calls, or `None` if the calls differ, a key is not a plain column, or the key
+/// is too long.
 fn order(calls: &[WindowCall], columns: &[FlowColumn]) -> Option<Order> {
     let (first, others) = calls.split_first()?;
     let name = |call: &WindowCall| format!("{:?} {:?}", call.partition, call.order);
@@ -115,7 +116,7 @@ impl Neighbour {
 }
 
 impl Window {
-    /// The columns of the input that anything looks at.
+    /// Returns a mask of the input columns that the output, the calls or the sort need.
     fn needed(&self) -> Vec<bool> {
         let width = self.columns.len();
         let (own, calls) = self.wanted.split_at(width);
@@ -133,7 +134,7 @@ impl Stage for Window {
     }
 
     fn open(&mut self, _: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
-        // What is equal in all keys stays in the order in which it comes.
+        // Request ordered input, so that rows with equal keys keep their input order.
         let Some(input) = self.input.open(true, env)? else { return Ok(None) };
         let gathered = Gathered::read(&*input, &self.columns, &self.needed(), env)?;
         let Some(gathered) = gathered else { return Ok(None) };
@@ -150,7 +151,7 @@ impl Stage for Window {
 }
 
 impl Gathered {
-    /// All rows of a source, in order; none if the memory does not hold them.
+    /// Materialises all rows of a source in order. Returns `None` if they do not fit in memory.
     fn read(
         source: &dyn Source,
         columns: &[FlowColumn],
@@ -174,7 +175,7 @@ impl Gathered {
             }
             let mut values = Column::with_capacity(column.kind, rows);
             for chunk in &mut parts {
-                // Each column is held twice only while it is put together.
+                // Free the chunks' copies as we go, so that only one column at a time is held twice.
                 let part = std::mem::replace(&mut chunk.columns[place], unwanted(column.kind));
                 values.append(&part);
             }
@@ -184,7 +185,8 @@ impl Gathered {
         Ok(Some(Self { columns, rows, memory }))
     }
 
-    /// What one reader reads, with the columns that are needed of the rows that count.
+    /// Reads chunks on one reader thread, compacting the needed columns to the selected rows. Returns `None` if they do
+    /// not fit in memory.
     fn read_pieces(
         pieces: &Pieces<'_>,
         needed: &[bool],
@@ -203,7 +205,7 @@ impl Gathered {
                 }
                 bytes += column.bytes();
             }
-            // One column at a time is put together while all are held in chunks.
+            // Reserve extra for concatenation, which copies one column at a time while the chunks are still held.
             if !memory.try_share(bytes + bytes / 2) {
                 pieces.stop();
                 return Ok(None);
@@ -215,11 +217,12 @@ impl Gathered {
 }
 
 impl WindowSource {
-    /// The rows before or after some places, within their partitions.
+    /// Returns the previous or next row within the partition for each sorted position in `places`, or [`NO_ROW`] at a
+    /// partition boundary.
     fn neighbours(&self, places: std::ops::Range<usize>, after: bool) -> Vec<u32> {
         let (rows, starts) = (&self.ordered.rows, &self.ordered.starts);
         let bound = |at: usize| starts.partition_point(|start| index(*start) <= at);
-        // The next partition's number, and where it begins.
+        // The index in `starts` of the next partition.
         let mut next = bound(places.start);
         let mut neighbours = Vec::with_capacity(places.len());
         for at in places {
@@ -238,7 +241,7 @@ impl WindowSource {
         neighbours
     }
 
-    /// The numbers of some places in their partitions, from 1.
+    /// Returns the `row_number` of each sorted position in `places`.
     fn numbers(&self, places: std::ops::Range<usize>) -> Column {
         let starts = &self.ordered.starts;
         let mut next = starts.partition_point(|start| index(*start) <= places.start);

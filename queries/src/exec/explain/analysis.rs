@@ -1,4 +1,4 @@
-//! What the operators of a running plan have done.
+//! Runtime statistics of operators for `EXPLAIN ANALYZE`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,37 +6,36 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::plan::Plan;
 
-/// The counters of each node of a plan, found by the node's place in memory: the plan does not move while it is
-/// explained.
+/// The counters of each plan node, keyed by the node's address. The plan does not move while it is explained.
 #[derive(Debug, Default)]
 pub(crate) struct Analysis {
     nodes: BTreeMap<usize, Arc<Counters>>,
 }
 
-/// What one operator has done.
+/// The loop count, row count and elapsed time of one operator.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     loops: AtomicU64,
     rows: AtomicU64,
     microseconds: AtomicU64,
-    /// Those of the first call of each run.
+    /// The total time spent in the first call of each loop.
     first_microseconds: AtomicU64,
 }
 
 impl Analysis {
-    /// The counters for a node, made if there are none.
+    /// Returns the counters of a node, creating them if needed.
     pub(crate) fn counters(&mut self, plan: &Plan) -> Arc<Counters> {
         Arc::clone(self.nodes.entry(std::ptr::from_ref(plan).addr()).or_default())
     }
 
-    /// What is known of a node.
+    /// Returns the counters of a node, if it was instrumented.
     pub(crate) fn find(&self, plan: &Plan) -> Option<&Counters> {
         self.nodes.get(&std::ptr::from_ref(plan).addr()).map(|counters| &**counters)
     }
 }
 
 impl Counters {
-    /// Records one call.
+    /// Records one call of the operator. `first` marks the start of a new loop.
     pub(crate) fn record(&self, first: bool, rows: usize, microseconds: i64) {
         self.loops.fetch_add(u64::from(first), Ordering::Relaxed);
         self.rows.fetch_add(u64::try_from(rows).unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -47,18 +46,18 @@ impl Counters {
         }
     }
 
-    /// How often the operator was run.
+    /// Returns how many times the operator was started.
     pub(crate) fn loops(&self) -> u64 {
         self.loops.load(Ordering::Relaxed)
     }
 
-    /// The rows of a run, on average.
+    /// Returns the average number of rows per loop.
     pub(crate) fn rows_per_loop(&self) -> u64 {
         let loops = self.loops().max(1);
         (self.rows.load(Ordering::Relaxed) + loops / 2) / loops
     }
 
-    /// The milliseconds until the first rows of a run and until the last, on average.
+    /// Returns the average startup time and total time per loop, in milliseconds.
     pub(crate) fn milliseconds_per_loop(&self) -> (f64, f64) {
         let of_run = |counter: &AtomicU64| {
             let total = i64::try_from(counter.load(Ordering::Relaxed)).unwrap_or(i64::MAX);
@@ -68,7 +67,7 @@ impl Counters {
     }
 }
 
-/// Microseconds as milliseconds.
+/// Converts microseconds to milliseconds.
 #[expect(
     clippy::as_conversions,
     clippy::cast_precision_loss,

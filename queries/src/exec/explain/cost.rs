@@ -1,38 +1,38 @@
-//! What a plan may cost, in PostgreSQL's unit: the time to read a page in sequence is 1.
+//! The cost estimates that `EXPLAIN` displays, in PostgreSQL's unit, where one sequential page read costs 1.
 //!
-//! The numbers follow PostgreSQL's formulas as far as they make sense here, so that plans can be compared with each
-//! other. Nothing is chosen by them: the optimiser has its own rules.
+//! They follow PostgreSQL's formulas where those apply, so that users can compare plans. The optimiser is rule-based
+//! and does not use them.
 
 use crate::optimize::estimate;
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess};
 
-/// What is expected of a node.
+/// The estimated cost and output size of a plan node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Estimate {
-    /// The cost until the first row comes.
+    /// The cost before the first row is returned.
     pub(super) startup: f64,
-    /// The cost of all rows.
+    /// The cost of returning all rows.
     pub(super) total: f64,
-    /// The rows.
+    /// The number of rows.
     pub(super) rows: f64,
-    /// The bytes of a row.
+    /// The row width in bytes.
     pub(super) width: u32,
 }
 
-/// The cost of looking at a row, at an entry of an index, and of an operator.
+/// The CPU cost per row, per index entry and per operator call.
 const ROW: f64 = 0.01;
 const INDEX_ROW: f64 = 0.005;
 const OPERATOR: f64 = 0.0025;
-/// The cost of a page that is not read in sequence, and the bytes of a page.
+/// The cost of a random page read, and the page size in bytes.
 const RANDOM_PAGE: f64 = 4.0;
 const PAGE_BYTES: f64 = 8192.0;
-/// The bytes that a value of a type without a fixed length may have.
+/// The assumed width of a variable-length value, in bytes.
 const VARYING_WIDTH: u32 = 32;
-/// The cost of a function that gives rows, and its rows.
+/// The assumed number of iterations of a recursive union.
 const FUNCTION: f64 = 10.0;
 
 impl Estimate {
-    /// The estimate for a node, from those of its inputs in their order.
+    /// Estimates a node from the estimates of its inputs, given in input order.
     pub(super) fn of(plan: &Plan, inputs: &[Self]) -> Self {
         let rows = estimate::rows(plan).round();
         let (startup, total) = costs(plan, rows, inputs);
@@ -40,7 +40,7 @@ impl Estimate {
     }
 }
 
-/// The bytes of a plan's rows.
+/// Returns the estimated row width of a plan, in bytes.
 fn width(plan: &Plan) -> u32 {
     let of_column = |column: &crate::plan::OutputColumn| {
         u32::try_from(column.ty.row().length).unwrap_or(VARYING_WIDTH)
@@ -48,7 +48,7 @@ fn width(plan: &Plan) -> u32 {
     plan.columns.iter().map(of_column).sum()
 }
 
-/// The costs until the first row and until the last.
+/// Returns the startup cost and total cost of a node.
 fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
     let none = Estimate { startup: 0.0, total: 0.0, rows: 0.0, width: 0 };
     let first = inputs.first().copied().unwrap_or(none);
@@ -63,7 +63,7 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
                 }
                 ScanAccess::Count => (0.0, ROW),
                 ScanAccess::Index { .. } | ScanAccess::IndexAny { .. } => {
-                    // Rows that lie beside each other in the index share their pages.
+                    // Rows that are adjacent in the index share pages.
                     let pages = 1.0 + rows * f64::from(width(plan).max(1)) / PAGE_BYTES;
                     let each = INDEX_ROW + ROW + filters * OPERATOR;
                     (0.28, 0.28 + 2.0 * RANDOM_PAGE * pages + rows * each)
@@ -141,7 +141,7 @@ fn join(
     }
 }
 
-/// The cost of the input and of sorting it.
+/// Returns the cost of producing and sorting the input.
 fn sorted(input: Estimate) -> f64 {
     input.total + 2.0 * OPERATOR * input.rows * input.rows.max(2.0).log2()
 }

@@ -1,10 +1,11 @@
-//! The formats of `EXPLAIN` for programs, laid out as PostgreSQL does: JSON, XML and YAML of the same values.
+//! Serialises `EXPLAIN` output as JSON, XML or YAML, with PostgreSQL's layout.
 
 use std::fmt::Write as _;
 
 use super::Format;
 
-/// A value. Numbers are written already, since PostgreSQL writes costs with two decimal places.
+/// A format-independent document value. Numbers are preformatted as `Plain`, because PostgreSQL prints costs with
+/// exactly two decimal places.
 #[derive(Debug)]
 pub(super) enum Value {
     Plain(String),
@@ -14,7 +15,7 @@ pub(super) enum Value {
 }
 
 impl Value {
-    /// Writes the whole document.
+    /// Serialises this value as a complete document.
     pub(super) fn write(&self, format: Format) -> String {
         let mut text = String::new();
         match format {
@@ -38,7 +39,7 @@ impl Value {
                 let _ = write!(text, "[\n{:indent$}]", "");
             }
             Self::Array(items) => {
-                // A list of names stands on one line.
+                // A list of strings is written on one line.
                 let short = items.iter().all(|item| matches!(item, Self::String(_)));
                 text.push('[');
                 for (place, item) in items.iter().enumerate() {
@@ -70,7 +71,7 @@ impl Value {
         }
     }
 
-    /// An element with this value.
+    /// Writes this value as the XML element `name`.
     fn xml(&self, name: &str, indent: usize, text: &mut String) {
         let tag = name.replace(' ', "-");
         let _ = write!(text, "\n{:indent$}<{tag}>", "");
@@ -88,7 +89,7 @@ impl Value {
         let _ = write!(text, "</{tag}>");
     }
 
-    /// The elements in a value; those of a list have a name in common.
+    /// Writes the child elements of this value. Array items are all named `item`.
     fn xml_members(&self, item: &str, indent: usize, text: &mut String) {
         match self {
             Self::Array(items) => items.iter().for_each(|it| it.xml(item, indent, text)),
@@ -114,7 +115,7 @@ impl Value {
             }
             Self::Object(members) => {
                 for (place, (name, value)) in members.iter().enumerate() {
-                    // The first member stands behind the dash of its object.
+                    // The first member goes on the same line as the object's dash.
                     if place > 0 {
                         new_line(indent, text);
                     }
@@ -129,7 +130,7 @@ impl Value {
     }
 }
 
-/// A string as JSON writes it, and YAML may.
+/// Quotes a string for JSON. The result is also valid YAML.
 fn quoted(value: &str) -> String {
     serde_json::Value::from(value).to_string()
 }

@@ -1,4 +1,4 @@
-//! Expressions as `EXPLAIN` shows them.
+//! Renders expressions as text for `EXPLAIN`.
 
 use super::names::Names;
 use crate::exec::Settings;
@@ -9,12 +9,12 @@ use crate::types::functions::row_fields::carries_field_names;
 use crate::types::functions::{ScalarFunction, registry};
 use crate::types::{self, Datum, PgType};
 
-/// Several expressions.
+/// Renders a comma-separated list of expressions.
 pub(super) fn expressions(items: &[Expr], names: &Names<'_>) -> String {
     items.iter().map(|item| expression(item, names)).collect::<Vec<_>>().join(", ")
 }
 
-/// Sort keys.
+/// Renders each sort key with its direction and null ordering.
 pub(super) fn sort_keys(keys: &[SortKey], names: &Names<'_>) -> Vec<String> {
     let keys = keys.iter().map(|key| {
         let direction = if key.descending { " DESC" } else { "" };
@@ -28,7 +28,7 @@ pub(super) fn sort_keys(keys: &[SortKey], names: &Names<'_>) -> Vec<String> {
     keys.collect()
 }
 
-/// An expression.
+/// Renders an expression.
 pub(super) fn expression(expr: &Expr, names: &Names<'_>) -> String {
     let show = |expr: &Expr| expression(expr, names);
     let list = |items: &[Expr]| expressions(items, names);
@@ -95,7 +95,7 @@ pub(super) fn expression(expr: &Expr, names: &Names<'_>) -> String {
     }
 }
 
-/// A call of an aggregate.
+/// Renders an aggregate call.
 pub(super) fn aggregate_call(call: &AggregateCall, names: &Names<'_>) -> String {
     let distinct = if call.distinct { "DISTINCT " } else { "" };
     let arguments = match call.arguments.as_slice() {
@@ -111,7 +111,7 @@ pub(super) fn aggregate_call(call: &AggregateCall, names: &Names<'_>) -> String 
     format!("{}({distinct}{arguments}{order}){}", call.function.name, filter.unwrap_or_default())
 }
 
-/// A call over a window, which is not said.
+/// Renders a window function call, with `?` in place of the window definition.
 pub(super) fn window_call(call: &WindowCall, names: &Names<'_>) -> String {
     let (name, star) = match call.function {
         WindowCallee::Window(function) => (function.name, ""),
@@ -124,7 +124,7 @@ pub(super) fn window_call(call: &WindowCall, names: &Names<'_>) -> String {
     format!("{name}({arguments}) OVER (?)")
 }
 
-/// A call that gives rows.
+/// Renders a call of a set-returning function.
 pub(super) fn set_call(call: &SetCall, names: &Names<'_>) -> String {
     format!("{}({})", call.function.name, expressions(&call.arguments, names))
 }
@@ -177,7 +177,7 @@ fn call(call: &Call, names: &Names<'_>) -> String {
     }
 }
 
-/// The operator that a function stands for.
+/// Returns the name of the operator that `function` implements, if any.
 fn operator(function: &'static ScalarFunction) -> Option<&'static str> {
     registry::operators().find(|it| std::ptr::eq(it.function, function)).map(|it| it.operator.name)
 }
@@ -186,7 +186,7 @@ fn symbol(function: &'static ScalarFunction) -> &'static str {
     operator(function).unwrap_or(function.name)
 }
 
-/// A literal as it could be written in a statement.
+/// Renders a value as a SQL literal.
 fn literal(value: &Datum, ty: PgType) -> String {
     let text = || types::text::to_string(value, ty, &Settings::default());
     match (value, ty) {

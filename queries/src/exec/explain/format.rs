@@ -1,4 +1,4 @@
-//! `EXPLAIN` as text, and what its other formats say, as PostgreSQL has them.
+//! Lays out a described plan as PostgreSQL does, either as text lines or as a document for the structured formats.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use super::node::Said;
 use super::tree::{Actual, Described};
 use super::{ExplainOptions, Summary};
 
-/// The lines of the text format.
+/// Returns the lines of the text format.
 pub(super) fn text(
     root: &Described,
     options: &ExplainOptions,
@@ -75,7 +75,7 @@ impl Actual {
     }
 }
 
-/// What JSON, XML and YAML write.
+/// Builds the document that is serialised as JSON, XML or YAML.
 pub(super) fn document(
     root: &Described,
     options: &ExplainOptions,
@@ -104,7 +104,7 @@ fn node_value(
     options: &ExplainOptions,
 ) -> Value {
     let mut object = vec![("Node Type", Value::String(node.shape.node_type.clone()))];
-    // What kind of such a node it is comes first, and what it is about later.
+    // Attributes that refine the node type come first. The others follow the common fields.
     let is_kind = |name: &str| matches!(name, "Strategy" | "Operation");
     let (kinds, attributes): (Vec<_>, Vec<_>) = node
         .shape
@@ -151,7 +151,7 @@ fn node_value(
     Value::Object(object)
 }
 
-/// The nodes below a node, each with how it stands to that.
+/// Returns the children of a node, each with its `Parent Relationship`.
 fn children(node: &Described, options: &ExplainOptions) -> Vec<Value> {
     let last_input = node.children.iter().rposition(|child| child.label.is_none());
     let children = node.children.iter().enumerate().map(|(place, child)| {

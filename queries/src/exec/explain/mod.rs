@@ -1,10 +1,11 @@
-//! `EXPLAIN`: a plan as PostgreSQL shows it, as text or as a document; with `ANALYZE` also what happened.
+//! `EXPLAIN` and `EXPLAIN ANALYZE`, in PostgreSQL's text, JSON, XML and YAML formats.
 //!
-//! [`tree`] goes through the plan, with the words of [`node`], the expressions of [`expression`] and the guesses of
-//! [`cost`], called by [`names`], and makes what [`format`] writes, with [`document`] where it is no plain text. With `ANALYZE` the operators of the running plan count into
+//! [`tree`] converts a plan into a tree of described nodes. It takes node titles from [`node`], expression text from
+//! [`expression`], relation and column names from [`names`], and estimates from [`cost`]. [`format`] renders that tree,
+//! using [`document`] for the structured formats. With `ANALYZE`, the running operators record their statistics in
 //! [`analysis`].
 //!
-//! It must never know what a statement does with the rows: of a command only its name is shown.
+//! For a write statement, only the name of the command and its table are shown above the plan of its input rows.
 
 mod analysis;
 mod cost;
@@ -25,29 +26,29 @@ use crate::relation::RelationSchema;
 pub(crate) use analysis::{Analysis, Counters};
 use tree::Described;
 
-/// What `EXPLAIN` was asked for.
+/// The options of an `EXPLAIN` statement.
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "they are the statement's options")]
 pub struct ExplainOptions {
-    /// `ANALYZE`: run the plan and say what happened.
+    /// `ANALYZE`: execute the plan and report actual rows and times.
     pub analyze: bool,
-    /// `VERBOSE`: the output expressions too.
+    /// `VERBOSE`: also show the output expressions.
     pub verbose: bool,
     /// `COSTS`: estimated costs, rows and widths.
     pub costs: bool,
-    /// `TIMING`: times of nodes, with `ANALYZE`.
+    /// `TIMING`: show the time spent in each node, with `ANALYZE`.
     pub timing: bool,
-    /// `SUMMARY`: how long planning took and, with `ANALYZE`, running.
+    /// `SUMMARY`: show the planning time and, with `ANALYZE`, the execution time.
     pub summary: bool,
     /// `FORMAT`.
     pub format: Format,
-    /// How many microseconds the plan took to make.
+    /// The planning time in microseconds.
     pub planning_microseconds: i64,
-    /// `Insert`, `Update` or `Delete`, and the table, if the rows of the plan are changed.
+    /// For a write statement, its operation (`Insert`, `Update` or `Delete`) and target table.
     pub command: Option<(&'static str, Arc<RelationSchema>)>,
 }
 
-/// How a plan is written.
+/// The output format of `EXPLAIN`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are PostgreSQL's")]
 pub enum Format {
@@ -65,14 +66,14 @@ impl ExplainOptions {
     }
 }
 
-/// How long a statement took, in microseconds.
+/// The planning and execution time of a statement, in microseconds.
 #[derive(Clone, Copy, Debug)]
 struct Summary {
     planning: i64,
     execution: Option<i64>,
 }
 
-/// What the operators of a plan do in a run.
+/// A plan with the statistics that its operators record for `EXPLAIN ANALYZE`.
 #[derive(Debug)]
 pub struct Measured {
     plan: Arc<Plan>,
@@ -80,14 +81,14 @@ pub struct Measured {
 }
 
 impl Measured {
-    /// Runs a plan so that its operators are measured.
+    /// Opens an instrumented cursor, and returns it with the statistics that it will update.
     pub fn open(plan: Arc<Plan>, context: ExecContext) -> Result<(Cursor, Self)> {
         let mut analysis = Analysis::default();
         let cursor = Cursor::open_analyzed(Arc::clone(&plan), context, &mut analysis)?;
         Ok((cursor, Self { plan, analysis }))
     }
 
-    /// The lines of `EXPLAIN ANALYZE` after the run, which took so many microseconds.
+    /// Returns the output of `EXPLAIN ANALYZE` after execution, which took `microseconds`.
     pub fn explain(
         &self,
         context: &ExecContext,
@@ -98,7 +99,7 @@ impl Measured {
     }
 }
 
-/// The lines of `EXPLAIN` for an optimised plan; with [`ExplainOptions::analyze`] it is run first.
+/// Returns the `EXPLAIN` output for an optimised plan. With [`ExplainOptions::analyze`], executes the plan first.
 pub fn explain(
     plan: &Arc<Plan>,
     context: &ExecContext,
@@ -131,7 +132,7 @@ fn lines(
     }
 }
 
-/// The lines of an `EXPLAIN (COSTS off)` of a plan.
+/// Returns the output of `EXPLAIN (COSTS off)` for a plan.
 pub fn text(plan: &Plan, verbose: bool) -> Vec<String> {
     let options = ExplainOptions { verbose, ..ExplainOptions::default() };
     format::text(&Described::new(plan, None, None, &options), &options, None)

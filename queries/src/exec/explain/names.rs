@@ -1,7 +1,7 @@
-//! What `EXPLAIN` calls relations and columns.
+//! Chooses the names of relations and columns in `EXPLAIN` output.
 //!
-//! A column is called by its relation, too, where there are several, or with `VERBOSE`. Columns that are computed below
-//! are shown as what they are computed by, in brackets.
+//! Column names are qualified if the plan has several relations or `VERBOSE` is set. A column that a lower node
+//! computes is shown as its expression in parentheses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,17 +14,18 @@ use crate::types::Datum;
 /// `column1` and so on; otherwise the text would double with each subquery that uses a column twice.
 const INLINED_BYTES_MAX: usize = 512;
 
-/// The names of a plan's relations, found by their nodes' places in memory: the plan does not move meanwhile.
+/// The unique alias of each relation in a plan, keyed by the node's address. The plan does not move while it is
+/// explained.
 #[derive(Debug, Default)]
 pub(super) struct Aliases {
     names: BTreeMap<usize, String>,
     qualified: bool,
-    /// Whether everything is said that can be.
+    /// Whether `VERBOSE` is set.
     pub(super) verbose: bool,
 }
 
 impl Aliases {
-    /// Names all relations of a plan; of those that are called the same, all but the first get a number.
+    /// Assigns aliases to all relations of a plan. Repeated names get a numeric suffix.
     pub(super) fn of(plan: &Plan, verbose: bool) -> Self {
         let mut aliases = Self { qualified: verbose, verbose, ..Self::default() };
         let mut taken = BTreeSet::new();
@@ -42,12 +43,12 @@ impl Aliases {
         aliases
     }
 
-    /// What a relation is called.
+    /// Returns the alias of a relation node.
     pub(super) fn get(&self, plan: &Plan) -> &str {
         self.names.get(&std::ptr::from_ref(plan).addr()).map_or("", String::as_str)
     }
 
-    /// What a column of a relation is called.
+    /// Returns the quoted name of a relation's column, qualified if necessary.
     pub(super) fn column(&self, plan: &Plan, column: &str) -> String {
         match self.get(plan) {
             relation if self.qualified && !relation.is_empty() => {
@@ -58,7 +59,7 @@ impl Aliases {
     }
 }
 
-/// What a plan that is a relation is called in the statement.
+/// Returns the name that the statement uses for a relation node, or `None` for other nodes.
 fn own_name(plan: &Plan) -> Option<String> {
     match &plan.node {
         PlanNode::Scan { relation, alias, .. } => {
@@ -71,17 +72,17 @@ fn own_name(plan: &Plan) -> Option<String> {
     }
 }
 
-/// What is known around a plan that is shown.
+/// The context for naming a node's columns: relation aliases, outer columns and parameter values.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Around<'a> {
     pub(super) aliases: &'a Aliases,
-    /// The columns of enclosing rows, outermost first.
+    /// The column names of the outer rows, outermost first.
     pub(super) outer: &'a [Vec<String>],
-    /// The values of parameters, as far as they are known.
+    /// The parameter values, if they are known.
     pub(super) parameters: &'a [Datum],
 }
 
-/// The names of a row's columns, and of those of the rows around it.
+/// The display names of a row's columns, together with those of its outer rows.
 #[derive(Debug)]
 pub(super) struct Names<'a> {
     columns: Vec<String>,
@@ -89,12 +90,12 @@ pub(super) struct Names<'a> {
 }
 
 impl<'a> Names<'a> {
-    /// Of no row.
+    /// Returns the names for expressions that have no input row.
     pub(super) fn none(around: Around<'a>) -> Self {
         Self { columns: Vec::new(), around }
     }
 
-    /// Of a plan's rows, as the plans above it see them.
+    /// Returns the names of a node's output columns as its parent shows them, with computed columns in parentheses.
     pub(super) fn of(plan: &Plan, around: Around<'a>) -> Self {
         if let PlanNode::Filter { input, .. } = &plan.node {
             return Self::of(input, around);
@@ -108,7 +109,7 @@ impl<'a> Names<'a> {
         names
     }
 
-    /// Of a plan's rows, as the plan itself computes them.
+    /// Returns the names of a node's output columns as the node itself shows them.
     pub(super) fn computed(plan: &Plan, around: Around<'a>) -> Self {
         let all = |items: &[Expr], names: &Names<'_>| -> Vec<String> {
             items.iter().map(|item| expression(item, names)).collect()
@@ -162,12 +163,13 @@ impl<'a> Names<'a> {
         Self { columns, around }
     }
 
-    /// Of the input of a list of expressions: PostgreSQL has both in one node where that computes columns.
+    /// Returns the names for the input of a projection. PostgreSQL merges a projection into an aggregate or window
+    /// node, so their columns get no parentheses.
     fn beneath(plan: &Plan, around: Around<'a>) -> Self {
         if is_one_with_list(plan) { Self::computed(plan, around) } else { Self::of(plan, around) }
     }
 
-    /// Of what a scan reads, and its conditions are over.
+    /// Returns the names of the columns that a scan reads, which its filter refers to.
     pub(super) fn read(plan: &Plan, around: Around<'a>) -> Self {
         let PlanNode::Scan { relation, columns, .. } = &plan.node else {
             return Self::none(around);
@@ -178,7 +180,7 @@ impl<'a> Names<'a> {
         Self { columns: columns.collect(), around }
     }
 
-    /// Of the row that a plan's own expressions are over.
+    /// Returns the names of the input row that a node's own expressions refer to.
     pub(super) fn input_of(plan: &Plan, around: Around<'a>) -> Self {
         let mut names = Self::read(plan, around);
         if !matches!(plan.node, PlanNode::With { .. }) {
@@ -189,34 +191,32 @@ impl<'a> Names<'a> {
         names
     }
 
-    /// These and then others.
+    /// Appends the columns of `others`.
     pub(super) fn and(mut self, mut others: Self) -> Self {
         self.columns.append(&mut others.columns);
         self
     }
 
-    /// The names.
     pub(super) fn columns(&self) -> &[String] {
         &self.columns
     }
 
-    /// The names, for whoever keeps them.
     pub(super) fn into_columns(self) -> Vec<String> {
         self.columns
     }
 
-    /// A column of the row.
+    /// Returns the display name of a column.
     pub(super) fn get(&self, column: usize) -> String {
         let name = self.columns.get(column).filter(|name| name.len() <= INLINED_BYTES_MAX);
         name.cloned().unwrap_or_else(|| format!("column{}", column + 1))
     }
 
-    /// The value of a parameter.
+    /// Returns the value of a parameter, if it is known.
     pub(super) fn parameter(&self, number: usize) -> Option<&'a Datum> {
         self.around.parameters.get(number)
     }
 
-    /// The column of the row `depth` rows out.
+    /// Returns the display name of a column of the outer row at `depth`.
     pub(super) fn outer(&self, depth: usize, column: usize) -> String {
         let outer = self.around.outer;
         let row = outer.len().checked_sub(depth).and_then(|place| outer.get(place));
@@ -226,7 +226,7 @@ impl<'a> Names<'a> {
     }
 }
 
-/// Whether PostgreSQL has a plan and a list of expressions over it in one node, and the plan computes columns.
+/// Returns whether `plan` computes columns and PostgreSQL would merge a projection above it into the same node.
 fn is_one_with_list(plan: &Plan) -> bool {
     match &plan.node {
         PlanNode::Filter { input, .. } => is_one_with_list(input),
@@ -234,7 +234,7 @@ fn is_one_with_list(plan: &Plan) -> bool {
     }
 }
 
-/// Whether a column of a plan's rows is one of what is below it, or a constant.
+/// Returns whether an output column is a plain column reference or a constant, which needs no parentheses.
 fn is_plain(plan: &Plan, column: usize) -> bool {
     let plain = |expr: Option<&Expr>| {
         use Expr::{Column, Literal, Outer, Parameter};

@@ -1,4 +1,4 @@
-//! A plan's nodes in PostgreSQL's words.
+//! Describes individual plan nodes with PostgreSQL's node titles and properties.
 
 use super::expression::{expression, set_call, sort_keys};
 use super::names::{Around, Names};
@@ -7,39 +7,39 @@ use crate::exec::operators::join::JoinCondition;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetOperationKind, walk};
 use crate::relation::{Relation, RelationSchema};
 
-/// What is said of a node under a name: `Filter`, `Sort Key` ….
+/// A named property of a node, such as `Filter` or `Sort Key`.
 pub(super) type Property = (&'static str, Said);
 
-/// What is said.
+/// The value of a [`Property`].
 #[derive(Clone, Debug)]
 pub(super) enum Said {
     Text(String),
     List(Vec<String>),
 }
 
-/// How a node is shown.
+/// The title, attributes and properties that `EXPLAIN` shows for a node.
 #[derive(Debug)]
 pub(super) struct Shape {
-    /// `Hash Left Join`, `Index Scan using legs_pkey on legs`.
+    /// The title in the text format, such as `Hash Left Join` or `Index Scan using legs_pkey on legs`.
     pub(super) title: String,
-    /// The same in JSON, without what its attributes say: `Hash Join`, `Index Scan`.
+    /// The `Node Type` in the structured formats, such as `Hash Join` or `Index Scan`.
     pub(super) node_type: String,
-    /// What the title says beside, in JSON: `Index Name` ….
+    /// The other parts of the title as separate fields for the structured formats, such as `Index Name`.
     pub(super) attributes: Vec<(&'static str, String)>,
     pub(super) properties: Vec<Property>,
     /// Whether its last input is the inner side of a join.
     pub(super) joins: bool,
-    /// Whether its inputs are of one kind.
+    /// Whether its inputs are peers, shown as `Member`, as for `Append`.
     pub(super) appends: bool,
 }
 
 impl Shape {
-    /// A node of which nothing more is said.
+    /// Creates a node that has only a title.
     pub(super) fn plain(title: &str) -> Self {
         Self::titled(title.to_owned(), title)
     }
 
-    /// The node of a command that changes rows of a table.
+    /// Creates the `ModifyTable` node of a write statement.
     pub(super) fn command(command: &str, table: &RelationSchema, verbose: bool) -> Self {
         let title = format!("{command} on {}", table_name(table, verbose));
         let shape = Self::titled(title, "ModifyTable").with("Operation", command);
@@ -75,7 +75,7 @@ impl Shape {
     }
 }
 
-/// How a plan's node is shown.
+/// Describes one plan node, without its children.
 pub(super) fn node(plan: &Plan, around: Around<'_>) -> Shape {
     match &plan.node {
         PlanNode::Scan { relation, access, filter, .. } => {
@@ -166,7 +166,7 @@ fn scan(
     let no_row = &Names::none(around);
     let shape = match access {
         ScanAccess::Full => Shape::titled(format!("Seq Scan on {table}"), "Seq Scan"),
-        // PostgreSQL has no such node: the number of rows is kept, and no row is read.
+        // PostgreSQL has no such node. It returns a maintained row count without reading rows.
         ScanAccess::Count => Shape::titled(format!("Row Count of {table}"), "Row Count"),
         ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
             let names = |place: usize| column(index_column(schema, *index, place));
@@ -193,7 +193,7 @@ fn scan(
     if around.aliases.verbose { shape.with("Schema", schema.schema) } else { shape }
 }
 
-/// What a filter says beside the condition of an index, since it may have both.
+/// Returns the part of a filter that the node's `Index Cond` does not already show.
 fn unsaid(filter: &Expr, shape: &Shape, names: &Names<'_>) -> Option<Expr> {
     let condition = shape.properties.iter().find_map(|(name, said)| match said {
         Said::Text(said) if *name == INDEX_CONDITION => Some(said),
@@ -204,7 +204,7 @@ fn unsaid(filter: &Expr, shape: &Shape, names: &Names<'_>) -> Option<Expr> {
     walk::conjunction(conjuncts)
 }
 
-/// A table as it is named after `on`: with `VERBOSE` with its schema.
+/// Returns the table name that follows `on`. `VERBOSE` qualifies it with its schema.
 fn table_name(schema: &RelationSchema, verbose: bool) -> String {
     if verbose { qualified(schema.schema, schema.name) } else { quote(schema.name) }
 }

@@ -1,7 +1,7 @@
-//! A plan as the tree of nodes that `EXPLAIN` shows.
+//! Converts a plan into the tree of nodes that `EXPLAIN` shows.
 //!
-//! PostgreSQL has no node for a condition or for a list of expressions: both belong to the node whose rows they are
-//! about. So they are shown there, and a node's rows are those that leave the last of them.
+//! PostgreSQL has no separate nodes for filters and projections. They are therefore merged into the node that produces
+//! their input, whose row count then reflects the last of them.
 
 use super::ExplainOptions;
 use super::analysis::{Analysis, Counters, milliseconds};
@@ -15,41 +15,41 @@ use crate::relation::Relation;
 use crate::types::datetime::TIMESTAMP_INFINITY;
 use crate::types::{Datum, PgType, text};
 
-/// A node with what is below it.
+/// A node of the `EXPLAIN` output, with its children.
 #[derive(Debug)]
 pub(super) struct Described {
     pub(super) shape: Shape,
-    /// How it stands to the node above, if it is no plain input: `SubPlan 1`, `CTE x`.
+    /// The heading of a child that is not a regular input, such as `SubPlan 1` or `CTE x`.
     pub(super) label: Option<String>,
-    /// The output expressions, if they are wanted.
+    /// The output expressions, with `VERBOSE`.
     output: Option<Vec<String>>,
-    /// What is expected of it.
+    /// The estimated cost and size.
     pub(super) estimate: Estimate,
-    /// What it has done.
+    /// The runtime statistics, with `ANALYZE`.
     pub(super) actual: Option<Actual>,
-    /// The rows that conditions above it have dropped in a run.
+    /// The rows per loop that a merged filter removed.
     removed: Option<u64>,
     pub(super) children: Vec<Described>,
 }
 
-/// What a node has done.
+/// The runtime statistics of a node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Actual {
     pub(super) loops: u64,
     pub(super) rows: u64,
-    /// Until the first rows and until the last, of a run.
+    /// The startup time and total time per loop.
     pub(super) milliseconds: Option<(f64, f64)>,
 }
 
 struct Describer<'a> {
     aliases: &'a Aliases,
-    /// The statement, if it is about to run: it knows which instants are read.
+    /// The execution context, if available. It resolves the timestamps of time-travel reads.
     context: Option<&'a ExecContext>,
     analysis: Option<&'a Analysis>,
     options: &'a ExplainOptions,
-    /// Subplans named so far.
+    /// The number of subplans labelled so far.
     subplans: usize,
-    /// The columns of enclosing rows, outermost first.
+    /// The column names of the outer rows, outermost first.
     outer: Vec<Vec<String>>,
 }
 
@@ -94,7 +94,7 @@ impl Described {
         }
     }
 
-    /// What is said of it, in order.
+    /// Returns the node's properties in display order.
     pub(super) fn properties(&self) -> impl Iterator<Item = Property> {
         let output = self.output.iter().filter(|output| !output.is_empty());
         let output = output.map(|output| ("Output", Said::List(output.clone())));
@@ -124,7 +124,7 @@ impl Describer<'_> {
             PlanNode::Project { input, .. } => self.over(plan, input),
             PlanNode::Filter { input, predicate } => {
                 let mut described = self.over(plan, input);
-                // What a node computes is not in brackets in its own condition.
+                // A node's own filter shows its computed columns without parentheses.
                 let names = Names::computed(input, self.around());
                 let filter = Said::Text(expression(predicate, &names));
                 described.shape.properties.push(("Filter", filter));
@@ -144,7 +144,7 @@ impl Describer<'_> {
                 let child = self.subquery(subquery, &row);
                 let first = |it: &Described| it.label.as_ref().is_none_or(|it| it.starts_with('S'));
                 let place = match &child.label {
-                    // What is run once stands before the inputs.
+                    // An `InitPlan` runs once and is listed before the inputs.
                     Some(label) if label.starts_with("InitPlan") => {
                         described.children.iter().position(first)
                     }
@@ -157,7 +157,7 @@ impl Describer<'_> {
         described
     }
 
-    /// A node of its own.
+    /// Describes a plan node that appears as a separate node in the output.
     fn own(&mut self, plan: &Plan) -> Described {
         let mut children = Vec::new();
         let lateral_row = match &plan.node {
@@ -196,7 +196,7 @@ impl Describer<'_> {
         }
     }
 
-    /// The input of a condition or of a list of expressions, which gives what they give.
+    /// Describes the input of a filter or projection, with the estimate and statistics of that filter or projection.
     fn over(&mut self, plan: &Plan, input: &Plan) -> Described {
         let mut described = self.describe(input);
         described.estimate = Estimate::of(plan, &[described.estimate]);
@@ -210,7 +210,7 @@ impl Describer<'_> {
         described
     }
 
-    /// The body, with the common table expressions before its inputs.
+    /// Describes the body of a `WITH`, listing the CTEs before its inputs.
     fn with(
         &mut self,
         plan: &Plan,
@@ -263,7 +263,7 @@ impl Describer<'_> {
         Some(Actual::new(analysis.find(plan), self.options))
     }
 
-    /// The instant that a relation is read as of, if it is not now.
+    /// Returns the formatted point in time of a time-travel scan, or `None` if the scan reads the current state.
     fn as_of(&self, relation: &dyn Relation) -> Option<String> {
         let instant = relation.instant();
         let timestamp = match (self.context, instant) {
@@ -286,7 +286,7 @@ impl Describer<'_> {
     }
 }
 
-/// The table that a hash join makes of its right side, as a node of its own.
+/// Wraps the right input of a hash join in a `Hash` node.
 fn hash(input: Described) -> Described {
     Described {
         shape: Shape::plain("Hash"),

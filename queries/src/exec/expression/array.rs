@@ -8,7 +8,7 @@ use crate::exec::expression::Compiled;
 use crate::types::text::{ELEMENTS_MAX, too_large};
 use crate::types::{ArrayValue, Datum, PgType};
 
-/// A one-dimensional array.
+/// Builds a one-dimensional array.
 pub(crate) fn vector(element: PgType, elements: Vec<Datum>) -> Datum {
     let dimensions = if elements.is_empty() { Vec::new() } else { vec![(elements.len(), 1)] };
     Datum::Array(Arc::new(ArrayValue { element, dimensions, elements }))
@@ -36,7 +36,8 @@ pub(super) fn construct(
     Ok(array)
 }
 
-/// An array of arrays: one dimension more. Null and empty inner arrays count only if all are so, as in PostgreSQL.
+/// Stacks arrays into one array with an additional dimension. As in PostgreSQL, null or empty inputs are allowed only
+/// if all inputs are null or empty.
 pub(crate) fn nest(element: PgType, values: Vec<Datum>) -> Result<Datum> {
     let count = values.len();
     let mut inner: Option<Vec<(usize, i32)>> = None;
@@ -75,7 +76,8 @@ fn mismatched_dimensions() -> SqlError {
     )
 }
 
-/// `array[i]..`: null outside of it, and with fewer or more subscripts than dimensions.
+/// Evaluates `array[i]..`. The result is null if a subscript is out of bounds or the number of subscripts differs from
+/// the number of dimensions.
 pub(super) fn subscript(
     array: &Compiled,
     indexes: &[Compiled],
@@ -100,7 +102,7 @@ pub(super) fn subscript(
     Ok(if inside { array.elements[place].clone() } else { Datum::Null })
 }
 
-/// A byte of a `name`, counted from 0; all that are not used are zero.
+/// Returns the byte at a zero-based index of a `name` value, which is zero-padded to 64 bytes.
 fn letter(name: &str, index: Option<i32>) -> Datum {
     const NAME_BYTES: usize = 64;
     let place = index.and_then(|index| usize::try_from(index).ok());
@@ -110,7 +112,7 @@ fn letter(name: &str, index: Option<i32>) -> Datum {
     }
 }
 
-/// `array[l:u]..`: a new array with lower bounds of 1, empty outside.
+/// Evaluates `array[l:u]..`. The result has lower bounds of 1, and is empty if the slice lies outside the array.
 pub(super) fn slice(
     array: &Compiled,
     bounds: &[(Option<Compiled>, Option<Compiled>)],

@@ -1,12 +1,12 @@
-//! Which functions are comparisons by the default order of a type, so that they need no call and can be hashed,
-//! sorted by and looked up in an index.
+//! Recognises functions that compare values in the default order of their type. Such comparisons need no function call
+//! and can use hashing, sorting and indexes.
 
 use std::cmp::Ordering;
 
 use crate::types::PgType;
 use crate::types::functions::ScalarFunction;
 
-/// A comparison.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are the operators'")]
 pub(crate) enum Comparison {
@@ -19,7 +19,7 @@ pub(crate) enum Comparison {
 }
 
 impl Comparison {
-    /// Whether it is true of two values in this order.
+    /// Returns whether the comparison is true for operands that compare as `order`.
     #[inline]
     pub(crate) fn holds(self, order: Ordering) -> bool {
         match self {
@@ -32,7 +32,7 @@ impl Comparison {
         }
     }
 
-    /// The same with the sides exchanged.
+    /// Returns the equivalent operator for swapped operands.
     pub(crate) fn commuted(self) -> Self {
         match self {
             Self::Less => Self::Greater,
@@ -44,8 +44,8 @@ impl Comparison {
     }
 }
 
-/// The comparison that a function is, when [`crate::exec::key::compare`] decides it; operands may be integers
-/// or floats of different widths.
+/// Returns the comparison that `function` implements, if [`crate::exec::key::compare`] can evaluate it. The operands
+/// may be integers or floats of different widths.
 pub(crate) fn comparison(function: &ScalarFunction) -> Option<Comparison> {
     let [left, right] = function.arguments else { return None };
     if function.variadic || function.result != PgType::Bool || class(*left)? != class(*right)? {
@@ -54,7 +54,7 @@ pub(crate) fn comparison(function: &ScalarFunction) -> Option<Comparison> {
     named(function.name)
 }
 
-/// The comparison that a name in `pg_proc` stands for.
+/// Returns the comparison for a `pg_proc` function name such as `int4eq`.
 pub(crate) fn named(name: &str) -> Option<Comparison> {
     let (operand, suffix) = name.split_at_checked(name.len().checked_sub(2)?)?;
     let comparison = match suffix {
@@ -74,7 +74,7 @@ pub(crate) fn is_inequality(function: &ScalarFunction) -> bool {
     function.name.ends_with("ne")
 }
 
-/// What stands before the operator in the names of comparison functions.
+/// The type prefixes in the names of comparison functions.
 const OPERANDS: &[&str] = &[
     "bool",
     "char",
@@ -105,7 +105,7 @@ const OPERANDS: &[&str] = &[
     "bytea",
 ];
 
-/// Types of one class compare with each other by their values.
+/// Returns a type's comparison class. Values of types in the same class can be compared directly.
 fn class(ty: PgType) -> Option<u8> {
     Some(match ty {
         PgType::Bool => 0,
@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn matching_operators_are_no_comparisons() {
+    fn named_recognises_only_plain_comparisons() {
         assert_eq!(named("int4eq"), Some(Comparison::Equal));
         assert_eq!(named("timestamptz_ge"), Some(Comparison::GreaterOrEqual));
         assert_eq!(named("textregexeq"), None);

@@ -1,4 +1,4 @@
-//! From [`Expr`] to [`Compiled`].
+//! Compiles an [`Expr`] into a [`Compiled`] expression, folding constants and hashing long constant lists.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -16,18 +16,19 @@ use crate::plan::{Call, Expr, Subquery};
 use crate::types::functions::{ScalarFunction, Volatility, registry};
 use crate::types::{Datum, PgType};
 
-/// The shortest list of constants that is hashed.
+/// The minimum length at which a list of constants is turned into a hash set.
 const SET_ITEMS_MIN: usize = 8;
 
-/// Who compiles, and for what.
+/// The caller of the compiler, which supplies the statement and compiles subqueries.
 pub(crate) trait Host {
-    /// The statement, when the expression is compiled for one only: its parameters become constants.
+    /// Returns the statement if the expression is compiled for a single execution. Its parameters then become
+    /// constants.
     fn statement(&self) -> Option<&Statement>;
     /// Compiles a subquery.
     fn subquery(&mut self, subquery: &Subquery, depth: usize) -> Result<SubqueryValue>;
 }
 
-/// Compiles an expression that stands `depth` levels deep.
+/// Compiles an expression at nesting level `depth`.
 pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<Compiled> {
     if depth > NESTING_MAX {
         return Err(too_complex());
@@ -96,7 +97,8 @@ pub(crate) fn compile(expr: &Expr, host: &mut dyn Host, depth: usize) -> Result<
     })
 }
 
-/// An expression whose values compare as keys: of `character` without the trailing blanks, which do not count there.
+/// Makes an expression's values comparable as keys. A `character` value is cast to `text`, which strips its
+/// insignificant trailing spaces.
 pub(crate) fn comparable(expr: &Expr) -> Cow<'_, Expr> {
     let cast = || registry::cast(PgType::Bpchar, PgType::Text)?.function;
     match (expr.ty() == PgType::Bpchar).then(cast).flatten() {
@@ -110,7 +112,7 @@ pub(crate) fn comparable(expr: &Expr) -> Cow<'_, Expr> {
     }
 }
 
-/// What is nested too deeply for [`crate::exec::EXEC_STACK_BYTES`].
+/// Returns the error for nesting too deep for [`crate::exec::EXEC_STACK_BYTES`].
 pub(crate) fn too_complex() -> SqlError {
     SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
         .with_hint("Nest expressions and subqueries less deeply.")
@@ -146,7 +148,8 @@ fn call(call: &Call, host: &mut dyn Host, depth: usize) -> Result<Compiled> {
     Ok(if foldable { fold(compiled, host) } else { compiled })
 }
 
-/// The constant that an expression over constants is. One that fails is kept: it may never be reached.
+/// Folds an expression with constant arguments. If evaluation fails, the expression is kept, because execution may
+/// never reach it.
 fn fold(compiled: Compiled, host: &dyn Host) -> Compiled {
     let Some(statement) = host.statement() else { return compiled };
     let folded = compiled.eval(&[], &Env::new(statement)).map(std::borrow::Cow::into_owned);

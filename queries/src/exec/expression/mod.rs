@@ -1,8 +1,8 @@
-//! Expressions, compiled for evaluation row by row.
+//! Compiled expressions and their row-by-row evaluation.
 //!
-//! [`Compiled`] differs from [`crate::plan::Expr`] in that parameters and all that is constant within the
-//! statement are filled in, comparisons of plain types need no call, constant lists are hashed, and subqueries
-//! are operator trees. Columns are lent, not copied, so a comparison of a column allocates nothing.
+//! Compared with [`crate::plan::Expr`], a [`Compiled`] expression has parameters and statement-level constants folded
+//! in, compares built-in types without a function call, hashes constant lists, and holds subqueries as operator trees.
+//! Column values are borrowed, so comparing a column allocates nothing.
 
 mod array;
 pub(crate) mod comparison;
@@ -34,7 +34,7 @@ const UNCHECKED_ITEMS_MAX: usize = 16;
 #[derive(Debug)]
 pub(crate) enum Compiled {
     Constant(Datum),
-    /// A parameter, where expressions are compiled once for many statements.
+    /// A parameter reference, used if the expression is compiled once for many executions.
     Parameter(usize),
     Column(usize),
     Outer {
@@ -111,7 +111,7 @@ pub(crate) struct CompiledCall {
     position: Option<usize>,
 }
 
-/// A comparison that the default order of the operands' type decides.
+/// A comparison in the default order of the operands' type, evaluated without a function call.
 #[derive(Debug)]
 pub(crate) struct CompiledComparison {
     comparison: Comparison,
@@ -139,7 +139,7 @@ pub(crate) struct CompiledSet {
 }
 
 impl Compiled {
-    /// The value over a row.
+    /// Evaluates the expression over a row.
     pub(crate) fn eval<'a>(&'a self, row: &'a [Datum], env: &Env<'a>) -> Result<Cow<'a, Datum>> {
         match self {
             Self::Column(column) => Ok(Cow::Borrowed(&row[*column])),
@@ -189,7 +189,7 @@ impl Compiled {
         }
     }
 
-    /// The value of a `bool` expression; none for null.
+    /// Evaluates a boolean expression over a row. `None` stands for SQL null.
     pub(crate) fn test(&self, row: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
         match self {
             Self::Compare(it) => it.test(row, env),
@@ -218,7 +218,7 @@ impl Compiled {
         }
     }
 
-    /// The value, if it is the same for all rows.
+    /// Returns the value if the expression is a constant.
     pub(crate) fn constant(&self) -> Option<&Datum> {
         match self {
             Self::Constant(value) => Some(value),
@@ -226,7 +226,7 @@ impl Compiled {
         }
     }
 
-    /// The column, if it is a plain one.
+    /// Returns the column number if the expression is a plain column reference.
     pub(crate) fn column(&self) -> Option<usize> {
         match self {
             Self::Column(column) => Some(*column),
@@ -275,12 +275,11 @@ impl CompiledCall {
 }
 
 impl CompiledComparison {
-    /// A comparison of two expressions.
     pub(crate) fn new(comparison: Comparison, left: Compiled, right: Compiled) -> Self {
         Self { comparison, left, right }
     }
 
-    /// What is compared, and how.
+    /// Returns the operator and the left and right operands.
     pub(crate) fn into_parts(self) -> (Comparison, Compiled, Compiled) {
         (self.comparison, self.left, self.right)
     }
@@ -314,7 +313,7 @@ impl CompiledQuantified {
     }
 }
 
-/// Applies a comparison operator to two values; none for null.
+/// Applies a comparison operator to two values. `None` stands for SQL null.
 pub(crate) fn apply_operator(
     operator: &'static ScalarFunction,
     comparison: Option<Comparison>,
@@ -359,7 +358,7 @@ fn check_before_list<T>(items: &[T], env: &Env<'_>) -> Result<()> {
     if items.len() > UNCHECKED_ITEMS_MAX { env.check() } else { Ok(()) }
 }
 
-/// `AND` (decided by false) or `OR` (decided by true).
+/// Evaluates `AND` or `OR`. `decisive` is the value that short-circuits: false for `AND`, true for `OR`.
 fn junction(
     inputs: &[Compiled],
     decisive: bool,
@@ -426,7 +425,7 @@ fn extreme<'a>(
     Ok(best.unwrap_or(Cow::Owned(Datum::Null)))
 }
 
-/// `IS NULL`: of a record, whether all fields are.
+/// Evaluates `IS NULL`. For a record, it is true if all fields are null.
 fn is_wholly_null(value: &Datum) -> bool {
     match value {
         Datum::Record(fields) => fields.iter().all(|(_, field)| field.is_null()),
@@ -434,7 +433,7 @@ fn is_wholly_null(value: &Datum) -> bool {
     }
 }
 
-/// `IS NOT NULL`: of a record, whether no field is null.
+/// Evaluates `IS NOT NULL`. For a record, it is true if no field is null.
 fn is_wholly_not_null(value: &Datum) -> bool {
     match value {
         Datum::Record(fields) => fields.iter().all(|(_, field)| !field.is_null()),

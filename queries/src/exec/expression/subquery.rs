@@ -1,5 +1,5 @@
-//! Subqueries as values: run once if they see no enclosing row, else once for each combination of the enclosing
-//! values that they refer to.
+//! Evaluates subqueries in expressions. An uncorrelated subquery runs once. A correlated one runs once per distinct
+//! combination of the outer values that it references, with the results memoised.
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,22 +20,22 @@ use crate::types::functions::ScalarFunction;
 use crate::types::size::bytes_of;
 use crate::types::{Datum, PgType};
 
-/// The combinations of enclosing values whose answers are kept; then all are forgotten.
+/// The maximum number of memoised results. The cache is cleared when it is full.
 const MEMO_ENTRIES_MAX: usize = 4096;
 
-/// A subquery ready to be asked.
+/// A compiled subquery expression with its result cache.
 pub(crate) struct SubqueryValue {
     kind: Kind,
-    /// The enclosing columns that it refers to, depth 1 being the row it stands in.
+    /// The referenced outer columns, as (depth, column). Depth 1 is the row over which the subquery is evaluated.
     references: Box<[(usize, usize)]>,
-    /// Whether equal enclosing values give equal answers.
+    /// Whether equal outer values always give the same result, so that it can be cached.
     repeatable: bool,
-    /// Whether it reads the rows of a recursive union's round.
+    /// Whether the subquery reads the working table of a recursive CTE.
     recursive: bool,
     state: Mutex<Running>,
 }
 
-/// What is made of the rows.
+/// How the subquery's rows are turned into a value.
 pub(crate) enum Kind {
     Scalar,
     Exists,
@@ -43,7 +43,7 @@ pub(crate) enum Kind {
     Quantified(QuantifiedRows),
 }
 
-/// `left op ANY/ALL` of rows.
+/// The left side and operators of `left op ANY/ALL (subquery)`.
 pub(crate) struct QuantifiedRows {
     left: Box<[Compiled]>,
     operators: Vec<(&'static ScalarFunction, Option<Comparison>)>,
@@ -72,7 +72,7 @@ struct RowSet {
     with_null: Vec<usize>,
 }
 
-/// What is known of a subquery's plan.
+/// The properties of a subquery's plan that determine whether and how long its results can be cached.
 pub(crate) struct Dependencies {
     pub(crate) references: Box<[(usize, usize)]>,
     pub(crate) repeatable: bool,
@@ -80,7 +80,7 @@ pub(crate) struct Dependencies {
 }
 
 impl SubqueryValue {
-    /// A subquery that has not been asked yet.
+    /// Creates a subquery expression with an empty cache.
     pub(crate) fn new(
         kind: Kind,
         operator: BoxOperator,
@@ -99,7 +99,7 @@ impl SubqueryValue {
         Self { kind, references, repeatable, recursive, state: Mutex::new(state) }
     }
 
-    /// The value over the row it stands in.
+    /// Evaluates the subquery with `row` as its outer row.
     pub(super) fn eval(&self, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
         match (&self.kind, self.answer(row, env)?) {
             (Kind::Quantified(quantified), Answer::Rows(rows)) => {
@@ -184,7 +184,7 @@ impl Running {
         self.answers_memory.clear();
     }
 
-    /// Keeps an answer; a memo that does not fit into memory is given up, not an error.
+    /// Caches a result. If it does not fit in memory, the cache is cleared instead of failing the query.
     fn remember(&mut self, key: &[Datum], answer: &Answer) {
         if self.memo.len() >= MEMO_ENTRIES_MAX {
             self.forget();
@@ -229,7 +229,7 @@ fn array(operator: &mut BoxOperator, ty: PgType, env: &Env<'_>) -> Result<Datum>
 }
 
 impl QuantifiedRows {
-    /// The comparison of a left side with rows.
+    /// Creates the comparison of `left` against a subquery's rows, with one operator per column.
     pub(crate) fn new(
         left: Box<[Compiled]>,
         operators: &[&'static ScalarFunction],
@@ -263,7 +263,7 @@ impl QuantifiedRows {
         Ok(if unknown { None } else { Some(self.all) })
     }
 
-    /// Whether the left side equals a row: certainly, certainly not, or unknown for nulls.
+    /// Returns whether `left` equals any of the rows, or `None` if nulls make the result unknown.
     fn find(rows: &RowSet, left: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
         let left_has_null = left.iter().any(Datum::is_null);
         if !left_has_null && rows.table.find(left).is_some() {
@@ -289,7 +289,8 @@ impl QuantifiedRows {
         Ok(if unknown { None } else { Some(false) })
     }
 
-    /// The left side against one row: all columns for `=`, any column for `<>`, the only column for others.
+    /// Compares `left` with one row. `=` must hold for all columns and `<>` for any. Other operators have a single
+    /// column.
     fn compare(&self, left: &[Datum], row: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
         let any = self.operators.len() > 1
             && crate::exec::expression::comparison::is_inequality(self.operators[0].0);

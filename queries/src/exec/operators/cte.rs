@@ -1,4 +1,5 @@
-//! Common table expressions: run at most once, when first read; and recursive unions.
+//! Operators for common table expressions (CTEs) and recursive unions. A CTE is materialised lazily as it is first
+//! read, and all its scans share the rows.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,24 +17,24 @@ use crate::exec::spill::{BatchStore, SharedBatches, can_spill};
 use crate::plan::{Plan, references};
 use crate::types::size::bytes_of;
 
-/// Where a scan of a common table expression finds its rows.
+/// The source of a CTE scan's rows.
 #[derive(Clone)]
 pub(crate) enum CteSource {
-    /// Rows kept as they are first read.
+    /// A regular CTE, materialised on first read.
     Kept(Arc<Mutex<Kept>>, Lifetime),
-    /// The rows of a recursive union's last round.
+    /// The working table of a recursive union: the rows of its previous iteration.
     Round(Arc<Mutex<SharedBatches>>),
 }
 
-/// Whether rows stay the same for the whole statement.
+/// How long the materialised rows of a CTE stay valid.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lifetime {
     Statement,
-    /// They depend on enclosing rows or on a round of a recursion.
+    /// Until the next rewind, because they depend on outer rows or on a recursive working table.
     Rewind,
 }
 
-/// A common table expression and its rows so far.
+/// A CTE's operator and the rows that it has produced so far.
 pub(crate) struct Kept {
     operator: BoxOperator,
     batches: BatchStore,
@@ -43,12 +44,12 @@ pub(crate) struct Kept {
 }
 
 impl CteSource {
-    /// Whether its rows change within the statement.
+    /// Returns whether the rows can change during the statement.
     pub(crate) fn changes(&self) -> bool {
         !matches!(self, Self::Kept(_, Lifetime::Statement))
     }
 
-    /// A batch by its number, read if it has not been.
+    /// Returns batch `number`, running the CTE further if needed.
     fn batch(&self, number: usize, width: usize, env: Env<'_>) -> Result<Option<Batch>> {
         match self {
             Self::Round(rows) => {
@@ -73,7 +74,8 @@ impl CteSource {
     }
 }
 
-/// Finds memory for a batch; false if there is none and it can be put on disk.
+/// Reserves memory for a batch. Returns `false` if the batch must be spilled, and fails if it neither fits nor can be
+/// spilled.
 fn reserve(memory: &mut Reservation, batch: &Batch, env: &Env<'_>) -> Result<bool> {
     let bytes = bytes_of(&batch.values);
     if can_spill(env, 0) {
@@ -84,12 +86,12 @@ fn reserve(memory: &mut Reservation, batch: &Batch, env: &Env<'_>) -> Result<boo
 
 struct With {
     body: BoxOperator,
-    /// Those whose rows change when the enclosing rows do.
+    /// The CTEs that must be recomputed when the outer rows change.
     changing: Vec<Arc<Mutex<Kept>>>,
     statement: Arc<Statement>,
 }
 
-/// Builds a body and the common table expressions before it.
+/// Builds a `WITH` node: its CTEs and then its body.
 pub(crate) fn build_with(
     builder: &mut Builder<'_>,
     ctes: &[(usize, Arc<Plan>)],
@@ -103,7 +105,7 @@ pub(crate) fn build_with(
     Ok(Box::new(With { body: body?, changing, statement: Arc::clone(builder.statement()) }))
 }
 
-/// Puts common table expressions in sight, and gives those whose rows change when the enclosing rows do.
+/// Builds CTEs and brings them into scope. Returns those that must be recomputed when the outer rows change.
 pub(crate) fn show(
     builder: &mut Builder<'_>,
     ctes: &[(usize, Arc<Plan>)],
@@ -128,7 +130,7 @@ pub(crate) fn show(
     Ok(changing)
 }
 
-/// Whether a plan's rows depend on more than the statement.
+/// Returns whether a plan depends on outer rows or on a CTE that changes during the statement.
 fn depends(builder: &Builder<'_>, plan: &Plan) -> bool {
     let changing = |cte: usize| builder.cte(cte).is_ok_and(|(source, _)| source.changes());
     !references::outer_references(plan).is_empty()
@@ -161,7 +163,7 @@ impl Operator for With {
 
 struct CteScan {
     source: CteSource,
-    /// How many rows further out the expression was defined.
+    /// How many query levels out the CTE was defined.
     outside: usize,
     width: usize,
     next: usize,
@@ -192,9 +194,9 @@ impl Operator for CteScan {
 struct RecursiveUnion {
     start: BoxOperator,
     step: BoxOperator,
-    /// The rows of the last round.
+    /// The working table: the rows of the previous iteration.
     round: Arc<Mutex<SharedBatches>>,
-    /// The rows of the round that is running.
+    /// The rows that the current iteration has produced.
     gathered: BatchStore,
     gathered_memory: Reservation,
     round_memory: Reservation,
@@ -234,7 +236,7 @@ pub(crate) fn build_recursive(
 }
 
 impl RecursiveUnion {
-    /// Makes the gathered rows the last round's, and ends if there are none.
+    /// Starts the next iteration with the collected rows as its working table, or ends the recursion if there are none.
     fn begin_round(&mut self) {
         self.started = true;
         self.ended = self.gathered.len() == 0;
@@ -245,7 +247,7 @@ impl RecursiveUnion {
         self.step.rewind();
     }
 
-    /// The rows of a batch that have not come out before.
+    /// Removes the rows that were already returned, unless the union is `UNION ALL`.
     fn fresh(&mut self, batch: Batch, env: &Env<'_>) -> Result<Option<Batch>> {
         let Some(seen) = &mut self.seen else { return Ok(Some(batch)) };
         let mut output = Output::new(batch.width, env);

@@ -1,6 +1,8 @@
-//! `DISTINCT`: the first row of each value; `DISTINCT ON`: the first row of each run of equal values.
+//! `DISTINCT`, which hashes rows and returns the first occurrence of each, and `DISTINCT ON`, which returns the first
+//! row of each run of equal keys in sorted input.
 //!
-//! Rows that are new when the memory is full are put into parts on disk, and looked at part by part at the end.
+//! Once the hash table is full, new rows are spilled into hash partitions, which are processed one at a time after the
+//! input ends.
 
 use crate::error::Result;
 use crate::exec::Batch;
@@ -18,22 +20,22 @@ struct Distinct {
     input: BoxOperator,
     seen: RowTable,
     width: usize,
-    /// The part that is read instead of the input.
+    /// The spilled partition being read in place of the input.
     part: Option<HashedPart>,
-    /// Rows put aside from what is read now.
+    /// The rows spilled from the current input or partition.
     aside: Option<HashedParts>,
-    /// Parts to be read yet, the next one last.
+    /// A stack of spilled partitions that remain to be processed.
     waiting: Vec<HashedPart>,
 }
 
-/// Rows that come sorted by what they are to differ in.
+/// `DISTINCT ON` over input that is sorted by its keys.
 struct DistinctOn {
     input: BoxOperator,
     on: Vec<Compiled>,
     last: Option<Vec<Datum>>,
 }
 
-/// Builds it.
+/// Builds a `DISTINCT` operator, or `DISTINCT ON` if `on` is given.
 pub(crate) fn build(
     builder: &mut Builder<'_>,
     input: &Plan,
@@ -47,7 +49,7 @@ pub(crate) fn build(
     }
 }
 
-/// The distinct rows of an operator.
+/// Wraps an operator to remove its duplicate rows.
 pub(super) fn over(input: BoxOperator, width: usize, statement: &Statement) -> BoxOperator {
     let seen = RowTable::new(width, statement);
     Box::new(Distinct { input, seen, width, part: None, aside: None, waiting: Vec::new() })
@@ -58,7 +60,7 @@ impl Distinct {
         self.part.as_ref().map_or(0, |part| part.depth)
     }
 
-    /// Whether a row is new; no answer yet for one that is put aside.
+    /// Returns whether a row should be output now. A spilled row returns `false` and is examined later.
     fn is_new(&mut self, row: &[Datum], env: &Env<'_>) -> Result<bool> {
         let depth = self.depth();
         if !can_spill(env, depth) {
@@ -72,7 +74,7 @@ impl Distinct {
         Ok(false)
     }
 
-    /// Goes on with the next part; false after the last.
+    /// Switches to the next spilled partition. Returns `false` if none remains.
     fn advance(&mut self) -> Result<bool> {
         if let Some(aside) = self.aside.take() {
             self.waiting.extend(aside.finish()?.into_iter().rev().flatten());

@@ -1,4 +1,4 @@
-//! Rows for which a condition is true.
+//! The filter operator, which returns the rows for which a predicate is true.
 
 use crate::error::Result;
 use crate::exec::Batch;

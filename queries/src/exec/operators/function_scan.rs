@@ -1,4 +1,5 @@
-//! Functions in `FROM`, side by side, perhaps with a row number.
+//! Set-returning functions in `FROM`. The results of several calls are zipped, and `WITH ORDINALITY` appends a row
+//! number.
 
 use crate::error::Result;
 use crate::exec::Batch;
@@ -16,7 +17,7 @@ struct FunctionScan {
     number: i64,
 }
 
-/// Builds it.
+/// Builds a function scan.
 pub(crate) fn build(
     builder: &mut Builder<'_>,
     calls: &[SetCall],

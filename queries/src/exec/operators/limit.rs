@@ -18,7 +18,7 @@ struct Limit {
     progress: Option<Progress>,
 }
 
-/// What is left to skip and to give.
+/// The numbers of rows that remain to be skipped and returned.
 struct Progress {
     skip: usize,
     give: Option<usize>,
@@ -46,7 +46,7 @@ pub(crate) fn build(
     }))
 }
 
-/// The value of a limit or an offset; none for null.
+/// Converts the value of `LIMIT` or `OFFSET` to a count, or `None` for null. A negative value fails with `state`.
 pub(crate) fn count(value: &Datum, state: SqlState, name: &str) -> Result<Option<usize>> {
     let count = match value {
         Datum::Null => return Ok(None),
@@ -113,7 +113,7 @@ impl Operator for Limit {
 }
 
 impl Progress {
-    /// Cuts a batch off at the limit, or behind the rows equal to the last one within it.
+    /// Truncates a batch at the limit or, for `WITH TIES`, after the rows that tie with the last one.
     fn cut(&mut self, batch: &mut Batch, ties: Option<&[Compiled]>, env: &Env<'_>) -> Result<()> {
         let Some(give) = &mut self.give else { return Ok(()) };
         let mut kept = (*give).min(batch.rows);

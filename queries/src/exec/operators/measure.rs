@@ -8,7 +8,7 @@ use crate::exec::environment::Env;
 use crate::exec::explain::Counters;
 use crate::exec::operators::{BoxOperator, Operator};
 
-/// An operator that is watched.
+/// A wrapper that records the statistics of an operator.
 pub(crate) struct Measure {
     input: BoxOperator,
     counters: Arc<Counters>,
@@ -16,7 +16,7 @@ pub(crate) struct Measure {
 }
 
 impl Measure {
-    /// Watches an operator.
+    /// Wraps `input` to record its statistics in `counters`.
     pub(crate) fn new(input: BoxOperator, counters: Arc<Counters>) -> Self {
         Self { input, counters, begun: false }
     }

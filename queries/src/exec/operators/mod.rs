@@ -1,4 +1,4 @@
-//! The operators: each pulls batches of rows from its inputs and gives batches of rows.
+//! The row-based operators. Each pulls batches of rows from its inputs and returns batches of rows.
 
 pub(crate) mod aggregate;
 pub(crate) mod cte;
@@ -25,43 +25,44 @@ use crate::types::size::heap_bytes;
 
 pub(crate) use shared::Shared;
 
-/// A part of a running plan.
+/// A node of the executable operator tree.
 pub(crate) trait Operator: Send {
-    /// The next rows, never none of them; `None` after the last. The enclosing rows must not change between
-    /// calls without [`Operator::rewind`].
+    /// Returns the next batch, which is never empty, or `None` at the end. The outer rows must not change between calls
+    /// without an [`Operator::rewind`].
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>>;
 
-    /// Starts from the beginning, for other enclosing rows.
+    /// Resets the operator to its start, so that it can run again with other outer rows.
     fn rewind(&mut self);
 
-    /// Says that at most so many rows will be asked for, before the first is.
+    /// Declares an upper bound on the number of rows that will be requested. It is called before the first batch is
+    /// read.
     fn bound(&mut self, _rows: usize) {}
 }
 
 /// An operator of any kind.
 pub(crate) type BoxOperator = Box<dyn Operator>;
 
-/// A batch that rows are appended to, until it is full.
+/// A builder for an output batch with row and size limits.
 #[derive(Debug)]
 pub(crate) struct Output {
     batch: Batch,
     rows_max: usize,
-    /// The bytes of rows that may be long.
+    /// The heap size of the newly allocated rows, in bytes.
     bytes: usize,
 }
 
 impl Output {
-    /// An empty batch for as many rows as are wanted.
+    /// Creates an empty batch that is limited to the number of rows that `env` requests.
     pub(crate) fn new(width: usize, env: &Env<'_>) -> Self {
         Self { batch: Batch { width, rows: 0, values: Vec::new() }, rows_max: env.rows, bytes: 0 }
     }
 
-    /// Whether it holds as many rows as are wanted, or as large ones as it may.
+    /// Returns whether the batch has reached its row or size limit.
     pub(crate) fn is_full(&self) -> bool {
         self.batch.rows >= self.rows_max || self.bytes >= BATCH_BYTES_MAX
     }
 
-    /// The values so far; whoever appends calls [`Output::finish_row`] for each row.
+    /// Returns the value buffer for appending. The caller must call [`Output::finish_row`] after each row.
     pub(crate) fn values(&mut self) -> &mut Vec<crate::types::Datum> {
         &mut self.batch.values
     }
@@ -71,12 +72,12 @@ impl Output {
         &self.batch.values[self.batch.rows * self.batch.width..]
     }
 
-    /// Takes back what was appended after the last finished row.
+    /// Removes the values appended after the last finished row.
     pub(crate) fn discard_unfinished(&mut self) {
         self.batch.values.truncate(self.batch.rows * self.batch.width);
     }
 
-    /// Counts what was appended as a row.
+    /// Marks the appended values as a complete row.
     pub(crate) fn finish_row(&mut self) {
         self.batch.rows += 1;
         debug_assert_eq!(
@@ -86,7 +87,7 @@ impl Output {
         );
     }
 
-    /// The same for a row that did not exist in memory before, and may be of any length.
+    /// Like [`Output::finish_row`], for a newly allocated row of arbitrary size, which counts toward the size limit.
     pub(crate) fn finish_new_row(&mut self) {
         self.bytes += self.unfinished().iter().map(heap_bytes).sum::<usize>();
         self.finish_row();
@@ -98,7 +99,7 @@ impl Output {
         self.finish_row();
     }
 
-    /// The batch, if it has rows.
+    /// Returns the batch, or `None` if it is empty.
     pub(crate) fn finish(self) -> Option<Batch> {
         (self.batch.rows > 0).then_some(self.batch)
     }

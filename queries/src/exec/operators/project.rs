@@ -1,4 +1,4 @@
-//! Expressions over each row.
+//! The projection operator, which evaluates a list of expressions for each row.
 
 use std::collections::BTreeSet;
 
@@ -14,11 +14,12 @@ use crate::types::size::heap_bytes;
 struct Project {
     input: BoxOperator,
     expressions: Vec<Compiled>,
-    /// The columns, when every expression is one and none is taken twice: values are moved then.
+    /// The input columns, if all expressions are distinct column references. Their values are then moved instead of
+    /// cloned.
     moved: Option<Vec<usize>>,
-    /// The places of the values that are computed and may be long.
+    /// The output positions of computed variable-length values.
     long: Vec<usize>,
-    /// A batch whose rows are computed up to this one, because they are long.
+    /// An input batch and its first unprocessed row, if the previous output batch reached its size limit.
     rest: Option<(Batch, usize)>,
 }
 

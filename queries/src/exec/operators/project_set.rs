@@ -1,4 +1,4 @@
-//! Set-returning functions among a query's output expressions.
+//! Set-returning functions in the select list.
 
 use crate::error::Result;
 use crate::exec::Batch;
@@ -17,7 +17,7 @@ pub(crate) struct CompiledSetCall {
     columns: Vec<PgType>,
 }
 
-/// The rows of a running call.
+/// The remaining rows of a running set-returning function.
 pub(crate) struct Rows {
     iterator: Option<Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>>,
     width: usize,
@@ -34,12 +34,12 @@ impl CompiledSetCall {
         })
     }
 
-    /// The number of its columns.
+    /// Returns the number of result columns.
     pub(crate) fn width(&self) -> usize {
         self.columns.len()
     }
 
-    /// Calls it over a row.
+    /// Evaluates the arguments over `row` and calls the function.
     pub(crate) fn start(&self, row: &[Datum], env: &Env<'_>) -> Result<Rows> {
         let mut values = Vec::with_capacity(self.arguments.len());
         eval_all(&self.arguments, row, env, &mut values)?;
@@ -53,7 +53,7 @@ impl CompiledSetCall {
 }
 
 impl Rows {
-    /// Appends the next row, or nulls after the last; says whether there was a row.
+    /// Appends the next row, or nulls if the function is exhausted. Returns whether there was a row.
     pub(crate) fn append(&mut self, out: &mut Vec<Datum>) -> Result<bool> {
         let row = self.iterator.as_mut().and_then(Iterator::next).transpose()?;
         let Some(mut row) = row else {
@@ -81,7 +81,7 @@ struct ProjectSet {
     running: Option<Vec<Rows>>,
 }
 
-/// Builds it.
+/// Builds a projection that contains set-returning functions.
 pub(crate) fn build(
     builder: &mut Builder<'_>,
     input: &Plan,
@@ -98,7 +98,7 @@ pub(crate) fn build(
     Ok(Box::new(ProjectSet { input, items, batch: None, row: 0, running: None }))
 }
 
-/// The calls of a row, started.
+/// Starts all set-returning calls for one input row.
 fn start(items: &[Item], row: &[Datum], env: &Env<'_>) -> Result<Vec<Rows>> {
     let sets = items.iter().filter_map(|item| match item {
         Item::Set(call) => Some(call.start(row, env)),
@@ -107,7 +107,7 @@ fn start(items: &[Item], row: &[Datum], env: &Env<'_>) -> Result<Vec<Rows>> {
     sets.collect()
 }
 
-/// Appends the next row made of the input row and the running calls; says whether there was one.
+/// Appends the next output row for the current input row. Returns `false` once all calls are exhausted.
 fn advance(
     items: &[Item],
     running: &mut [Rows],

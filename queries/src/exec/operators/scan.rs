@@ -1,4 +1,5 @@
-//! Rows of a relation: all, a part of an index, those of some keys, or just how many there are.
+//! The scan operator: full scans, index ranges, key lists and row counts. It also records what it reads in the
+//! transaction's read set.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,35 +17,35 @@ use crate::plan::{Expr, ScanAccess};
 use crate::relation::{Access, Bound, Relation, RowScan};
 use crate::types::Datum;
 
-/// The rows first read for a filter, when few rows are wanted.
+/// The minimum number of rows per read if there is a filter, even when the caller needs fewer.
 const FILTERED_ROWS_MIN: usize = 64;
 
 struct Scan {
     source: Source,
-    /// What a SERIALIZABLE transaction is held to.
+    /// The read predicate of this scan, in a SERIALIZABLE transaction.
     condition: Option<Arc<Condition>>,
     filter: Option<Compiled>,
     state: Progress,
-    /// How many rows the next read asks for; grows while the filter keeps little.
+    /// The number of rows that the next read requests. It doubles whenever the filter rejects a whole batch.
     chunk: usize,
 }
 
-/// What is read, and how.
+/// The relation, columns and access path of a scan. The direct path uses it too.
 #[derive(Debug)]
 pub(crate) struct Source {
     pub(crate) relation: Arc<dyn Relation>,
     /// The columns read.
     pub(crate) columns: Vec<usize>,
-    /// Whether no column is wanted: one is read to count rows, and dropped.
+    /// Whether the scan has no output columns. One column is then read to count the rows, and dropped.
     pub(crate) rows_only: bool,
-    /// Which aggregates the rows come from, for transactions that note what they read.
+    /// How rows map to aggregates for read tracking, or `None` if the relation is not tracked.
     tracked: Option<Tracked>,
     pub(crate) access: CompiledAccess,
-    /// Whether `access` has the whole key of one row.
+    /// Whether `access` specifies a complete unique key.
     is_key: bool,
 }
 
-/// How rows are found.
+/// An access path with compiled key and bound expressions.
 #[derive(Debug)]
 pub(crate) enum CompiledAccess {
     Full,
@@ -85,7 +86,7 @@ pub(crate) fn build(
     Ok(Box::new(Scan { source, condition, filter, state, chunk: 0 }))
 }
 
-/// The condition of a scan, where the transaction keeps them.
+/// Creates and records the scan's read predicate, if the transaction tracks predicates.
 fn condition(
     builder: &Builder<'_>,
     relation: &Arc<dyn Relation>,
@@ -128,7 +129,7 @@ impl Source {
         };
         let rows_only = columns.is_empty();
         let columns = if rows_only { vec![0] } else { columns.to_vec() };
-        // What has been does not change: a transaction need not note it.
+        // The past cannot change, so time-travel reads need no tracking.
         let tracked = match relation.instant() {
             Some(_) => None,
             None => Tracked::of(relation.schema()),
@@ -142,12 +143,13 @@ impl Source {
         Ok(Self { relation: Arc::clone(relation), columns, rows_only, tracked, access, is_key })
     }
 
-    /// Whether it is one row at most, which the direct path finds without a scan.
+    /// Returns whether this is an untracked lookup by unique key, which the direct path performs without opening a
+    /// scan.
     pub(crate) fn is_one_row(&self, env: &Env<'_>) -> bool {
         self.is_key && self.tracking(env).is_none()
     }
 
-    /// Starts reading one part. Rows come in [`Source::read_width`] columns.
+    /// Opens a scan of one range. Its rows have [`Source::read_width`] columns.
     pub(crate) fn open(&self, access: &Access, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
         let (context, reserve) = (&env.statement.context, || env.statement.reservation());
         let Some((tracked, reads)) = self.tracking(env) else {
@@ -158,19 +160,19 @@ impl Source {
         self.relation.scan_within(context, access, &columns, &reserve)
     }
 
-    /// The transaction that notes each row, if it does.
+    /// Returns the relation's mapping and the read set, if the transaction tracks individual rows.
     fn tracking<'e>(&self, env: &Env<'e>) -> Option<(Tracked, &'e Reads)> {
         let reads = env.statement.context.reads.as_deref()?;
         (!reads.keeps_conditions()).then_some((self.tracked?, reads))
     }
 
-    /// The number of columns of the rows read: those wanted, and behind them those that tell the row's aggregate.
+    /// Returns the number of columns read: the requested ones, followed by those needed for read tracking.
     pub(crate) fn read_width(&self, env: &Env<'_>) -> usize {
         let told = self.tracking(env).map_or(0, |(tracked, _)| tracked.columns().len());
         self.columns.len() + told
     }
 
-    /// Notes rows as read by the transaction; they are as they were read.
+    /// Records rows in the transaction's read set. They must still have all [`Source::read_width`] columns.
     pub(crate) fn note(&self, rows: &[Datum], env: &Env<'_>) -> Result<()> {
         let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
         let (width, wanted) = (self.read_width(env), self.columns.len());
@@ -179,7 +181,7 @@ impl Source {
         tracked.note_rows(told, counts, &env.statement.context.snapshot, reads)
     }
 
-    /// Notes the rows of a batch, and leaves in it the columns that are wanted.
+    /// Records the rows of a batch as read, and removes the columns that were not requested.
     fn strip(&self, batch: &mut Batch, env: &Env<'_>) -> Result<()> {
         let width = self.width();
         if batch.width == width {
@@ -196,12 +198,12 @@ impl Source {
         Ok(())
     }
 
-    /// The number of columns of the rows given out.
+    /// Returns the number of output columns.
     pub(crate) fn width(&self) -> usize {
         if self.rows_only { 0 } else { self.columns.len() }
     }
 
-    /// The parts to read, one after the other.
+    /// Evaluates the access path into the ranges to read, in order.
     pub(crate) fn accesses(&self, env: &Env<'_>) -> Result<VecDeque<Access>> {
         let mut accesses = VecDeque::new();
         match &self.access {
@@ -240,7 +242,7 @@ impl Source {
         Ok(accesses)
     }
 
-    /// Whether one of its parts has more entries of an index than so many.
+    /// Returns whether any of the ranges has more than `entries` index entries.
     pub(crate) fn finds_more(&self, entries: u64, env: &Env<'_>) -> Result<bool> {
         for access in self.accesses(env)? {
             if self.relation.finds_more(&env.statement.context, &access, entries)? {
@@ -250,7 +252,7 @@ impl Source {
         Ok(false)
     }
 
-    /// The number of rows of the relation.
+    /// Returns the relation's row count, scanning it if no count is maintained.
     pub(crate) fn count(&self, env: &Env<'_>) -> Result<i64> {
         if let Some(count) = self.relation.count(&env.statement.context)? {
             return Ok(i64::try_from(count).unwrap_or(i64::MAX));
@@ -280,7 +282,7 @@ fn compile_bound(
     Ok(Some((compile(bound)?, *included)))
 }
 
-/// The part of an index; none if a value is null, since no row compares with it.
+/// Evaluates an index range. Returns `None` if a key or bound is null, which no row can match.
 fn index_access(
     index: usize,
     prefix: &[Compiled],
@@ -303,7 +305,7 @@ fn index_access(
     Ok(Some(Access::Index { index, prefix: values, lower, upper, backward }))
 }
 
-/// A bound as it is now; none if it is null.
+/// Evaluates a range bound. Returns `None` if it is null.
 fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound>> {
     let Some((expression, included)) = bound else { return Ok(Some(Bound::Open)) };
     let value = expression.eval(&[], env)?.into_owned();
@@ -317,7 +319,7 @@ fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound
 }
 
 impl Scan {
-    /// Starts reading one part, and holds the transaction to it.
+    /// Opens a scan of one range and adds the range to the read predicate.
     fn open(&self, access: &Access, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
         self.note_condition(access, env)?;
         self.source.open(access, env)

@@ -1,7 +1,8 @@
 //! `UNION`, `INTERSECT` and `EXCEPT`, with and without `ALL`.
 //!
-//! A union is its inputs one after the other, made distinct. The others count the right rows in a table; rows of either
-//! side that are new when the memory is full are put into parts on disk, the same part for equal rows of both sides.
+//! `UNION` concatenates its inputs and removes duplicates unless it has `ALL`. The others count the right rows in a
+//! hash table and probe it with the left rows. Once the table is full, new rows of both sides are spilled into hash
+//! partitions, so that equal rows meet in the same pair of partitions.
 
 use crate::error::Result;
 use crate::exec::Batch;
@@ -14,7 +15,7 @@ use crate::exec::spill::{HashedPart, HashedParts, can_spill};
 use crate::plan::{Plan, SetOperationKind};
 use crate::types::Datum;
 
-/// The rows of one input and then those of another.
+/// Returns the rows of the left input, followed by those of the right input.
 struct Append {
     left: BoxOperator,
     right: BoxOperator,
@@ -22,30 +23,30 @@ struct Append {
 }
 
 struct Matching {
-    /// Whether rows are wanted that the right side has, or that it has not.
+    /// True for `INTERSECT`, false for `EXCEPT`.
     intersects: bool,
     all: bool,
     width: usize,
     left: Side,
     right: Side,
     right_read: bool,
-    /// The right rows.
+    /// The distinct right rows.
     rows: RowTable,
-    /// Of each right row: how often it is left to be matched.
+    /// For each right row, the number of its occurrences that are still unmatched.
     counts: Vec<usize>,
-    /// Of each right row: whether it came out, where only distinct ones do.
+    /// For each right row, whether it was already returned. Only used without `ALL`.
     given: Vec<bool>,
-    /// Left rows that came out and that the right side has not.
+    /// The left rows without a match that `EXCEPT` has already returned.
     strangers: RowTable,
     depth: usize,
-    /// Parts of both sides to be worked on yet, the next ones last.
+    /// A stack of spilled (left, right) partition pairs that remain to be processed.
     waiting: Vec<(Option<HashedPart>, Option<HashedPart>)>,
 }
 
-/// Where rows come from, and those that are put aside.
+/// One input of a set operation, with its spilled rows.
 struct Side {
     input: BoxOperator,
-    /// Once the input has ended, the part that is read.
+    /// The spilled partition being read, once the input has ended.
     #[expect(
         clippy::option_option,
         reason = "no part yet, and a part without rows, are two things"
@@ -129,7 +130,7 @@ impl Side {
         aside.push(hash_row(row), row, env)
     }
 
-    /// The parts of what was put aside, or as many without rows.
+    /// Finishes and returns the spilled partitions. The list is empty if no row was spilled.
     fn parts(&mut self) -> Result<Vec<Option<HashedPart>>> {
         self.aside.take().map_or_else(|| Ok(Vec::new()), HashedParts::finish)
     }
@@ -164,7 +165,7 @@ impl Matching {
         Ok(())
     }
 
-    /// Whether a left row comes out; one that is put aside does so later, if at all.
+    /// Returns whether a left row should be output now. A spilled row returns `false` and is examined later.
     fn keeps(&mut self, row: &[Datum], env: &Env<'_>) -> Result<bool> {
         if let Some(number) = self.rows.find(row) {
             if self.all {
@@ -191,7 +192,7 @@ impl Matching {
         Ok(false)
     }
 
-    /// Goes on with the next parts; false after the last.
+    /// Switches to the next pair of spilled partitions. Returns `false` if none remains.
     fn advance(&mut self) -> Result<bool> {
         let (mut left, mut right) = (self.left.parts()?, self.right.parts()?);
         let count = left.len().max(right.len());

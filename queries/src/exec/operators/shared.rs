@@ -1,5 +1,5 @@
-//! An operator that two others may read, though only one of them does: that which works by columns, or that which works by
-//! rows in its place.
+//! Shares one input operator between the columnar version of its parent and the row-based fallback. Only one of them
+//! reads it at a time.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use crate::exec::Batch;
 use crate::exec::environment::Env;
 use crate::exec::operators::{BoxOperator, Operator};
 
-/// A share of an operator. Whoever begins to read rewinds it.
+/// A cloneable handle to an operator. A reader must rewind it before it starts.
 #[derive(Clone)]
 pub(crate) struct Shared(Arc<Mutex<BoxOperator>>);
 
 impl Shared {
-    /// The first share.
+    /// Creates the first handle to `operator`.
     pub(crate) fn new(operator: BoxOperator) -> Self {
         Self(Arc::new(Mutex::new(operator)))
     }

@@ -1,5 +1,5 @@
-//! `ORDER BY`: in memory, or only the first rows where a limit follows; runs on disk where memory does not hold
-//! all rows.
+//! The sort operator. It sorts in memory, keeps only the top rows under a `LIMIT`, and switches to an external merge
+//! sort if the rows do not fit in memory.
 
 use crate::column::index;
 use crate::error::Result;
@@ -13,7 +13,7 @@ use crate::exec::spill::{Runs, can_spill};
 use crate::plan::{Plan, SortKey};
 use crate::types::Datum;
 
-/// The rows that a sort for a limit gathers beyond the limit before it drops the surplus.
+/// How many rows beyond twice its limit a top-N sort collects before it discards the surplus.
 const SURPLUS_ROWS: usize = 1024;
 
 struct Sort {
@@ -21,33 +21,33 @@ struct Sort {
     width: usize,
     order: RowOrder,
     sorter: Sorter,
-    /// How many rows are wanted at most.
+    /// The maximum number of rows that the parent will read.
     bound: Option<usize>,
     output: Option<Sorted>,
 }
 
-/// Rows being gathered to be put in order: in memory, or in runs on disk.
+/// Collects rows for sorting, and spills sorted runs to disk when memory is full.
 pub(crate) struct Sorter {
     width: usize,
     pub(crate) buffer: SortBuffer,
     runs: Option<Runs>,
 }
 
-/// Rows in order.
+/// The sorted output of a [`Sorter`].
 pub(crate) enum Sorted {
-    /// In the sorter's buffer.
+    /// The order of the rows in the sorter's buffer, and the next position to return.
     Memory { rows: Vec<u32>, next: usize },
-    /// In runs.
+    /// Sorted runs on disk, merged as they are read.
     Disk(Runs),
 }
 
 impl Sorter {
-    /// An empty one for rows of some width.
+    /// Creates an empty sorter for rows of `width` columns.
     pub(crate) fn new(width: usize, statement: &Statement) -> Self {
         Self { width, buffer: SortBuffer::new(width, statement), runs: None }
     }
 
-    /// Adds a row; what is gathered goes to disk if the memory does not hold it.
+    /// Adds a row. If it does not fit in memory, the buffered rows are first spilled as a sorted run.
     pub(crate) fn push(&mut self, row: &[Datum], order: &RowOrder, env: &Env<'_>) -> Result<()> {
         if !can_spill(env, 0) {
             return self.buffer.push(row, order, env);
@@ -61,7 +61,7 @@ impl Sorter {
         self.buffer.force(row, order, env)
     }
 
-    /// Ends the gathering.
+    /// Ends the input and returns the sorted output.
     pub(crate) fn finish(&mut self, order: &RowOrder, env: &Env<'_>) -> Result<Sorted> {
         if self.runs.is_some() {
             self.spill(order, env)?;
@@ -73,7 +73,7 @@ impl Sorter {
         Ok(Sorted::Disk(runs))
     }
 
-    /// Appends the next row in order; false after the last.
+    /// Appends the next row in sort order to `out`. Returns `false` at the end.
     pub(crate) fn next_row(
         &mut self,
         sorted: &mut Sorted,
@@ -91,7 +91,7 @@ impl Sorter {
         }
     }
 
-    /// Forgets all rows.
+    /// Discards all rows, in memory and on disk.
     pub(crate) fn clear(&mut self) {
         self.buffer.clear();
         self.runs = None;
@@ -127,7 +127,7 @@ pub(crate) fn build(
 impl Sort {
     fn gather(&mut self, env: Env<'_>) -> Result<Sorted> {
         let env = env.wanting_all();
-        // The last key worth keeping, once there are as many rows as are wanted.
+        // The key of the last row within the limit so far. Rows that do not sort before it are skipped.
         let mut worst: Option<Vec<Datum>> = None;
         let mut key = Vec::new();
         while let Some(batch) = self.input.next(env)? {
@@ -152,7 +152,7 @@ impl Sort {
         self.sorter.finish(&self.order, &env)
     }
 
-    /// Drops all but the first rows, and gives the key of the last one kept.
+    /// Keeps only the first `bound` rows, and returns the key of the last one.
     fn cut(&mut self, bound: usize) -> Result<Option<Vec<Datum>>> {
         let mut rows = self.sorter.buffer.sorted(&self.order)?;
         rows.truncate(bound);
@@ -173,7 +173,7 @@ impl Operator for Sort {
         }
         let mut output = Output::new(self.width, &env);
         if let Some(sorted) = &mut self.output {
-            // What is in memory takes no more of it in a batch.
+            // Only rows read from disk allocate memory, so only they count toward the batch size.
             let is_on_disk = matches!(sorted, Sorted::Disk(_));
             while !output.is_full() && self.sorter.next_row(sorted, &self.order, output.values())? {
                 if is_on_disk { output.finish_new_row() } else { output.finish_row() }

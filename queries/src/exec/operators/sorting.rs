@@ -1,8 +1,8 @@
-//! Rows gathered to be put in order.
+//! The in-memory sort buffer, used by sorts and window functions.
 //!
-//! Most comparisons are decided by a few words made of the keys, so that their order as numbers is the keys' (as in
-//! "normalized keys": Graefe, Implementing Sorting in Database Systems, ACM Computing Surveys 38, 2006); only where the
-//! words do not hold all of the keys, ties look at the values.
+//! Each row's keys are encoded into a few words whose numeric order equals the key order ("normalized keys": Graefe,
+//! Implementing Sorting in Database Systems, ACM Computing Surveys 38, 2006). These words decide most comparisons. The
+//! actual values are compared only if the words tie and do not hold the complete keys.
 
 use std::cmp::Ordering;
 
@@ -16,7 +16,7 @@ use crate::exec::spill::can_spill;
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 
-/// What rows are ordered by.
+/// The sort keys of a row, with their directions.
 #[derive(Debug)]
 pub(crate) struct RowOrder {
     keys: Keys,
@@ -25,13 +25,13 @@ pub(crate) struct RowOrder {
 
 #[derive(Debug)]
 enum Keys {
-    /// Columns of the rows themselves.
+    /// All keys are plain columns of the row.
     Columns(Vec<usize>),
-    /// Expressions, kept beside the rows.
+    /// The keys are expressions, whose values are stored beside the rows.
     Computed(Vec<Compiled>),
 }
 
-/// Rows and their keys.
+/// Rows in memory with their sort keys.
 #[derive(Debug)]
 pub(crate) struct SortBuffer {
     width: usize,
@@ -42,7 +42,7 @@ pub(crate) struct SortBuffer {
 }
 
 impl RowOrder {
-    /// An order by expressions.
+    /// Creates an order from key expressions and their directions.
     pub(crate) fn new(expressions: Vec<Compiled>, directions: Vec<Direction>) -> Self {
         let keys = match expressions.iter().map(Compiled::column).collect::<Option<Vec<_>>>() {
             Some(columns) => Keys::Columns(columns),
@@ -51,7 +51,7 @@ impl RowOrder {
         Self { keys, directions }
     }
 
-    /// An order by the first columns.
+    /// Creates an order over the leading columns, one per direction.
     pub(crate) fn by_columns(directions: Vec<Direction>) -> Self {
         Self { keys: Keys::Columns((0..directions.len()).collect()), directions }
     }
@@ -61,7 +61,7 @@ impl RowOrder {
         &self.directions
     }
 
-    /// The key of a row that stands alone.
+    /// Appends the sort key of `row` to `out`.
     pub(crate) fn key_of(&self, row: &[Datum], env: &Env<'_>, out: &mut Vec<Datum>) -> Result<()> {
         match &self.keys {
             Keys::Columns(columns) => {
@@ -74,7 +74,7 @@ impl RowOrder {
 }
 
 impl SortBuffer {
-    /// An empty buffer for rows of some width.
+    /// Creates an empty buffer for rows of `width` columns.
     pub(crate) fn new(width: usize, statement: &Statement) -> Self {
         Self {
             width,
@@ -90,7 +90,8 @@ impl SortBuffer {
         self.rows
     }
 
-    /// Adds a row; false, and nothing done, if the memory does not hold it. What can go to disk leaves room for others.
+    /// Adds a row, or returns `false` if it does not fit in memory. If spilling is possible, the buffer leaves part of
+    /// the budget for other operators.
     pub(crate) fn try_push(
         &mut self,
         row: &[Datum],
@@ -103,7 +104,7 @@ impl SortBuffer {
         })
     }
 
-    /// Adds a row, whatever memory there is.
+    /// Adds a row even if that exceeds the memory budget.
     pub(crate) fn force(&mut self, row: &[Datum], order: &RowOrder, env: &Env<'_>) -> Result<()> {
         let take = |memory: &mut Reservation, bytes| {
             memory.take(bytes);
@@ -119,7 +120,7 @@ impl SortBuffer {
         env: &Env<'_>,
         reserve: impl FnOnce(&mut Reservation, usize) -> bool,
     ) -> Result<bool> {
-        /// A row's entry while sorting.
+        /// The size of a row's sort entry.
         const ENTRY_BYTES: usize = size_of::<Entry>();
         let before = self.keys.len();
         if let Keys::Computed(expressions) = &order.keys {
@@ -146,17 +147,17 @@ impl SortBuffer {
         })
     }
 
-    /// A row by its number.
+    /// Returns the row with the given number.
     pub(crate) fn row(&self, number: usize) -> &[Datum] {
         &self.values[number * self.width..(number + 1) * self.width]
     }
 
-    /// A row by its number, moved out.
+    /// Moves the values of a row out of the buffer.
     pub(crate) fn take_row(&mut self, number: usize) -> impl Iterator<Item = Datum> {
         self.values[number * self.width..(number + 1) * self.width].iter_mut().map(std::mem::take)
     }
 
-    /// A key of a row.
+    /// Returns the value of sort key `key` for a row.
     pub(crate) fn key<'a>(&'a self, order: &RowOrder, row: usize, key: usize) -> &'a Datum {
         match &order.keys {
             Keys::Columns(columns) => &self.values[row * self.width + columns[key]],
@@ -164,7 +165,7 @@ impl SortBuffer {
         }
     }
 
-    /// Whether two rows have equal keys, of the first `keys` ones.
+    /// Returns whether two rows are equal in the sort keys numbered `keys`.
     pub(crate) fn same_key(
         &self,
         order: &RowOrder,
@@ -177,7 +178,7 @@ impl SortBuffer {
         })
     }
 
-    /// The numbers of the rows in order; rows with equal keys stay as they came.
+    /// Returns the row numbers in sorted order. The sort is stable.
     pub(crate) fn sorted(&self, order: &RowOrder) -> Result<Vec<u32>> {
         let count = u32::try_from(self.rows).map_err(|_| {
             SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many rows to sort in memory")
@@ -231,7 +232,7 @@ impl SortBuffer {
         self.memory.grow(bytes_of(&self.values) + bytes_of(&self.keys))
     }
 
-    /// Forgets all rows.
+    /// Removes all rows and releases their memory.
     pub(crate) fn clear(&mut self) {
         self.values = Vec::new();
         self.keys = Vec::new();
@@ -240,14 +241,14 @@ impl SortBuffer {
     }
 }
 
-/// The words that are made of a row's keys.
+/// The length of a normalised key, in 64-bit words.
 const WORDS: usize = 4;
 
-/// A row while it is sorted.
+/// A row's normalised key and row number, which are sorted in place of the row.
 struct Entry {
     words: [u64; WORDS],
     row: u32,
-    /// Whether equal words mean equal keys.
+    /// Whether `words` holds the complete key, so that equal words imply equal keys.
     exact: bool,
 }
 
@@ -262,18 +263,18 @@ impl Entry {
     }
 }
 
-/// Bytes ordered as keys are.
+/// A normalised key under construction. Its byte order equals the key order.
 struct KeyBytes {
     bytes: [u8; WORDS * 8],
     used: usize,
 }
 
 impl KeyBytes {
-    /// Appends a key; false if not all of it is in the bytes now.
+    /// Appends a key value. Returns `false` if it could not be encoded completely.
     fn push_key(&mut self, value: &Datum, direction: Direction) -> bool {
         let start = self.used;
         if value.is_null() {
-            // Before or behind the others, whichever way these are ordered.
+            // Null placement is independent of the sort direction.
             return self.push(&[if direction.nulls_first() { 0 } else { 2 }]);
         }
         if !self.push(&[1]) {
@@ -300,13 +301,13 @@ impl KeyBytes {
             | Datum::TimestampTz(value) => self.push(&signed(*value)),
             Datum::Oid(value) => self.push(&value.to_be_bytes()),
             Datum::Uuid(value) => self.push(value.as_bytes()),
-            // A text has no zero byte, so what ends here is before what goes on.
+            // Text contains no zero byte, so the terminator sorts a prefix before longer strings.
             Datum::Text(value) => self.push(value.as_bytes()) && self.push(&[0]),
             _ => false,
         }
     }
 
-    /// Appends bytes; false if only the first of them fit.
+    /// Appends as many of `bytes` as fit, and returns whether all did.
     fn push(&mut self, bytes: &[u8]) -> bool {
         let room = self.bytes.len() - self.used;
         let taken = bytes.len().min(room);
@@ -324,7 +325,7 @@ impl KeyBytes {
     }
 }
 
-/// The bytes of a number, ordered as it is.
+/// Encodes a signed integer so that byte order equals numeric order.
 fn signed(value: i64) -> [u8; 8] {
     (value.cast_unsigned() ^ (1 << 63)).to_be_bytes()
 }
@@ -353,7 +354,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn words_are_ordered_as_keys_are(
+        fn normalised_keys_preserve_sort_order(
             left in datum(),
             right in datum(),
             directions in prop::collection::vec(direction(), 4),

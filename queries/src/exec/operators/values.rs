@@ -14,7 +14,7 @@ struct Values {
     next: usize,
 }
 
-/// Builds constant rows.
+/// Builds the operator for a `VALUES` list.
 pub(crate) fn build(
     builder: &mut Builder<'_>,
     rows: &[Vec<Expr>],

@@ -1,4 +1,5 @@
-//! Values as bytes in temporary files of this process; nothing that another process or version reads.
+//! The binary encoding of values in spill files. Only the writing process reads these files, so the format can change
+//! freely.
 
 use std::io::{ErrorKind, Read};
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use crate::error::{Result, SqlError};
 use crate::exec::spill::failed;
 use crate::types::{ArrayValue, Datum, Interval, Numeric, PgType};
 
-/// Appends a value.
+/// Appends the encoding of a value to `out`.
 pub(super) fn write(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
     match value {
         Datum::Null => out.push(0),
@@ -100,7 +101,7 @@ fn array(value: &ArrayValue, out: &mut Vec<u8>) -> Result<()> {
     value.elements.iter().try_for_each(|element| write(element, out))
 }
 
-/// Reads a value; none at the end of the file.
+/// Decodes the next value, or returns `None` at the end of the file.
 pub(super) fn read(input: &mut impl Read) -> Result<Option<Datum>> {
     let mut tag = [0];
     match input.read_exact(&mut tag) {

@@ -1,5 +1,7 @@
-//! Rows on disk: sorted runs that are merged as they are read, and rows as they come ([`rows`]). Files have no name once they are open, so none outlives the
-//! statement, however it ends.
+//! Temporary files for operators that exceed their memory budget.
+//!
+//! This file implements the sorted runs of an external merge sort. [`rows`] implements unsorted row files and hash
+//! partitions. Each file is unlinked as soon as it is open, so it disappears however the statement ends.
 
 mod codec;
 mod rows;
@@ -19,10 +21,10 @@ pub(crate) use rows::{
     BatchStore, HashedPart, HashedParts, RowFile, RowReader, SharedBatches, can_spill,
 };
 
-/// The bytes read or written at a time.
+/// The I/O buffer size for each run.
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// Sorted runs of rows of one width.
+/// The sorted runs of an external sort, one temporary file each.
 pub(crate) struct Runs {
     share: DiskShare,
     width: usize,
@@ -30,7 +32,7 @@ pub(crate) struct Runs {
     reading: Vec<Run>,
 }
 
-/// A run being read: its next row with its key.
+/// A run being merged, with its next row and that row's sort key.
 struct Run {
     input: BufReader<File>,
     key: Vec<Datum>,
@@ -39,13 +41,13 @@ struct Run {
 }
 
 impl Runs {
-    /// No runs yet.
+    /// Creates an empty set of runs for rows of `width` columns.
     pub(crate) fn new(width: usize, env: &Env<'_>) -> Self {
         let share = env.statement.disk_share();
         Self { share, width, written: Vec::new(), reading: Vec::new() }
     }
 
-    /// Writes the rows of a buffer in the given order, and empties it.
+    /// Writes the rows of `buffer` in the order `rows` as a new run, and clears the buffer.
     pub(crate) fn add(
         &mut self,
         buffer: &mut SortBuffer,
@@ -75,7 +77,7 @@ impl Runs {
         Ok(())
     }
 
-    /// Ends the writing and begins the reading.
+    /// Rewinds all runs and starts merging them.
     pub(crate) fn finish(&mut self, order: &RowOrder, env: &Env<'_>) -> Result<()> {
         for mut file in std::mem::take(&mut self.written) {
             env.check()?;
@@ -88,9 +90,9 @@ impl Runs {
         Ok(())
     }
 
-    /// Appends the next row in order; false after the last.
+    /// Appends the next row in sort order to `out`. Returns `false` at the end.
     pub(crate) fn next_row(&mut self, order: &RowOrder, out: &mut Vec<Datum>) -> Result<bool> {
-        // The first of equal rows is the one of the earlier run, so the sort stays stable.
+        // On a tie, `min_by` picks the earlier run, which keeps the sort stable.
         let next = self.reading.iter_mut().filter(|run| !run.ended);
         let Some(run) =
             next.min_by(|left, right| compare_rows(order.directions(), &left.key, &right.key))
@@ -118,7 +120,7 @@ impl Run {
     }
 }
 
-/// A file that is gone once it is closed.
+/// Creates an unlinked file in the spill directory.
 fn temporary_file(env: &Env<'_>) -> Result<File> {
     env.check()?;
     let Some(directory) = &env.statement.context.resources.spill_directory else {
@@ -133,7 +135,7 @@ fn temporary_file(env: &Env<'_>) -> Result<File> {
     Ok(file)
 }
 
-/// The disk failed, or is full.
+/// Converts an I/O error on a temporary file, such as a full disk, to a SQL error.
 fn failed(error: &std::io::Error) -> SqlError {
     SqlError::of_file("could not use a temporary file", error)
 }

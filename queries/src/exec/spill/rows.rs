@@ -1,8 +1,8 @@
-//! Rows on disk in the order they were written, and rows cut into parts by the hash of their keys.
+//! Unsorted spill files: sequential row files, hash partitions and a store of batches.
 //!
-//! An operator whose table does not fit keeps what fits, and puts the rows that it cannot decide yet into parts: rows
-//! with equal keys are in the same part, so each part is a smaller problem of the same kind. Parts that still do not
-//! fit are cut again, by other bits of the hash, up to [`DEPTH_MAX`] times.
+//! When an operator's hash table is full, it spills the rows that it cannot process yet into partitions by key hash.
+//! Rows with equal keys land in the same partition, so each partition can be processed independently. A partition that
+//! still does not fit is repartitioned with a different hash seed, up to [`DEPTH_MAX`] times.
 
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Seek, SeekFrom, Write};
@@ -16,16 +16,16 @@ use crate::exec::{BATCH_BYTES_MAX, BATCH_ROWS, Batch};
 use crate::types::Datum;
 use crate::types::size::heap_bytes;
 
-/// How many parts rows are cut into.
+/// The number of partitions per level.
 const PARTS: usize = 16;
 
-/// How often a part is cut again.
+/// The maximum number of times that a partition is repartitioned.
 pub(crate) const DEPTH_MAX: usize = 5;
 
-/// The bytes read or written at a time, for each file.
+/// The I/O buffer size for each file.
 const BUFFER_BYTES: usize = 32 << 10;
 
-/// Rows being written.
+/// A temporary file that rows are appended to.
 pub(crate) struct RowFile {
     output: BufWriter<File>,
     bytes: Vec<u8>,
@@ -33,17 +33,17 @@ pub(crate) struct RowFile {
     share: DiskShare,
 }
 
-/// Rows being read.
+/// Reads the rows of a finished [`RowFile`] in order.
 pub(crate) struct RowReader {
     input: BufReader<File>,
     rows: u64,
     width: usize,
-    /// Given back when the file is closed.
+    /// The file's share of the disk budget, released when the reader is dropped.
     _share: DiskShare,
 }
 
 impl RowFile {
-    /// An empty file without a name.
+    /// Creates an empty temporary file.
     pub(crate) fn create(env: &Env<'_>) -> Result<Self> {
         let output = BufWriter::with_capacity(BUFFER_BYTES, temporary_file(env)?);
         Ok(Self { output, bytes: Vec::new(), rows: 0, share: env.statement.disk_share() })
@@ -60,7 +60,7 @@ impl RowFile {
         self.output.write_all(&self.bytes).map_err(|error| failed(&error))
     }
 
-    /// Ends the writing and begins the reading.
+    /// Flushes the file and returns a reader positioned at its start.
     pub(crate) fn into_reader(self, width: usize) -> Result<RowReader> {
         let mut file = self.output.into_inner().map_err(|error| failed(error.error()))?;
         file.seek(SeekFrom::Start(0)).map_err(|error| failed(&error))?;
@@ -70,7 +70,7 @@ impl RowFile {
 }
 
 impl RowReader {
-    /// The next rows; none after the last.
+    /// Returns the next batch, or `None` at the end of the file.
     pub(crate) fn next(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         env.check()?;
         let (mut rows, mut bytes) = (0, 0);
@@ -88,26 +88,26 @@ impl RowReader {
     }
 }
 
-/// Rows cut into parts by a hash.
+/// Writes rows into partition files by hash.
 pub(crate) struct HashedParts {
     files: Vec<Option<RowFile>>,
     width: usize,
     depth: usize,
 }
 
-/// A part to be worked on, and how often its rows have been cut.
+/// A finished partition, and the number of times that its rows have been partitioned.
 pub(crate) struct HashedPart {
     pub(crate) reader: RowReader,
     pub(crate) depth: usize,
 }
 
 impl HashedParts {
-    /// Empty parts of rows that have been cut `depth` times.
+    /// Creates empty partitions for rows that have already been partitioned `depth` times.
     pub(crate) fn new(width: usize, depth: usize) -> Self {
         Self { files: (0..PARTS).map(|_| None).collect(), width, depth }
     }
 
-    /// Puts a row into its part.
+    /// Appends a row to the partition for `hash`.
     pub(crate) fn push(&mut self, hash: u64, row: &[Datum], env: &Env<'_>) -> Result<()> {
         let file = &mut self.files[part_of(hash, self.depth)];
         match file {
@@ -116,7 +116,7 @@ impl HashedParts {
         }
     }
 
-    /// The parts by number, none for those without rows.
+    /// Finishes writing and returns the partitions in order, with `None` for empty ones.
     pub(crate) fn finish(self) -> Result<Vec<Option<HashedPart>>> {
         let (width, depth) = (self.width, self.depth + 1);
         let part = |file: RowFile| Ok(HashedPart { reader: file.into_reader(width)?, depth });
@@ -124,7 +124,7 @@ impl HashedParts {
     }
 }
 
-/// The part of a hash; each time that rows are cut, other bits count.
+/// Returns the partition for a hash. The result is seeded with `depth`, so that repartitioning separates the rows.
 fn part_of(hash: u64, depth: usize) -> usize {
     let seed = u64::try_from(depth).unwrap_or(0).wrapping_add(1);
     let mut mixed = hash.wrapping_add(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15));
@@ -133,12 +133,12 @@ fn part_of(hash: u64, depth: usize) -> usize {
     usize::try_from(mixed >> 60).unwrap_or(0) % PARTS
 }
 
-/// Whether an operator whose rows have been cut `depth` times may put more on disk.
+/// Returns whether an operator may spill rows that have already been partitioned `depth` times.
 pub(crate) fn can_spill(env: &Env<'_>, depth: usize) -> bool {
     depth <= DEPTH_MAX && env.statement.context.resources.spill_directory.is_some()
 }
 
-/// Batches that are read again and again by their number: in memory, and from some number on in a file.
+/// An append-only list of batches with random access. Once memory runs out, all later batches go to a temporary file.
 #[derive(Default)]
 pub(crate) struct BatchStore {
     kept: Vec<Batch>,
@@ -147,7 +147,7 @@ pub(crate) struct BatchStore {
 
 struct Stored {
     file: File,
-    /// Where each batch begins, and its rows.
+    /// The file offset and row count of each batch.
     places: Vec<(u64, usize)>,
     end: u64,
     share: DiskShare,
@@ -159,7 +159,7 @@ impl BatchStore {
         self.kept.len() + self.stored.as_ref().map_or(0, |stored| stored.places.len())
     }
 
-    /// Appends a batch; `fits` says whether memory was found for it.
+    /// Appends a batch. `fits` is true if the caller has reserved memory for it.
     pub(crate) fn push(&mut self, batch: Batch, fits: bool, env: &Env<'_>) -> Result<()> {
         if fits && self.stored.is_none() {
             self.kept.push(batch);
@@ -177,7 +177,7 @@ impl BatchStore {
         stored.push(&batch)
     }
 
-    /// A batch by its number.
+    /// Returns a copy of batch `number`, or `None` if it does not exist.
     pub(crate) fn get(&mut self, number: usize, width: usize) -> Result<Option<Batch>> {
         if let Some(batch) = self.kept.get(number) {
             return Ok(Some(batch.clone()));

@@ -1,7 +1,7 @@
-//! Groups and aggregates, by hashing; several grouping sets in one pass.
+//! Row-based hash aggregation. It computes all grouping sets in one pass.
 //!
-//! Rows of groups that are new when the memory is full are put into parts on disk, for each grouping set by itself;
-//! each part is aggregated at the end. What one group gathers stays in memory.
+//! Once memory is full, the rows of new groups are spilled into hash partitions, separately for each grouping set. Each
+//! partition is aggregated after the input ends. The state of a single group is never spilled.
 
 mod state;
 
@@ -27,27 +27,27 @@ struct Aggregate {
     group: Vec<Compiled>,
     sets: Vec<GroupingSet>,
     calls: Vec<Aggregated>,
-    /// Whether the number of the grouping set is put out.
+    /// Whether the output has an extra column with the number of the grouping set.
     numbered: bool,
     memory: Reservation,
     input_width: usize,
-    /// The part that is read instead of the input, and the set it is of.
+    /// The spilled partition being read in place of the input, with the number of its grouping set.
     part: Option<(usize, HashedPart)>,
-    /// Parts to be read yet, the next one last.
+    /// A stack of spilled partitions that remain to be processed.
     waiting: Vec<(usize, HashedPart)>,
-    /// The set and the group that come out next, once the input has been read.
+    /// The next grouping set and group to output, once the input has been consumed.
     output: Option<(usize, usize)>,
 }
 
 struct GroupingSet {
-    /// Which group expressions do not count in this set, and are null.
+    /// The positions of the group expressions that this set omits, which are null in its rows.
     absent: Vec<usize>,
-    /// Whether it is one group of all rows, which is there even without rows.
+    /// Whether this is the empty grouping set, whose single group exists even for empty input.
     total: bool,
     keys: RowTable,
-    /// The states of each group's aggregates, group after group.
+    /// The aggregate states, stored contiguously for each group.
     states: Vec<GroupState>,
-    /// Rows of groups that the memory does not hold.
+    /// The spilled rows of groups that did not fit in memory.
     aside: Option<HashedParts>,
 }
 
@@ -92,7 +92,8 @@ pub(crate) fn build(
 }
 
 impl GroupingSet {
-    /// The number of a row's group, made if it is new; none if the memory does not hold it and the row `spills`.
+    /// Returns the number of the group for `key`, creating it if needed. Returns `None` if a new group does not fit in
+    /// memory and `spills` is set.
     fn group(
         &mut self,
         key: &[Datum],
@@ -188,7 +189,7 @@ impl Aggregate {
                 }
             }
         }
-        // A set that groups by nothing has a group even when there are no rows.
+        // The empty grouping set yields a row even for empty input.
         let nulls = vec![Datum::Null; self.group.len()];
         if only.is_none() {
             for set in self.sets.iter_mut().filter(|set| set.total && set.keys.len() == 0) {
@@ -198,7 +199,7 @@ impl Aggregate {
         Ok(())
     }
 
-    /// Goes on with the next part; false after the last.
+    /// Switches to the next spilled partition. Returns `false` if none remains.
     fn advance(&mut self) -> Result<bool> {
         for (number, set) in self.sets.iter_mut().enumerate() {
             let Some(aside) = set.aside.take() else { continue };
@@ -214,7 +215,7 @@ impl Aggregate {
         Ok(true)
     }
 
-    /// Puts out groups until the output is full or there are no more.
+    /// Appends finished groups to `output` until it is full or no group remains.
     fn put(&mut self, output: &mut Output, env: &Env<'_>) -> Result<()> {
         let Some((number, group)) = &mut self.output else { return Ok(()) };
         while !output.is_full()

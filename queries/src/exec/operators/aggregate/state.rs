@@ -1,4 +1,5 @@
-//! One aggregate of one group: fed as rows come, or gathered first where `DISTINCT` or `ORDER BY` want an order.
+//! Aggregate calls and their per-group states. A state accumulates rows as they arrive, or buffers them for sorting if
+//! the call has `DISTINCT` or `ORDER BY`.
 
 use smallvec::SmallVec;
 
@@ -14,32 +15,33 @@ use crate::types::functions::{Accumulator, AggregateFunction, WindowKind};
 use crate::types::size::bytes_of;
 use crate::types::{Datum, PgType};
 
-/// Roughly what a state holds beyond its own size.
+/// The estimated heap size of a state, in bytes.
 pub(super) const STATE_BYTES: usize = 64;
 
-/// A compiled call of an aggregate.
+/// A compiled aggregate call.
 #[derive(Debug)]
 pub(crate) struct Aggregated {
     function: &'static AggregateFunction,
-    /// The types of what the accumulator is fed.
+    /// The types of the accumulator's inputs.
     types: Vec<PgType>,
     arguments: Vec<Compiled>,
     filter: Option<Compiled>,
     order: Vec<Compiled>,
-    /// How gathered rows are sorted: the order's keys, then with `DISTINCT` the arguments.
+    /// The sort directions for buffered rows: the `ORDER BY` keys, followed by the arguments if the call has
+    /// `DISTINCT`.
     directions: Vec<Direction>,
     distinct: bool,
     counts: bool,
 }
 
-/// The state of one group.
+/// The state of one aggregate call in one group.
 #[derive(Debug)]
 pub(crate) enum GroupState {
-    /// `count`, which needs no call.
+    /// A plain `count`, which needs no accumulator.
     Count(i64),
-    /// Fed as rows come.
+    /// An accumulator that is updated with each row, and the bytes reserved for it.
     Fed { accumulator: Box<dyn Accumulator>, bytes: usize },
-    /// Order keys and arguments of the rows, to be sorted and fed at the end.
+    /// The sort keys and arguments of all rows, which are sorted and accumulated at the end.
     Gathered(Vec<Datum>),
 }
 
@@ -69,7 +71,7 @@ impl Aggregated {
         })
     }
 
-    /// The state of a group without rows.
+    /// Returns the initial state for a new group.
     pub(crate) fn state(&self) -> GroupState {
         if self.counts {
             GroupState::Count(0)
@@ -80,7 +82,7 @@ impl Aggregated {
         }
     }
 
-    /// Takes in a row.
+    /// Updates a group's state with a row, if the row passes the `FILTER` clause.
     pub(crate) fn add(
         &self,
         state: &mut GroupState,
@@ -128,7 +130,7 @@ impl Aggregated {
         Ok(())
     }
 
-    /// The value of a group.
+    /// Returns the final value for a group.
     pub(crate) fn value(&self, state: &mut GroupState, env: &Env<'_>) -> Result<Datum> {
         match state {
             GroupState::Count(count) => Ok(Datum::Int8(*count)),
@@ -140,7 +142,7 @@ impl Aggregated {
         }
     }
 
-    /// Feeds an accumulator, unless a null argument of a strict function passes it by.
+    /// Passes arguments to an accumulator. Strict aggregates skip rows with a null argument.
     pub(crate) fn feed(
         &self,
         accumulator: &mut dyn Accumulator,
@@ -153,8 +155,8 @@ impl Aggregated {
         accumulator.add(env.eval(), arguments)
     }
 
-    /// Sorts what was gathered, drops repeats, and feeds it. An ordered-set aggregate is fed its direct
-    /// arguments and then what it is ordered by.
+    /// Sorts the buffered rows, removes duplicates for `DISTINCT`, and accumulates them. An ordered-set aggregate
+    /// receives its direct arguments followed by its sort keys.
     fn gathered_value(&self, values: &[Datum], env: &Env<'_>) -> Result<Datum> {
         let keys = self.order.len();
         let mut rows: Vec<&[Datum]> = values.chunks(keys + self.arguments.len()).collect();
@@ -183,7 +185,8 @@ impl Aggregated {
         accumulator.value(env.eval())
     }
 
-    /// Where the row of the direct arguments would stand among the sorted rows.
+    /// Evaluates a hypothetical-set aggregate: the rank that the row of direct arguments would have among the sorted
+    /// rows.
     fn hypothetical_value(&self, kind: WindowKind, rows: &[&[Datum]]) -> Datum {
         let keys = self.order.len();
         let order =

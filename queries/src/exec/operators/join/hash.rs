@@ -1,7 +1,7 @@
-//! Hash joins: the right side is read into a table by its keys, the left side looks its rows up.
+//! The hash join. It builds a hash table from the right input and probes it with the left input.
 //!
-//! If the memory does not hold the table, both sides are cut into parts on disk by the hash of their keys, and the parts
-//! are joined one after the other.
+//! If the table does not fit in memory, both inputs are spilled into partitions by key hash, and each pair of
+//! partitions is joined separately (Grace hash join).
 
 use crate::error::Result;
 use crate::exec::builder::Builder;
@@ -18,7 +18,7 @@ use crate::plan::{JoinKind, walk};
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 
-/// No further row.
+/// Marks the end of a chain of rows.
 const NONE: usize = usize::MAX;
 
 struct HashJoin {
@@ -29,22 +29,22 @@ struct HashJoin {
     right_keys: Vec<Compiled>,
     residual: Option<Compiled>,
     left_width: usize,
-    /// Whether the left side is read though there is nothing to join it with.
+    /// Whether to read the left input even if the right input is empty, for read tracking.
     always_looks: bool,
     table: Table,
     built: bool,
-    /// How often the rows have been cut into parts.
+    /// How many times the current rows have been partitioned.
     depth: usize,
-    /// Once the sides have been read, the parts that are joined now.
+    /// The spilled (left, right) partitions being joined in place of the inputs.
     parts: Option<(Option<HashedPart>, Option<HashedPart>)>,
-    /// Parts of both sides to be joined yet, the next ones last.
+    /// A stack of spilled partition pairs that remain to be joined.
     waiting: Vec<(Option<HashedPart>, Option<HashedPart>)>,
     probe: Probe,
-    /// The next right row to put out with a null left side, once the left side has ended.
+    /// The next right row to check for a missing match, once the left input has ended. Used by right and full joins.
     unmatched: usize,
 }
 
-/// The right rows by their keys.
+/// The hash table of right rows.
 struct Table {
     width: usize,
     values: Vec<Datum>,
@@ -54,22 +54,22 @@ struct Table {
     chains: Vec<(usize, usize)>,
     /// The next row with the same key as a row's.
     next: Vec<usize>,
-    /// Which rows have found a partner, where that matters.
+    /// Whether each row has matched. Only filled for right and full joins.
     matched: Vec<bool>,
     memory: Reservation,
 }
 
-/// Where the left side stands.
+/// The current position in the left input.
 #[derive(Default)]
 struct Probe {
     batch: Batch,
     row: usize,
     /// The right row to try next for the current left row.
     candidate: Option<usize>,
-    /// Whether the current left row has found a partner.
+    /// Whether the current left row has matched.
     found: bool,
     ended: bool,
-    /// The pairs tried since the last look at the cancel flag.
+    /// The number of row pairs tested since the last cancellation check.
     tried: usize,
 }
 
@@ -120,8 +120,8 @@ impl Table {
         &self.values[row * self.width..(row + 1) * self.width]
     }
 
-    /// Adds a row; one with a null among its keys has no partner, and is kept only for the outer side. False if the
-    /// memory does not hold it and rows `spill`.
+    /// Adds a row. A row with a null key cannot match, and is kept only if `keep_all` is set for an outer join. Returns
+    /// `false` if the row does not fit in memory and `spills` is set.
     fn add(&mut self, key: &[Datum], row: &[Datum], keep_all: bool, spills: bool) -> Result<bool> {
         let has_null = key.iter().any(Datum::is_null);
         if has_null && !keep_all {
@@ -194,7 +194,8 @@ impl HashJoin {
         }
     }
 
-    /// Reads the right side; false if it did not fit, and both sides were cut into parts.
+    /// Builds the hash table from the right input. Returns `false` if it did not fit and both inputs were partitioned
+    /// instead.
     fn build_table(&mut self, env: &Env<'_>) -> Result<bool> {
         let keep_all = self.keeps_right();
         let spills = can_spill(env, self.depth);
@@ -214,7 +215,7 @@ impl HashJoin {
         Ok(true)
     }
 
-    /// Cuts both sides into parts: what is in the table, the rest of the batch that did not fit, and what follows.
+    /// Spills both inputs into partitions: the rows in the table, those of `batch` from `from` on, and all unread rows.
     fn cut(&mut self, batch: &Batch, from: usize, env: &Env<'_>) -> Result<()> {
         let mut right = HashedParts::new(self.table.width, self.depth);
         let mut key = Vec::with_capacity(self.right_keys.len());
@@ -242,7 +243,7 @@ impl HashJoin {
         Ok(())
     }
 
-    /// Goes on with the next parts that may give rows; false after the last.
+    /// Switches to the next pair of partitions that can produce rows. Returns `false` if none remains.
     fn advance(&mut self) -> bool {
         let needs_left = !self.keeps_right();
         let needs_right = !matches!(self.kind, JoinKind::Left | JoinKind::Full | JoinKind::Anti);
@@ -266,14 +267,14 @@ impl HashJoin {
         self.unmatched = 0;
     }
 
-    /// Whether without any right row there is nothing to give.
+    /// Returns whether probing can be skipped because an empty right side makes the result empty.
     fn is_void(&self) -> bool {
         self.table.rows == 0
             && !self.always_looks
             && matches!(self.kind, JoinKind::Inner | JoinKind::Semi | JoinKind::Right)
     }
 
-    /// Goes over the left rows until the output is full; false at the end of the left side.
+    /// Probes with left rows until the output is full. Returns `false` at the end of the left input.
     fn probe(&mut self, env: &Env<'_>, output: &mut Output) -> Result<bool> {
         let mut key = Vec::with_capacity(self.left_keys.len());
         while !output.is_full() {
@@ -346,7 +347,7 @@ impl HashJoin {
     }
 }
 
-/// Puts a row into the part of its keys.
+/// Spills a row into the partition of its join key.
 fn push_part(
     parts: &mut HashedParts,
     keys: &[Compiled],
@@ -359,7 +360,8 @@ fn push_part(
     parts.push(hash_row(key), row, env)
 }
 
-/// Puts out a pair of rows if the condition holds: both, or for semi joins the left one, or for anti joins none.
+/// Tests a pair of rows and returns whether it matches. A match outputs both rows, only the left row for a semi join,
+/// or nothing for an anti join.
 pub(super) fn join_row(
     left: &[Datum],
     right: &[Datum],

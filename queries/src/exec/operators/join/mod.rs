@@ -1,4 +1,4 @@
-//! Joins: by hashing where columns have to be equal, by loops otherwise.
+//! Row-based joins. Equi-joins use a hash join. Lateral joins and all others use a nested loop.
 
 mod hash;
 mod nested;
@@ -10,14 +10,14 @@ use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::exec::operators::BoxOperator;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, references, walk};
 
-/// A join condition taken apart.
+/// A join condition, split into equi-join keys and a residual predicate.
 #[derive(Debug, Default)]
 pub(crate) struct JoinCondition {
-    /// Over the left row.
+    /// The key expressions over the left row.
     pub(crate) left_keys: Vec<Expr>,
-    /// Over the right row, each equal to the left key of the same place.
+    /// The key expressions over the right row. Each must equal the left key at the same position.
     pub(crate) right_keys: Vec<Expr>,
-    /// What is left, over both rows.
+    /// The remaining conjuncts, over the concatenated row.
     pub(crate) residual: Vec<Expr>,
 }
 
@@ -38,7 +38,8 @@ impl JoinCondition {
     }
 }
 
-/// The two sides of an equality between a left and a right expression, the right one over the right row alone.
+/// Returns the left and right operands if `conjunct` equates expressions of the two inputs. The right one is renumbered
+/// to refer to the right row alone.
 fn equality(conjunct: &Expr, left_width: usize) -> Option<(Expr, Expr)> {
     let Expr::Call(call) = conjunct else { return None };
     if comparison(call.function) != Some(Comparison::Equal) {
@@ -80,7 +81,7 @@ pub(crate) fn build(
         return nested::build(builder, left, right, widths, kind, on, true);
     }
     let condition = JoinCondition::split(on, widths.0);
-    // A transaction that is held to what it has looked for looks for these keys, whether the right side has rows or not.
+    // A transaction that tracks its reads must record the left side's key lookups even if the right side is empty.
     let always_looks = builder.statement().notes_rows() && names_keys(left);
     let left = builder.operator(left)?;
     if condition.left_keys.is_empty() {
@@ -91,7 +92,7 @@ pub(crate) fn build(
     hash::build(builder, (left, right), widths, kind, condition, always_looks)
 }
 
-/// Whether the rows of a plan are looked up by their keys.
+/// Returns whether a plan looks up its rows by index key.
 fn names_keys(plan: &Plan) -> bool {
     match &plan.node {
         PlanNode::Scan { access, .. } => match access {

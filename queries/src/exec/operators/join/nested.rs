@@ -1,5 +1,5 @@
-//! Nested loops: each left row against all right rows. The right side is kept in memory, or with a lateral join
-//! run again for each left row, which it sees as its enclosing row.
+//! The nested loop join. The right input is materialised in memory. In a lateral join, it is instead re-executed with
+//! each left row as its outer row.
 
 use crate::error::Result;
 use crate::exec::Batch;
@@ -21,10 +21,10 @@ struct NestedLoop {
     on: Option<Compiled>,
     batch: Batch,
     row: usize,
-    /// Whether the current left row has found a partner.
+    /// Whether the current left row has matched.
     found: bool,
     left_ended: bool,
-    /// The next right row to put out with a null left side.
+    /// The next right row to check for a missing match, in right and full joins.
     unmatched: usize,
 }
 
@@ -32,12 +32,12 @@ struct Right {
     operator: BoxOperator,
     width: usize,
     lateral: bool,
-    /// The rows being gone over: all, or a lateral side's last batch.
+    /// All right rows, or the current batch of a lateral input.
     rows: Batch,
     next: usize,
-    /// Whether the lateral side has begun for the current left row, or all rows have been read.
+    /// Whether a lateral input has been started for the current left row, or a regular input has been materialised.
     begun: bool,
-    /// Which rows have found a partner, where that matters.
+    /// Whether each materialised row has matched.
     matched: Vec<bool>,
     memory: Reservation,
 }
@@ -78,7 +78,7 @@ pub(super) fn build(
 }
 
 impl Right {
-    /// Goes back to the first row, for the next left row.
+    /// Resets to the first right row, for the next left row.
     fn restart(&mut self) {
         self.next = 0;
         if self.lateral {
@@ -87,7 +87,7 @@ impl Right {
         }
     }
 
-    /// The number of the next right row for a left row; none after the last.
+    /// Returns the index in `rows` of the next right row to test against `left`, or `None` at the end.
     fn advance(&mut self, left: &[Datum], env: &Env<'_>) -> Result<Option<usize>> {
         if self.next == self.rows.rows {
             if self.lateral {
@@ -132,7 +132,7 @@ impl Right {
 }
 
 impl NestedLoop {
-    /// Goes over the left rows until the output is full; false at the end of the left side.
+    /// Joins left rows until the output is full. Returns `false` at the end of the left input.
     fn run(&mut self, env: &Env<'_>, output: &mut Output) -> Result<bool> {
         while !output.is_full() {
             if self.row >= self.batch.rows {

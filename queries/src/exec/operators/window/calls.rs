@@ -1,4 +1,4 @@
-//! What is computed for each row of a partition.
+//! Evaluates window functions, and aggregates used as window functions, over one partition.
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::exec::BATCH_ROWS;
@@ -33,7 +33,7 @@ impl Call {
         })
     }
 
-    /// Computes the call for each row of a partition into the results by row number.
+    /// Evaluates the call for each row of a partition. `results` is indexed by input row number.
     pub(super) fn run(
         &self,
         partition: &Partition<'_>,
@@ -73,7 +73,7 @@ impl Call {
         }
     }
 
-    /// An argument's value over a row.
+    /// Evaluates an argument over a row. Returns `None` if the call has no such argument.
     fn argument(&self, number: usize, row: &[Datum], env: &Env<'_>) -> Result<Option<Datum>> {
         self.arguments
             .get(number)
@@ -188,7 +188,8 @@ impl Call {
         Ok(())
     }
 
-    /// The argument values of each place; none where the row does not count.
+    /// Evaluates the aggregate's arguments for each row of the partition, and marks the rows that `FILTER` or
+    /// strictness excludes.
     fn inputs(
         &self,
         function: &AggregateFunction,
@@ -216,13 +217,14 @@ struct Inputs {
     values: Vec<Datum>,
 }
 
-/// An aggregate over one frame after the other: a frame that only grows is fed the new rows.
+/// Evaluates an aggregate over successive frames. If a frame extends the previous one, only the new rows are
+/// accumulated.
 struct Running<'a> {
     function: &'static AggregateFunction,
     types: &'a [PgType],
     inputs: &'a Inputs,
     state: Option<(FrameRows, Box<dyn Accumulator>, Datum)>,
-    /// The rows fed since the last look at the cancel flag.
+    /// The number of rows accumulated since the last cancellation check.
     fed: usize,
 }
 
@@ -255,7 +257,7 @@ impl Running<'_> {
     }
 }
 
-/// The functions that only ask where a row stands.
+/// Evaluates the ranking functions, which depend only on a row's position and peer group.
 fn ranked(kind: WindowKind, partition: &Partition<'_>, place: usize) -> Datum {
     let peers = partition.peers(place);
     let count = |count: usize| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));

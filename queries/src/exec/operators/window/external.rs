@@ -1,5 +1,7 @@
-//! Window functions over more rows than the memory holds: window by window the rows are sorted on disk and come back
-//! partition by partition, with the results of that window's calls behind them. One partition has to fit.
+//! Evaluates window functions over input that does not fit in memory.
+//!
+//! For each window in turn, the rows are sorted on disk and read back one partition at a time, and the results of that
+//! window's calls are appended to them. Each partition must fit in memory.
 
 use crate::column::index;
 use crate::error::Result;
@@ -14,35 +16,35 @@ use crate::types::size::bytes_of;
 
 use super::{Partition, Rows, SharedWindow};
 
-/// Rows on their way through the windows.
+/// The state of on-disk window evaluation.
 pub(super) struct External<'w> {
     windows: &'w [SharedWindow],
     width: usize,
     sorter: Sorter,
 }
 
-/// A partition that is being gathered: its rows, and their keys in a form that calls look at.
+/// Buffers the rows and sort keys of the current partition.
 struct Gathered {
     rows: Rows,
     keys: SortBuffer,
     order: RowOrder,
-    /// The partition's own part of the keys.
+    /// The partition's `PARTITION BY` values.
     key: Vec<Datum>,
     memory: Reservation,
 }
 
 impl<'w> External<'w> {
-    /// Begins with the first window.
+    /// Prepares to sort the input for the first window.
     pub(super) fn new(windows: &'w [SharedWindow], width: usize, env: &Env<'_>) -> Self {
         Self { windows, width, sorter: Sorter::new(width, env.statement) }
     }
 
-    /// Takes an input row.
+    /// Adds an input row.
     pub(super) fn push(&mut self, row: &[Datum], env: &Env<'_>) -> Result<()> {
         self.sorter.push(row, &self.windows[0].by, env)
     }
 
-    /// Runs all windows; the rows with all results behind them, in the order of the calls.
+    /// Evaluates all windows. Returns a reader of the input rows with the results appended in call order.
     pub(super) fn finish(mut self, env: &Env<'_>) -> Result<RowReader> {
         let mut places: Vec<usize> = Vec::new();
         let mut out = RowFile::create(env)?;
@@ -72,7 +74,7 @@ impl<'w> External<'w> {
     }
 }
 
-/// One window's turn.
+/// One pass over the sorted rows, which evaluates one window.
 struct Stage<'s> {
     window: &'s SharedWindow,
     width: usize,
@@ -130,7 +132,8 @@ impl Gathered {
         self.keys.force(key, &self.order, env)
     }
 
-    /// Runs the calls over the partition, and hands its rows on with the results.
+    /// Evaluates the calls over the buffered partition, passes each row with its results to `put`, and clears the
+    /// buffer.
     fn put(
         &mut self,
         window: &SharedWindow,

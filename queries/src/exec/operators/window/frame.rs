@@ -1,4 +1,4 @@
-//! Which rows of its partition a row's frame holds.
+//! Computes window frames: the rows of a partition that a window function sees for each row.
 
 use std::ops::Range;
 
@@ -29,13 +29,13 @@ enum CompiledBound {
     UnboundedFollowing,
 }
 
-/// The places of a frame's rows: ranges in order, none empty, none touching.
+/// The positions of a frame's rows, as ascending ranges that are neither empty nor adjacent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FrameRows {
     ranges: SmallVec<[Range<usize>; 3]>,
 }
 
-/// A frame over one partition, offsets evaluated.
+/// A frame definition with its offsets evaluated for one partition.
 pub(super) struct PartitionFrame<'a> {
     partition: &'a Partition<'a>,
     unit: FrameUnit,
@@ -49,12 +49,12 @@ enum Bound<'a> {
     First,
     Current,
     Last,
-    /// Rows or groups before or behind.
+    /// An offset in rows or peer groups, for `ROWS` and `GROUPS`.
     Steps {
         count: usize,
         following: bool,
     },
-    /// A distance of the key's value.
+    /// An offset from the sort key's value, for `RANGE`.
     Distance {
         offset: RangeOffset<'a>,
         following: bool,
@@ -129,7 +129,7 @@ impl CompiledFrame {
 }
 
 impl PartitionFrame<'_> {
-    /// The frame of the row at a place.
+    /// Returns the frame of the row at a position.
     pub(super) fn rows(&self, place: usize) -> Result<FrameRows> {
         let start = self.edge(&self.start, place, false)?;
         let end = self.edge(&self.end, place, true)?;
@@ -150,7 +150,7 @@ impl PartitionFrame<'_> {
         Ok(rows)
     }
 
-    /// The first place within a start bound, or the first one behind an end bound.
+    /// Resolves a frame bound to a position, which is inclusive for the start and exclusive for the end.
     fn edge(&self, bound: &Bound<'_>, place: usize, is_end: bool) -> Result<usize> {
         let count = self.partition.len();
         Ok(match bound {
@@ -182,7 +182,7 @@ impl PartitionFrame<'_> {
         })
     }
 
-    /// The edge of a frame by the distance of the one sort key.
+    /// Resolves a `RANGE` offset to a position by binary search on the single sort key.
     fn distance_edge(
         &self,
         offset: &RangeOffset<'_>,
@@ -200,7 +200,7 @@ impl PartitionFrame<'_> {
             let peers = partition.peers(place);
             return Ok(if is_end { peers.end } else { peers.start });
         }
-        // Following is towards larger values, unless the order descends.
+        // `FOLLOWING` adds the offset in ascending order and subtracts it in descending order.
         let limit = offset.apply(current, following != direction.descending(), &self.env)?;
         let before = |other: &Datum| {
             if other.is_null() {
@@ -219,7 +219,7 @@ impl PartitionFrame<'_> {
     }
 }
 
-/// Some steps before (none: before the first) or behind a place.
+/// Moves a position forward or back by `steps`. Returns `None` if it would fall before the start.
 fn step(place: usize, steps: usize, following: bool) -> Option<usize> {
     if following {
         Some(place.saturating_add(steps).min(usize::MAX - 1))
@@ -244,12 +244,12 @@ impl FrameRows {
         self.ranges.iter().map(ExactSizeIterator::len).sum()
     }
 
-    /// The places in order.
+    /// Iterates over the positions in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = usize> {
         self.ranges.iter().cloned().flatten()
     }
 
-    /// The place of a row of the frame, counted from 0.
+    /// Returns the position of the frame's row with the zero-based index `number`.
     pub(super) fn nth(&self, mut number: usize) -> Option<usize> {
         for range in &self.ranges {
             if number < range.len() {
@@ -260,12 +260,12 @@ impl FrameRows {
         None
     }
 
-    /// The last place.
+    /// Returns the position of the frame's last row.
     pub(super) fn last(&self) -> Option<usize> {
         self.ranges.last().map(|range| range.end - 1)
     }
 
-    /// Whether this is the other frame with further rows behind it.
+    /// Returns whether this frame consists of `other` followed by zero or more rows.
     pub(super) fn extends(&self, other: &Self) -> bool {
         match (&*self.ranges, &*other.ranges) {
             (_, []) => true,

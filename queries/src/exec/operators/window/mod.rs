@@ -1,5 +1,6 @@
-//! Window functions. The whole input is kept; rows are sorted once for each distinct `PARTITION BY` and
-//! `ORDER BY`, and come out in the order of the last one. What the memory does not hold goes on on disk ([`external`]).
+//! The row-based window operator. It materialises its input, sorts it once per distinct `PARTITION BY` and `ORDER BY`,
+//! and returns the rows in the order of the last sort. Input that does not fit in memory is processed on disk
+//! ([`external`]).
 
 mod calls;
 mod external;
@@ -35,11 +36,11 @@ struct Window {
     rows: Rows,
     memory: Reservation,
     output: Option<Finished>,
-    /// The finished rows on disk, if the memory did not hold the input.
+    /// The result rows on disk, if the input did not fit in memory.
     stored: Option<RowReader>,
 }
 
-/// The input, kept.
+/// The materialised input rows.
 #[derive(Debug, Default)]
 pub(super) struct Rows {
     width: usize,
@@ -49,39 +50,39 @@ pub(super) struct Rows {
 
 /// A `PARTITION BY` and `ORDER BY` that several calls share.
 struct SharedWindow {
-    /// The partition's expressions, then the order's.
+    /// The `PARTITION BY` expressions, followed by the `ORDER BY` keys.
     by: RowOrder,
     partition: usize,
-    /// The calls with their places in the output.
+    /// The calls, each with its position among the result columns.
     calls: Vec<(usize, Call)>,
 }
 
 struct Finished {
     order: Vec<u32>,
-    /// The results of each call, by row.
+    /// The results of each call, indexed by input row number.
     results: Vec<Vec<Datum>>,
     next: usize,
 }
 
-/// One partition: its rows in order, and which of them are peers.
+/// One window partition: its rows in sort order and its peer groups. A position is an index into that order.
 pub(super) struct Partition<'a> {
-    /// All rows.
+    /// All input rows, including those of other partitions.
     pub(super) input: &'a Rows,
-    /// The numbers of the partition's rows, in order.
+    /// The input row numbers of the partition, in sort order.
     pub(super) rows: &'a [u32],
-    /// Keys by row number.
+    /// The sort keys, indexed by input row number.
     pub(super) keys: &'a SortBuffer,
-    /// How the keys are ordered.
+    /// The order that `keys` was sorted by.
     pub(super) order: &'a RowOrder,
-    /// How many of the keys are the partition's.
+    /// The number of leading keys that belong to `PARTITION BY`.
     pub(super) own_keys: usize,
-    /// Where each group of peers starts, and the end.
+    /// The start position of each peer group, followed by the partition's length.
     pub(super) groups: Vec<usize>,
-    /// The group of each place.
+    /// The peer group of each position.
     pub(super) group_of: Vec<usize>,
 }
 
-/// Builds window functions.
+/// Builds the window operator.
 pub(crate) fn build(
     builder: &mut Builder<'_>,
     input: &Plan,
@@ -118,7 +119,7 @@ pub(crate) fn build(
 }
 
 impl Rows {
-    /// A row by its number.
+    /// Returns the row with the given number.
     pub(super) fn row(&self, number: usize) -> &[Datum] {
         &self.values[number * self.width..(number + 1) * self.width]
     }
@@ -135,7 +136,7 @@ impl SharedWindow {
         Ok(Self { by: RowOrder::new(keys, directions), partition, calls: Vec::new() })
     }
 
-    /// Sorts the rows, computes the calls, and gives the order.
+    /// Sorts the rows and computes this window's calls into `results`. Returns the row numbers in sort order.
     fn run(&self, rows: &Rows, results: &mut [Vec<Datum>], env: &Env<'_>) -> Result<Vec<u32>> {
         let directions = self.by.directions().to_vec();
         let mut keys = SortBuffer::new(directions.len(), env.statement);
@@ -199,17 +200,17 @@ impl<'a> Partition<'a> {
         self.rows.len()
     }
 
-    /// The number of the row at a place.
+    /// Returns the input row number at a position.
     pub(super) fn number(&self, place: usize) -> usize {
         index(self.rows[place])
     }
 
-    /// The row at a place.
+    /// Returns the row at a position.
     pub(super) fn row(&self, place: usize) -> &'a [Datum] {
         self.input.row(self.number(place))
     }
 
-    /// The peers of the row at a place, itself included.
+    /// Returns the positions of a row's peers, including the row itself.
     pub(super) fn peers(&self, place: usize) -> Range<usize> {
         let group = self.group_of[place];
         self.groups[group]..self.groups[group + 1]
@@ -221,7 +222,7 @@ impl Window {
         let env = env.wanting_all();
         while let Some(mut batch) = self.input.next(env)? {
             env.check()?;
-            // A result for each call stands beside each row, and each row's keys while it is sorted.
+            // Reserve one result per call and row, plus an allowance for each row's sort keys.
             let results = batch.rows * (self.calls + 2) * size_of::<Datum>();
             let bytes = bytes_of(&batch.values) + results;
             if !can_spill(&env, 0) {
@@ -241,7 +242,7 @@ impl Window {
         Ok(Finished { order, results, next: 0 })
     }
 
-    /// Runs the windows over what was read, a batch that did not fit, and what follows.
+    /// Switches to on-disk processing for the rows in memory, the `batch` that did not fit, and the rest of the input.
     fn run_on_disk(&mut self, batch: &Batch, env: &Env<'_>) -> Result<RowReader> {
         let mut external = External::new(&self.windows, self.width, env);
         self.memory.clear();

@@ -1,4 +1,4 @@
-//! `RANGE` offsets: a key's value moved by a distance, without overflow.
+//! Arithmetic for `RANGE` frame offsets: adds an offset to a sort key, or subtracts it, without overflow.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -11,22 +11,23 @@ use crate::exec::key::compare;
 use crate::types::datetime::{add, add_with_zone, negate};
 use crate::types::{Datum, Interval, Numeric};
 
-/// A distance, not negative.
+/// A non-negative `RANGE` offset.
 pub(super) struct RangeOffset<'a> {
     value: Cow<'a, Datum>,
 }
 
-/// The value at a distance from a key.
+/// A frame boundary: a sort key plus or minus an offset.
 pub(super) enum Limit {
     Integer(i128),
     Float(f64),
     Other(Datum),
-    /// An infinite distance back from an infinite key: every value but NaN is within it.
+    /// An infinite key moved by an infinite offset in the opposite direction. Every value except NaN lies within this
+    /// boundary.
     Unbounded,
 }
 
 impl<'a> RangeOffset<'a> {
-    /// An offset that has been evaluated.
+    /// Validates an evaluated offset, rejecting negative values and NaN.
     pub(super) fn new(value: Cow<'a, Datum>) -> Result<Self> {
         let negative = match &*value {
             Datum::Int2(value) => *value < 0,
@@ -54,7 +55,7 @@ impl<'a> RangeOffset<'a> {
         Ok(Self { value })
     }
 
-    /// The key's value moved up or down.
+    /// Adds the offset to `key` if `up` is set, and otherwise subtracts it.
     pub(super) fn apply(&self, key: &Datum, up: bool, env: &Env<'_>) -> Result<Limit> {
         if let (Some(key), Some(offset)) = (integer(key), integer(&self.value)) {
             return Ok(Limit::Integer(if up { key + offset } else { key - offset }));
@@ -119,7 +120,7 @@ impl Limit {
     }
 }
 
-/// Microseconds of a day.
+/// The number of microseconds in a day.
 const DAY: i64 = 86_400_000_000;
 
 fn integer(value: &Datum) -> Option<i128> {
@@ -131,7 +132,7 @@ fn integer(value: &Datum) -> Option<i128> {
     }
 }
 
-/// A key as the number that [`Limit::Integer`] counts in.
+/// Converts a key to the scale of [`Limit::Integer`], which is microseconds for dates and times.
 fn position(value: &Datum) -> i128 {
     match value {
         Datum::Date(i32::MIN) => i128::from(i64::MIN),
@@ -150,7 +151,7 @@ fn float(value: &Datum) -> Option<f64> {
     }
 }
 
-/// Whether an infinite number is positive; none for any other value.
+/// Returns whether an infinite number is positive, or `None` if the value is not infinite.
 fn infinity(value: &Datum) -> Option<bool> {
     match value {
         Datum::Numeric(it) if matches!(**it, Numeric::Infinity) => Some(true),
