@@ -7,7 +7,7 @@ use super::token_cursor::{TokenCursor, syntax_error_at_end};
 use crate::error::Result;
 use crate::sql::statement::Node;
 
-/// `CALL name(arguments)`: what stands behind the word is written like the call of a function.
+/// Parses `CALL name(arguments)`. The part after the keyword is parsed as a function call.
 pub(crate) fn call(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     cursor.expect("call")?;
     if cursor.word().is_none() && cursor.peek().is_none() {

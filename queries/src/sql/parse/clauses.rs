@@ -27,7 +27,7 @@ pub(crate) const BREADTH_FIRST: &str = "breadth first";
 const DEPTH_FIRST: &str = "depth first";
 /// The query name that represents `CYCLE`.
 pub(crate) const CYCLE: &str = "cycle";
-/// The first item of a `GROUP BY DISTINCT`.
+/// The marker that represents `DISTINCT` as the first item of a `GROUP BY`.
 pub(crate) const DISTINCT_SETS: &str = "distinct";
 /// The function that represents a nested `GROUPING SETS`.
 pub(crate) const NESTED_SETS: &str = "grouping sets";
@@ -35,7 +35,7 @@ pub(crate) const NESTED_SETS: &str = "grouping sets";
 /// The construct that an open parenthesis belongs to.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Parenthesis {
-    /// It follows `AS` or `MATERIALIZED`.
+    /// The body of a CTE: the parenthesis follows `AS` or `MATERIALIZED`.
     WithQuery,
     GroupingSets,
     Other,

@@ -1,4 +1,4 @@
-//! Parses COPY, with its options in brackets and in the old form, and SUBSCRIBE.
+//! Parses `COPY`, with both the parenthesised and the legacy option syntax, and `SUBSCRIBE`.
 
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
@@ -11,7 +11,7 @@ use crate::sql::copy_options::{CopyConflict, CopyFormat, CopyHeader, CopyOptions
 use crate::sql::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 use crate::types::Encoding;
 
-/// Options as they are read, before they are checked against each other.
+/// The options as parsed, before defaults and validation.
 #[derive(Debug, Default)]
 struct Raw {
     format: Option<CopyFormat>,
@@ -34,7 +34,7 @@ const FORCE_QUOTE: usize = 0;
 const FORCE_NOT_NULL: usize = 1;
 const FORCE_NULL: usize = 2;
 
-/// `COPY table [(columns)] FROM STDIN`, `COPY table|(query)|(SUBSCRIBE ..) TO STDOUT`.
+/// Parses `COPY table [(columns)] FROM STDIN` or `COPY table|(query)|(SUBSCRIBE ..) TO STDOUT`.
 pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     cursor.expect("copy")?;
     let mut raw = Raw::default();
@@ -80,7 +80,7 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     Ok(Node::Copy(Box::new(CopyNode { subject, from, options, force, predicate })))
 }
 
-/// What is copied.
+/// Parses the table and column list, or the parenthesised statement, of a `COPY`.
 fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
     if !cursor.take_token(&Token::LParen) {
         let name = cursor.object_name()?;
@@ -130,7 +130,8 @@ fn columns(cursor: &mut TokenCursor<'_>) -> Result<Vec<Ident>> {
     Ok(columns)
 }
 
-/// `STDIN` and `STDOUT`, which mean the client whichever is said. The server's files are not the client's business.
+/// Parses `STDIN` or `STDOUT`. Both mean the client connection, regardless of the direction. Server-side files and
+/// programs are rejected.
 fn endpoint(cursor: &mut TokenCursor<'_>, from: bool) -> Result<()> {
     if cursor.take_one_of(&["stdin", "stdout"]).is_some() {
         return Ok(());
@@ -149,7 +150,7 @@ fn endpoint(cursor: &mut TokenCursor<'_>, from: bool) -> Result<()> {
     ))
 }
 
-/// An option in brackets.
+/// Parses one option of the parenthesised list.
 fn option(cursor: &mut TokenCursor<'_>, raw: &mut Raw) -> Result<()> {
     let position = cursor.position();
     let Some(name) = cursor.word() else { return Err(cursor.error()) };
@@ -264,7 +265,7 @@ fn force(cursor: &mut TokenCursor<'_>, raw: &mut Raw, which: usize, name: &str) 
     Ok(again)
 }
 
-/// An option as it was written before PostgreSQL 9.0.
+/// Parses one option in the legacy syntax from before PostgreSQL 9.0.
 fn old_option(cursor: &mut TokenCursor<'_>, raw: &mut Raw) -> Result<()> {
     let position = cursor.position();
     let Some(name) = cursor.word() else { return Err(cursor.error()) };
@@ -315,7 +316,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// The encoding of a name, written as PostgreSQL lets it be written.
+/// Resolves an encoding name, in any spelling that PostgreSQL accepts.
 fn encoding(name: Option<&str>) -> Result<Option<Encoding>> {
     let Some(name) = name else { return Ok(None) };
     let encoding = Encoding::find(name).ok_or_else(|| {
@@ -325,7 +326,8 @@ fn encoding(name: Option<&str>) -> Result<Option<Encoding>> {
     encoding.check_convertible().map(|()| Some(encoding))
 }
 
-/// The options once they are known to fit together, in the order in which PostgreSQL looks.
+/// Applies defaults and validates the combination of options. The checks run in PostgreSQL's order, so that the same
+/// error is reported.
 fn check(raw: Raw, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])> {
     let format = raw.format.unwrap_or_default();
     let (binary, csv) = (format == CopyFormat::Binary, format == CopyFormat::Csv);
@@ -459,7 +461,7 @@ fn check_force(force: &[ForceColumns; 3], csv: bool, from: bool) -> Result<()> {
     Ok(())
 }
 
-/// `SUBSCRIBE TO relation [AFTER 'position'] [WHERE condition]`.
+/// Parses `SUBSCRIBE TO relation [AFTER 'position'] [WHERE condition]`.
 pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     cursor.expect("subscribe")?;
     cursor.take("to");

@@ -1,4 +1,5 @@
-//! Parses DECLARE, FETCH, MOVE, CLOSE and PREPARE, EXECUTE, DEALLOCATE.
+//! Parses the statements for cursors (`DECLARE`, `FETCH`, `MOVE`, `CLOSE`) and for prepared statements (`PREPARE`,
+//! `EXECUTE`, `DEALLOCATE`).
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::sql::statement::{Arguments, DeclareNode, Node, Source, Statement};
 use crate::sql::utility::{Fetch, FetchDirection, Utility};
 
-/// `DECLARE name [BINARY] [INSENSITIVE] [[NO] SCROLL] CURSOR [WITH|WITHOUT HOLD] FOR query`.
+/// Parses `DECLARE name [BINARY] [INSENSITIVE] [[NO] SCROLL] CURSOR [WITH|WITHOUT HOLD] FOR query`.
 pub(crate) fn declare(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     cursor.expect("declare")?;
     let name = cursor.name()?;
@@ -23,7 +24,7 @@ pub(crate) fn declare(cursor: &mut TokenCursor<'_>) -> Result<Node> {
         } else if cursor.take("scroll") {
             once(&mut scroll, true, "SCROLL and NO SCROLL")?;
         } else if cursor.take("insensitive") {
-            // All cursors read one snapshot, and are insensitive.
+            // Every cursor reads a single snapshot, so all cursors are insensitive.
             once(&mut sensitive, false, "ASENSITIVE and INSENSITIVE")?;
         } else if cursor.take("asensitive") {
             once(&mut sensitive, true, "ASENSITIVE and INSENSITIVE")?;
@@ -48,7 +49,7 @@ pub(crate) fn declare(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     Ok(Node::DeclareCursor(Box::new(node)))
 }
 
-/// Notes an option that may be repeated, and not contradicted.
+/// Sets an option that may be repeated but not contradicted. `both` names the two forms in the error.
 fn once(option: &mut Option<bool>, value: bool, both: &str) -> Result<()> {
     if option.replace(value).is_some_and(|before| before != value) {
         let message = format!("cannot specify both {both}");
@@ -57,7 +58,7 @@ fn once(option: &mut Option<bool>, value: bool, both: &str) -> Result<()> {
     Ok(())
 }
 
-/// `FETCH`, `MOVE` and `CLOSE`.
+/// Parses `FETCH`, `MOVE` or `CLOSE`.
 pub(crate) fn cursor_statement(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let verb = cursor.word().unwrap_or_default();
     cursor.advance();
@@ -77,7 +78,7 @@ fn direction(cursor: &mut TokenCursor<'_>) -> Result<FetchDirection> {
     if let Ok(count) = number(cursor) {
         return Ok(FetchDirection::Forward(count));
     }
-    // A direction's word alone is the cursor's name: FETCH next.
+    // If only one word follows, it is the cursor's name even if it is a direction, as in `FETCH next`.
     if cursor.peek_nth(1).is_none() {
         return Ok(FetchDirection::Forward(1));
     }
@@ -99,12 +100,12 @@ fn direction(cursor: &mut TokenCursor<'_>) -> Result<FetchDirection> {
     })
 }
 
-/// How many rows; all is the largest number, and nothing said is one.
+/// Parses an optional row count. `ALL` is `i64::MAX`, and the default is 1.
 fn count(cursor: &mut TokenCursor<'_>) -> i64 {
     if cursor.take("all") { i64::MAX } else { number(cursor).unwrap_or(1) }
 }
 
-/// A number of rows, which is an `int4`; nothing is taken if there is none.
+/// Parses a row count, which must fit an `int4`. Consumes nothing on failure.
 fn number(cursor: &mut TokenCursor<'_>) -> Result<i64> {
     let start = cursor.clone();
     let number = cursor.integer()?;
@@ -115,7 +116,7 @@ fn number(cursor: &mut TokenCursor<'_>) -> Result<i64> {
     Ok(number)
 }
 
-/// `PREPARE name [(types)] AS statement`.
+/// Parses `PREPARE name [(types)] AS statement`.
 pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     cursor.expect("prepare")?;
     if cursor.is_word("transaction") && cursor.word_nth(1) != Some("as") {
@@ -161,7 +162,7 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     Ok(Node::Prepare { name, types, statement: Arc::new(Statement { node, source }) })
 }
 
-/// `EXECUTE name [(arguments)]`.
+/// Parses `EXECUTE name [(arguments)]`.
 pub(crate) fn execute(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     cursor.expect("execute")?;
     let name = cursor.name()?;
@@ -182,7 +183,7 @@ pub(crate) fn execute(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     Ok(Node::Execute { name, arguments })
 }
 
-/// `DEALLOCATE [PREPARE] name | ALL`.
+/// Parses `DEALLOCATE [PREPARE] name | ALL`.
 pub(crate) fn deallocate(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     cursor.expect("deallocate")?;
     cursor.take("prepare");

@@ -1,4 +1,5 @@
-//! Parses CREATE and DROP of what cannot be made or dropped here, as far as it takes to say whether it is there.
+//! Parses `CREATE` and `DROP` of objects that users cannot create or drop, such as tables. It reads only enough for the
+//! binder to check whether the object exists, so that `IF [NOT] EXISTS` works in scripts.
 
 use sqlparser::tokenizer::Token;
 
@@ -20,7 +21,8 @@ const fn kind(
     ObjectKind { words, create, drop, noun, class, missing }
 }
 
-/// What PostgreSQL's commands call the kinds of things, those of several words before those that they begin with.
+/// The kinds of objects in PostgreSQL's `CREATE` and `DROP`. The first match wins, so an entry must precede any entry
+/// whose keywords are a prefix of its own.
 static KINDS: &[ObjectKind] = {
     use ObjectClass::{Extension, Function, Named, OfTable, Relation, Schema, Type};
     const TABLE: SqlState = SqlState::UNDEFINED_TABLE;
@@ -115,13 +117,13 @@ fn take_kind(cursor: &mut TokenCursor<'_>) -> Option<&'static ObjectKind> {
     KINDS.iter().find(|kind| cursor.take_all(kind.words))
 }
 
-/// `CREATE` or `DROP` of a kind that is known; anything else is refused as it stands.
+/// Parses `CREATE` or `DROP` of a kind in [`KINDS`]. Rejects other kinds without parsing further.
 pub(crate) fn definition(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     let refusal = refused(cursor);
     let is_drop = cursor.is_word("drop");
     let verb = cursor.take_one_of(&["create", "drop"]);
     if verb == Some("create") {
-        // A temporary table is none of those that are there.
+        // `TEMPORARY` is not skipped here, because a temporary table never refers to an existing one.
         cursor.take("unlogged");
         cursor.take("unique");
     }
@@ -135,7 +137,8 @@ pub(crate) fn definition(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     })
 }
 
-/// What is to be made, and whether only if it is not there; none if it has no name, or PostgreSQL does not look for it.
+/// Parses the object of a `CREATE`, and returns it with the `IF NOT EXISTS` flag. Returns `None` if the object has no
+/// name or its kind has no existence check.
 fn created(
     cursor: &mut TokenCursor<'_>,
     kind: &'static ObjectKind,
@@ -206,7 +209,7 @@ fn function(cursor: &mut TokenCursor<'_>) -> Result<DroppedFunction> {
     Ok(DroppedFunction { name, arguments: Some(arguments.into_iter().flatten().collect()) })
 }
 
-/// The type of an argument; none of what is given out.
+/// Parses one argument of a function signature and returns its type. Returns `None` for an `OUT` argument.
 fn argument(cursor: &mut TokenCursor<'_>) -> Result<Option<ArgumentType>> {
     let is_out = cursor.is_word("out");
     let (start, mut depth) = (cursor.rest(), 0_usize);
@@ -221,7 +224,7 @@ fn argument(cursor: &mut TokenCursor<'_>) -> Result<Option<ArgumentType>> {
         cursor.advance();
     }
     let tokens = &start[..start.len() - cursor.rest().len()];
-    // The type comes last, behind a mode and a name that may be there.
+    // The type comes last, after an optional mode and an optional name.
     let types = (0..tokens.len().min(3)).map(|skipped| &tokens[skipped..]);
     let mut types = types.filter_map(|it| Some((it, parse_type(&cursor.over(it)).ok()?)));
     let (tokens, ty) = types.next().ok_or_else(|| cursor.error())?;
@@ -230,7 +233,7 @@ fn argument(cursor: &mut TokenCursor<'_>) -> Result<Option<ArgumentType>> {
     Ok((!is_out).then_some(ArgumentType { ty, named }))
 }
 
-/// The words that are types by PostgreSQL's grammar, and no names.
+/// The type names that are keywords in PostgreSQL's grammar.
 const TYPE_WORDS: [&str; 18] = [
     "bigint",
     "bit",

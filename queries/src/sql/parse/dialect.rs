@@ -1,14 +1,15 @@
-//! PostgreSQL's grammar as `sqlparser` knows it, put right where it differs from PostgreSQL 15.
+//! The `sqlparser` dialect, which corrects its PostgreSQL grammar where that differs from PostgreSQL 15.
 //!
-//! The dialect wraps [`PostgreSqlDialect`] and takes its identity, so that the parser's tests for it hold. What it
-//! changes:
-//! - `FOR SYSTEM_TIME AS OF` is parsed;
-//! - chains of `AND` and of `OR` become balanced trees, however long they are;
-//! - operators bind as in PostgreSQL, and comparisons do not chain;
-//! - parsing stops on cancellation and after too much backtracking;
-//! - `COLLATE` may follow any operand, `interval(3)` a literal;
-//! - `BETWEEN SYMMETRIC`, `VARIADIC` and `type 'literal'` are parsed, the first two into [`Expr::Named`] with the
-//!   names [`SYMMETRIC`] and [`VARIADIC`], which nothing else makes.
+//! The dialect delegates to [`PostgreSqlDialect`] and reports the same `TypeId`, so the parser's PostgreSQL-specific
+//! branches apply. It differs as follows:
+//!
+//! - `FOR SYSTEM_TIME AS OF` is parsed.
+//! - Chains of `AND` or `OR` become balanced trees, regardless of their length.
+//! - Operators have PostgreSQL's precedence, and comparisons do not chain.
+//! - Parsing stops on cancellation and after too much backtracking.
+//! - `COLLATE` may follow any operand, and `interval(3)` may precede a literal.
+//! - `type 'literal'` is parsed.
+//! - `BETWEEN SYMMETRIC` and `VARIADIC` become [`Expr::Named`] with the reserved names [`SYMMETRIC`] and [`VARIADIC`].
 
 use std::any::TypeId;
 use std::cell::Cell;
@@ -29,7 +30,7 @@ pub(crate) const SYMMETRIC: &str = "between symmetric";
 /// The name of the wrapper around an argument given as `VARIADIC`.
 pub(crate) const VARIADIC: &str = "variadic argument";
 
-/// PostgreSQL 15's dialect, and ours.
+/// PostgreSQL 15's dialect with Rotabase's extensions.
 #[derive(Debug, Default)]
 pub(crate) struct RotabaseDialect {
     /// How many more operands and operators the parser may read, counting those that it reads again after backtracking.
@@ -38,17 +39,19 @@ pub(crate) struct RotabaseDialect {
 }
 
 impl RotabaseDialect {
-    /// A dialect for one run of the parser. The default one is for the tokenizer and allows no step.
+    /// Creates a dialect for one parser run of at most `steps` steps. The default dialect allows no steps and serves
+    /// only the tokenizer.
     pub(crate) fn limited(steps: usize, cancel: Option<Cancel>) -> Self {
         Self { steps_left: Cell::new(steps), cancel }
     }
 
-    /// Whether the parser was stopped. Its result is then meaningless, since it may have taken the stop for a mismatch.
+    /// Whether the step limit or a cancellation stopped the parser. Its result must then be discarded, because it may
+    /// have treated the stop as a failed alternative.
     pub(crate) fn has_stopped(&self) -> bool {
         self.steps_left.get() == 0
     }
 
-    /// Counts one step. The error is the one kind that `sqlparser` does not backtrack from.
+    /// Counts one step. Fails with `RecursionLimitExceeded`, the only error from which `sqlparser` does not backtrack.
     fn step(&self) -> Result<(), ParserError> {
         let is_cancelled = self.cancel.as_ref().is_some_and(|cancel| cancel.check().is_err());
         self.steps_left.set(if is_cancelled { 0 } else { self.steps_left.get().saturating_sub(1) });
@@ -57,9 +60,9 @@ impl RotabaseDialect {
 }
 
 const POSTGRES: PostgreSqlDialect = PostgreSqlDialect {};
-/// Binds tighter than `COLLATE`: what stands after an unary sign.
+/// The precedence of the operand of a unary sign, which is higher than that of `COLLATE`.
 const SIGN_PRECEDENCE: u8 = 120;
-/// As tight as all operators without a rule of their own.
+/// The precedence of "any other operator" in PostgreSQL's precedence table.
 const OTHER_PRECEDENCE: u8 = 70;
 
 macro_rules! as_postgres {
@@ -103,7 +106,7 @@ impl Dialect for RotabaseDialect {
         POSTGRES.is_reserved_for_identifier(kw)
     }
 
-    /// Words that are aliases stand in quotes by now ([`super::names`]).
+    /// Keywords that are used as aliases have already been quoted ([`super::names`]).
     fn is_table_factor_alias(&self, explicit: bool, kw: &Keyword, _: &mut Parser) -> bool {
         explicit || *kw == Keyword::NoKeyword
     }
@@ -136,7 +139,7 @@ impl Dialect for RotabaseDialect {
 
     fn get_next_precedence(&self, parser: &Parser) -> Option<Result<u8, ParserError>> {
         match &parser.peek_token_ref().token {
-            // These are operators like any other; `sqlparser` would bind them as comparisons or as `^`.
+            // These have the generic operator precedence. `sqlparser` would rank them with comparisons or with `^`.
             Token::Tilde
             | Token::TildeAsterisk
             | Token::ExclamationMarkTilde
@@ -151,7 +154,7 @@ impl Dialect for RotabaseDialect {
             | Token::Ampersand
             | Token::Pipe => Some(Ok(OTHER_PRECEDENCE)),
             Token::Word(word) if word.keyword == Keyword::OPERATOR => Some(Ok(OTHER_PRECEDENCE)),
-            // Words that are operators elsewhere are names here.
+            // These words are operators in other dialects, but identifiers in PostgreSQL.
             Token::Word(word)
                 if matches!(
                     word.keyword,
@@ -300,7 +303,7 @@ fn is_type_name(word: &Word) -> bool {
         )
 }
 
-/// `type 'literal'` for a type that is one word.
+/// Parses `type 'literal'` for a single-word type name.
 fn parse_typed_string(parser: &mut Parser) -> Result<Expr, ParserError> {
     let name = parser.parse_identifier()?;
     let value = parser.parse_value()?;
@@ -308,7 +311,7 @@ fn parse_typed_string(parser: &mut Parser) -> Result<Expr, ParserError> {
     Ok(Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false }))
 }
 
-/// `interval(3) '..'`.
+/// Parses `interval(3) '..'`.
 fn parse_interval_with_places(parser: &mut Parser) -> Result<Expr, ParserError> {
     parser.next_token();
     let precision = parser.parse_optional_precision()?;
@@ -317,7 +320,7 @@ fn parse_interval_with_places(parser: &mut Parser) -> Result<Expr, ParserError> 
     Ok(Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false }))
 }
 
-/// A sign binds tighter than `^`, `*` and `AT TIME ZONE`.
+/// Parses a unary sign, which binds tighter than `^`, `*` and `AT TIME ZONE`.
 fn parse_sign(parser: &mut Parser) -> Result<Expr, ParserError> {
     let op = if parser.next_token().token == Token::Minus {
         UnaryOperator::Minus
@@ -334,7 +337,7 @@ fn parse_unary(parser: &mut Parser, op: UnaryOperator) -> Result<Expr, ParserErr
     Ok(Expr::UnaryOp { op, expr })
 }
 
-/// `OPERATOR(pg_catalog.=)` between operands.
+/// Parses an infix operator of the form `OPERATOR(pg_catalog.=)` and its right operand.
 fn parse_named_operator(
     parser: &mut Parser,
     expr: &Expr,
@@ -361,7 +364,7 @@ fn parse_named_operator(
     Ok(Expr::BinaryOp { left: Box::new(expr.clone()), op, right })
 }
 
-/// The `ANY`, `SOME` or `ALL` so many tokens ahead, if a bracket follows it.
+/// Returns the `ANY`, `SOME` or `ALL` keyword at offset `ahead`, if a parenthesis follows it.
 fn quantifier(parser: &Parser, ahead: usize) -> Option<Keyword> {
     let Token::Word(word) = &parser.peek_nth_token_ref(ahead).token else { return None };
     let opens = parser.peek_nth_token_ref(ahead + 1).token == Token::LParen;
@@ -369,7 +372,7 @@ fn quantifier(parser: &Parser, ahead: usize) -> Option<Keyword> {
         .filter(|it| opens && matches!(it, Keyword::ANY | Keyword::SOME | Keyword::ALL))
 }
 
-/// `ANY (..)` or `ALL (..)` behind an operator.
+/// Parses `ANY (..)` or `ALL (..)` after an operator.
 fn parse_quantified(
     parser: &mut Parser,
     expr: &Expr,
@@ -386,7 +389,7 @@ fn parse_quantified(
     })
 }
 
-/// Operators that `sqlparser` takes no `ANY` behind.
+/// Whether a token is an operator after which `sqlparser` does not accept `ANY` or `ALL`.
 fn is_other_operator(token: &Token) -> bool {
     matches!(
         token,
@@ -420,8 +423,8 @@ fn is_other_operator(token: &Token) -> bool {
     )
 }
 
-/// All operands of a chain of `AND` or of `OR`, as a balanced tree: both are associative, and a tree as deep as the
-/// chain is long would overflow the stack of whoever walks or drops it.
+/// Parses a chain of `AND` or `OR` into a balanced tree. Both operators are associative, and a left-deep tree for a
+/// long chain would overflow the stack when it is traversed or dropped.
 fn parse_chain(
     parser: &mut Parser,
     first: &Expr,

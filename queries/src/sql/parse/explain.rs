@@ -8,7 +8,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::sql::statement::{Node, Source};
 use crate::sql::utility::{ExplainFormat, ExplainOptions};
 
-/// `EXPLAIN [(options)] statement`.
+/// Parses `EXPLAIN [(options)] statement`.
 pub(crate) fn explain(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     cursor.expect("explain")?;
     let options = options(cursor)?;
@@ -122,7 +122,7 @@ fn format(cursor: &mut TokenCursor<'_>) -> Result<ExplainFormat> {
     })
 }
 
-/// An option's value; nothing said is on.
+/// Parses the value of a boolean option. An omitted value means true.
 pub(crate) fn boolean(cursor: &mut TokenCursor<'_>, option: &str) -> Result<bool> {
     let value = match cursor.peek() {
         Some(Token::Word(word)) => word.value.to_ascii_lowercase(),

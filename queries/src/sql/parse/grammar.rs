@@ -1,4 +1,5 @@
-//! What PostgreSQL's grammar refuses and `sqlparser` lets pass: reserved words where an operand or a name has to be.
+//! Rejects syntax that `sqlparser` accepts but PostgreSQL does not, mainly reserved words in place of an operand or a
+//! name.
 
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
@@ -6,7 +7,8 @@ use super::position::Positions;
 use super::token_cursor::{syntax_error_at, syntax_error_at_end};
 use crate::error::Result;
 
-/// Checks the tokens of a query or a writing statement; some of the words are names.
+/// Checks the tokens of a query or a write. `names` holds the sorted offsets of the keywords that are used as
+/// identifiers.
 pub(crate) fn check(
     tokens: &[TokenWithSpan],
     names: &[usize],
@@ -43,7 +45,7 @@ pub(crate) fn check(
     Ok(())
 }
 
-/// `INSERT INTO` and `DELETE FROM` have their second word.
+/// Checks that `INTO` follows `INSERT` and that `FROM` follows `DELETE`.
 fn check_start(tokens: &[TokenWithSpan], positions: &Positions) -> Result<()> {
     let wanted = match tokens.first().and_then(|token| word_of(&token.token)) {
         Some("insert") => "into",
@@ -66,7 +68,7 @@ fn word_of(token: &Token) -> Option<&str> {
     }
 }
 
-/// Whether something has to follow that a value, a name or a subquery can begin with.
+/// Whether the previous token requires a value, a name or a subquery to follow.
 fn wants_operand(before: Option<&Token>) -> bool {
     match before {
         Some(
@@ -92,7 +94,7 @@ fn wants_operand(before: Option<&Token>) -> bool {
     }
 }
 
-/// Words that begin a clause or stand between operands, and nothing else.
+/// Whether a word can only start a clause or separate operands, and so never starts an operand.
 fn is_clause(word: &str) -> bool {
     matches!(
         word,

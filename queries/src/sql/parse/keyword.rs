@@ -1,4 +1,4 @@
-//! What PostgreSQL's grammar reserves a word for.
+//! Classifies words by their keyword category in PostgreSQL's grammar.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -20,12 +20,12 @@ pub(super) fn is_bare_label(word: &str) -> bool {
     KEYWORDS.get(word).is_none_or(|it| it.bare_label)
 }
 
-/// Whether a word means something to PostgreSQL's grammar somewhere.
+/// Whether a word is a PostgreSQL keyword of any category.
 pub(super) fn is_keyword(word: &str) -> bool {
     KEYWORDS.contains_key(word)
 }
 
-/// Whether the list of a `SELECT` has ended where a word stands unquoted: a clause or another query follows.
+/// Whether an unquoted word ends a select list by starting a clause or a set operation.
 pub(super) fn ends_list(word: &str) -> bool {
     matches!(
         word,
@@ -45,7 +45,7 @@ pub(super) fn ends_list(word: &str) -> bool {
     )
 }
 
-/// The word that a token is, in lower case, if it is not quoted.
+/// Returns the lower-case text of a token if it is an unquoted word.
 pub(super) fn word_of(token: &TokenWithSpan) -> Option<&str> {
     match &token.token {
         Token::Word(Word { value, quote_style: None, .. }) => Some(value),

@@ -1,5 +1,5 @@
-//! From text to tokens, with everything that depends on single tokens done once: the [limits](super::limits), case
-//! folding of names, and strings continued on the next line.
+//! The lexer. In one pass over the tokens, it checks the [limits](super::limits), folds identifiers to lower case, and
+//! joins string literals that continue on the next line.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -14,15 +14,16 @@ use super::tokenize::each_token;
 use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError, SqlState};
 
-/// The bytes that a message with statements may have.
+/// The maximum length in bytes of a query string, which may contain several statements.
 pub const STATEMENT_BYTES_MAX: usize = 16 << 20;
-/// The bytes of a name that count; the rest is cut off.
+/// The maximum length in bytes of an identifier. Longer ones are truncated.
 pub const NAME_BYTES_MAX: usize = 63;
 
-/// The most bytes of a text for whose tokens memory is reserved in advance. A longer text may be a single string.
+/// The maximum text length, in bytes, for which token memory is preallocated. A longer text may consist of one large
+/// string literal.
 const EXPECTED_BYTES_MAX: usize = 64 << 10;
 
-/// Tokens without spaces and comments.
+/// The tokens of a text, without whitespace and comments.
 #[derive(Debug)]
 pub(crate) struct Lexed {
     pub(crate) tokens: Vec<TokenWithSpan>,
@@ -59,7 +60,7 @@ pub(crate) fn lex(text: &Arc<str>, budget: &PlanningBudget) -> Result<Lexed> {
     }
 }
 
-/// PostgreSQL's words for a token that does not end. The previous token ends at `after`.
+/// Converts a tokenizer error into PostgreSQL's message for an unterminated token. The previous token ends at `after`.
 fn unterminated(error: &TokenizerError, after: Location, positions: &Positions) -> SqlError {
     let start = positions.byte(after);
     let rest = &positions.text()[start..];
@@ -80,7 +81,7 @@ fn unterminated(error: &TokenizerError, after: Location, positions: &Positions) 
         .at(Some(positions.character_of_byte(start)))
 }
 
-/// The tokens so far.
+/// Collects the tokens of a text and checks them against the limits.
 struct Lexer {
     tokens: Vec<TokenWithSpan>,
     limits: TokenLimits,

@@ -1,23 +1,23 @@
-//! The limits on a statement's text, checked token by token before anything recursive runs.
+//! The limits on a statement's text, checked token by token before any recursive code runs.
 //!
-//! `sqlparser` builds a chain of operators in a loop, so its recursion limit does not bound the depth of the tree. Cloning,
-//! dropping and binding that tree do recurse. The depth is therefore estimated here from above: every token that may be
-//! an operator counts, until a separator ends the expression.
+//! `sqlparser` builds a chain of operators in a loop, so its recursion limit does not bound the depth of the tree.
+//! Cloning, dropping and binding that tree do recurse. This module therefore computes an upper bound for the depth:
+//! every token that may be an operator counts, until a separator ends the expression.
 
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, Word};
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// How deep parentheses, brackets and `CASE` may nest.
+/// The maximum nesting depth of parentheses, brackets and `CASE`.
 pub const NESTING_MAX: usize = 128;
-/// How many operators may follow each other at one level; `AND` and `OR` do not count.
+/// The maximum length of a chain of operators at one nesting level, not counting `AND` and `OR`.
 pub const OPERATOR_CHAIN_MAX: usize = 1000;
-/// How many joins, and how many set operations, may follow each other at one level.
+/// The maximum length of a chain of joins, or of set operations, at one nesting level.
 pub const JOIN_CHAIN_MAX: usize = 1000;
-/// How deep a syntax tree or a plan may be, with the chains of all enclosing levels added up.
+/// The maximum depth of a syntax tree or plan, summed over the chains of all nesting levels.
 pub const DEPTH_MAX: usize = 4000;
-/// How many items a list may have between commas: the rows of `VALUES`, the values of `IN`, the elements of an array.
+/// The maximum number of items in a comma-separated list, such as the rows of `VALUES`, an `IN` list or an array.
 pub const LIST_ITEMS_MAX: usize = 1_000_000;
 /// The most memory, in bytes, that the tokens and syntax trees of one text may take, as estimated from its tokens.
 pub const PARSE_BYTES_MAX: usize = 3 << 29;
@@ -36,12 +36,12 @@ const QUERY_BYTES: usize = 6000;
 /// The counts of one level of nesting.
 #[derive(Clone, Copy, Debug, Default)]
 struct Level {
-    /// The level is a `CASE`, not a pair of brackets.
+    /// Whether the level is a `CASE` instead of a pair of brackets.
     is_case: bool,
     joins: usize,
     set_operations: usize,
     commas: usize,
-    /// The depth of the deepest expression that has ended.
+    /// The depth of the deepest completed expression at this level.
     deepest: usize,
     expression: Chain,
 }
@@ -50,15 +50,15 @@ struct Level {
 #[derive(Clone, Copy, Debug, Default)]
 struct Chain {
     operators: usize,
-    /// Other keywords, any of which `sqlparser` may take for an operator.
+    /// The number of other keywords, any of which `sqlparser` may treat as an operator.
     keywords: usize,
-    /// The depth of the deepest bracket in it.
+    /// The depth of the deepest bracketed subexpression.
     nested: usize,
     /// The `BETWEEN`s that still lack their `AND`.
     open_betweens: usize,
 }
 
-/// The part that the previous token plays for the next one.
+/// The kind of the previous token, as far as it affects how the next one is counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Previous {
     /// `.`, `::`, `:`, `AS` or `COLLATE`: the next word is a name, even if it is a keyword.
@@ -172,7 +172,7 @@ impl TokenLimits {
     }
 
     fn count_set_operation(&mut self) {
-        // No set operation is directly inside a CASE, so that word was a column label.
+        // A set operation cannot occur directly inside `CASE`, so any open `CASE` was really a column label.
         self.close_cases();
         self.level.set_operations += 1;
     }
@@ -193,7 +193,7 @@ impl TokenLimits {
         let closed = std::mem::replace(&mut self.level, enclosing);
         let chain = &mut self.level.expression;
         chain.nested = chain.nested.max(closed.depth());
-        // The brackets are one operand, and a call or a subscript is one step more.
+        // Count the brackets as an operator, because a call or a subscript adds one level to the tree.
         chain.operators += 1;
     }
 

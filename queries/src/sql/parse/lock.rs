@@ -1,11 +1,12 @@
-//! `LOCK TABLE`: readers ask that a table is there until they have read it, and it always is.
+//! Parses `LOCK TABLE`. Clients take an `ACCESS SHARE` lock to keep a table from being dropped while they read it.
+//! Tables cannot be dropped in Rotabase, so that mode is a no-op.
 
 use super::token_cursor::TokenCursor;
 use super::view::refused;
 use crate::error::Result;
 use crate::sql::utility::Utility;
 
-/// `LOCK [TABLE] [ONLY] names IN ACCESS SHARE MODE [NOWAIT]`; other modes are not offered.
+/// Parses `LOCK [TABLE] [ONLY] names IN ACCESS SHARE MODE [NOWAIT]`. Other lock modes are not supported.
 pub(super) fn lock(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let start = cursor.clone();
     cursor.expect("lock")?;

@@ -1,7 +1,7 @@
-//! From text to statements: splits at semicolons and gives each statement to the parser that knows it.
+//! The SQL parser. It splits a text into statements at semicolons and dispatches each on its first keyword.
 //!
-//! `sqlparser` parses what has expressions in it: queries, INSERT, UPDATE and DELETE. Everything else is small and
-//! full of PostgreSQL's own words, and is parsed by modules of its own over the same tokens.
+//! `sqlparser` parses queries, INSERT, UPDATE, DELETE and all expressions. The other statements are short and specific
+//! to PostgreSQL, so hand-written parsers in the submodules read them from the same tokens.
 
 mod call;
 pub(crate) mod clauses;
@@ -46,17 +46,18 @@ use position::Positions;
 use rewrite::rewrite;
 use token_cursor::{TokenCursor, syntax_error_at, syntax_error_at_end};
 
-/// How deep the grammar may recurse; a level of parentheses takes one to three steps.
+/// The recursion limit of `sqlparser`. One level of parentheses takes one to three recursion steps.
 const RECURSION_MAX: usize = 400;
 
-/// The parser steps that a statement may take: this many for each token, plus [`SPARE_STEPS`]. Without backtracking a token
-/// takes at most one. `sqlparser` reads `position(x, y)` twice, first as `POSITION(x IN y)`. Nesting doubles that.
+/// The parser steps allowed per token. A statement gets [`SPARE_STEPS`] more. Without backtracking, a token takes at
+/// most one step. But `sqlparser` reads `position(x, y)` twice, first as `POSITION(x IN y)`, and each level of nesting
+/// doubles the work.
 const STEPS_PER_TOKEN: usize = 4;
 const SPARE_STEPS: usize = 50_000;
 
-/// Parses a text into its statements. An error anywhere is an error of the whole, as in PostgreSQL.
+/// Parses a text into statements. As in PostgreSQL, a syntax error in any statement fails the whole text.
 ///
-/// Empty statements are left out; a text without any gives one empty statement.
+/// Empty statements are omitted. A text without any statement yields one empty statement.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
     parse_within(text, &PlanningBudget::default())
 }
@@ -121,7 +122,8 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
     }
 }
 
-/// `CREATE`, `ALTER` and `DROP` of views and roles; of all else it can be said whether it is there.
+/// Dispatches `CREATE`, `ALTER` and `DROP`. Views and roles are fully supported. Other objects are parsed only far
+/// enough to check whether they exist.
 fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     let second = cursor.word_nth(1).unwrap_or_default();
     let verb = cursor.word().unwrap_or_default();
@@ -175,7 +177,7 @@ pub(crate) fn parse_query(cursor: &TokenCursor<'_>) -> Result<Box<ast::Query>> {
     with_parser(tokens, cursor, |parser: &mut Parser<'_>| parser.parse_query())
 }
 
-/// Parses all of the cursor's tokens as expressions between commas.
+/// Parses the cursor's remaining tokens as a comma-separated list of expressions.
 pub(crate) fn parse_expressions(cursor: &TokenCursor<'_>) -> Result<Vec<ast::Expr>> {
     let (tokens, positions) = (rewrite_clauses(cursor)?, cursor.positions());
     let tokens = rewrite(&tokens, &names(&tokens, positions)?, positions)?;
@@ -187,7 +189,8 @@ pub(crate) fn parse_type(cursor: &TokenCursor<'_>) -> Result<ast::DataType> {
     with_parser(cursor.rest().to_vec(), cursor, |parser: &mut Parser<'_>| parser.parse_data_type())
 }
 
-/// Runs a parser over all of the tokens, which are the rewritten tokens of the cursor.
+/// Runs `parse` on `tokens`, the rewritten form of the cursor's tokens, within the step limit. Fails if any token is
+/// left over.
 fn with_parser<T>(
     tokens: Vec<TokenWithSpan>,
     cursor: &TokenCursor<'_>,
@@ -214,7 +217,7 @@ fn with_parser<T>(
     }
 }
 
-/// What PostgreSQL says where `sqlparser` stopped.
+/// Converts a `sqlparser` error into PostgreSQL's syntax error at the same token.
 fn parser_error(error: &ParserError, parser: &Parser<'_>, positions: &Arc<Positions>) -> SqlError {
     let message = match error {
         ParserError::RecursionLimitExceeded => {
@@ -239,14 +242,14 @@ fn parser_error(error: &ParserError, parser: &Parser<'_>, positions: &Arc<Positi
     }
 }
 
-/// The place that a message of `sqlparser` ends with: ` at Line: 1, Column: 8`.
+/// Extracts the line and column from a `sqlparser` message that ends like ` at Line: 1, Column: 8`.
 fn location(message: &str) -> Option<(u64, u64)> {
     let (_, place) = message.rsplit_once(" at Line: ")?;
     let (line, column) = place.split_once(", Column: ")?;
     Some((line.parse().ok()?, column.parse().ok()?))
 }
 
-/// Finds a token among all of the parser's.
+/// Returns the parser's first token that satisfies `wanted`, including tokens that it has consumed.
 fn find_token(
     parser: &Parser<'_>,
     wanted: impl Fn(&&TokenWithSpan) -> bool,

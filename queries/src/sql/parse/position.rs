@@ -1,5 +1,5 @@
-//! Where things stand in a statement's text: from a parser's line and column to the bytes and characters that
-//! PostgreSQL counts.
+//! Converts `sqlparser`'s line and column locations into byte offsets, and into the 1-based character positions that
+//! PostgreSQL reports in errors.
 
 use std::sync::Arc;
 
@@ -8,11 +8,11 @@ use sqlparser::tokenizer::{Location, Span};
 /// The distance, in characters, between two entries of [`Positions::checkpoints`].
 const CHECKPOINT_CHARACTERS: usize = 64;
 
-/// The lines of a text.
+/// A text with an index of its lines, for converting locations.
 #[derive(Debug)]
 pub(crate) struct Positions {
     text: Arc<str>,
-    /// Byte and character at which each line starts.
+    /// The byte offset and the character offset at which each line starts.
     lines: Vec<(usize, usize)>,
     /// The byte offsets of evenly spaced characters, so that no lookup scans a whole line. Empty for ASCII.
     checkpoints: Vec<usize>,
@@ -39,7 +39,7 @@ impl Positions {
         &self.text
     }
 
-    /// The place in characters from 1; none for a place that is not known.
+    /// Returns the 1-based character position of a location, or `None` if the location is unknown.
     pub(crate) fn character(&self, location: Location) -> Option<usize> {
         let line = usize::try_from(location.line).ok()?.checked_sub(1)?;
         let column = usize::try_from(location.column).ok()?;
@@ -47,7 +47,7 @@ impl Positions {
         Some(characters + column)
     }
 
-    /// The place as a byte; the end of the text for a place behind it.
+    /// Returns the byte offset of a location, or the text's length if the location is out of range.
     pub(crate) fn byte(&self, location: Location) -> usize {
         let line = usize::try_from(location.line).ok().and_then(|line| line.checked_sub(1));
         let Some((start, characters)) = line.and_then(|line| self.lines.get(line)) else {
@@ -71,12 +71,12 @@ impl Positions {
         &self.text[start..self.byte(span.end).max(start)]
     }
 
-    /// The character behind the last one, from 1.
+    /// Returns the 1-based character position just after the end of the text.
     pub(crate) fn end(&self) -> usize {
         self.character_of_byte(self.text.len())
     }
 
-    /// The character at a byte, from 1.
+    /// Converts a byte offset into a 1-based character position.
     pub(crate) fn character_of_byte(&self, byte: usize) -> usize {
         1 + if self.ascii { byte } else { self.text[..byte].chars().count() }
     }

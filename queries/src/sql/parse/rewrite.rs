@@ -1,4 +1,4 @@
-//! Turns tokens that `sqlparser` cannot parse into tokens that it can, before it sees them.
+//! Rewrites PostgreSQL syntax that `sqlparser` cannot parse into tokens that it can.
 //!
 //! | written | parsed as |
 //! | --- | --- |
@@ -15,9 +15,9 @@
 //! | `BETWEEN 'x'::interval PRECEDING` | `BETWEEN ('x'::interval) PRECEDING` |
 //! | `x.*`, `(x).*` | `x."*"`, `(x)."*"`, a field named [`ALL_FIELDS`] |
 //! | `FOR NO KEY UPDATE OF a, b` | `FOR UPDATE OF a FOR UPDATE OF b` |
-//! | `SELECT WHERE ..` | `SELECT "nothing" WHERE ..`, a column named [`NOTHING`] that is none |
+//! | `SELECT WHERE ..` | `SELECT "nothing" WHERE ..`, a placeholder column named [`NOTHING`] |
 //!
-//! Names that stand for syntax carry the quote mark [`MARK`], which no name in a statement can have.
+//! Names that encode syntax are quoted with [`MARK`], so they cannot collide with the user's names.
 
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
@@ -26,21 +26,23 @@ use super::keyword::{ends_list, word_of};
 use super::position::Positions;
 use crate::error::{Result, SqlError};
 
-/// The quote mark of names that stand for syntax: `sqlparser` can print it, and PostgreSQL's names never have it.
+/// The quote character of generated names that encode syntax. `sqlparser` can print it, and PostgreSQL identifiers are
+/// never quoted with it.
 pub(crate) const MARK: char = '`';
-/// The function that stands for `ROWS FROM`.
+/// The function name that encodes `ROWS FROM`.
 pub(crate) const ROWS_FROM: &str = "rows from";
-/// What the name of a window with a frame exclusion starts with; the exclusion, a space and the window's own name
-/// follow.
+/// The prefix of a window name that encodes a frame exclusion. It is followed by the exclusion, a space and the base
+/// window's name.
 pub(crate) const EXCLUDE: &str = "exclude ";
-/// The longest offset of a window's frame that may begin with a string.
+/// The maximum length in tokens of a window frame offset that starts with a string literal.
 const FRAME_OFFSET_TOKENS_MAX: usize = 64;
-/// The column of a query that gives none.
+/// The placeholder column that encodes an empty select list.
 pub(crate) const NOTHING: &str = "nothing";
-/// The field that stands for all fields.
+/// The field name that encodes the `*` of `x.*`.
 pub(crate) const ALL_FIELDS: &str = "*";
 
-/// Rewrites the tokens of a query or a writing statement, of whose words some are names.
+/// Rewrites the tokens of a query or a write. `names` holds the sorted offsets of the keywords that are used as
+/// identifiers, which get quoted.
 pub(crate) fn rewrite(
     tokens: &[TokenWithSpan],
     names: &[usize],
@@ -63,15 +65,15 @@ pub(crate) fn rewrite(
 
 struct Rewriter<'a> {
     tokens: &'a [TokenWithSpan],
-    /// The places of words that are names, from the next one on.
+    /// The offsets of the remaining keywords that are used as identifiers.
     names: &'a [usize],
     at: usize,
     out: Vec<TokenWithSpan>,
-    /// For each open bracket, where it stands in the output and whether a rewritten `VALUES` ends with it.
+    /// For each open bracket, its offset in `out` and whether it encloses a rewritten `VALUES`.
     closers: Vec<(usize, bool)>,
-    /// Where the bracket stands that was closed last.
+    /// The offset in `out` of the opening bracket that was closed most recently.
     closed: Option<usize>,
-    /// Where the brackets stand of a `SUBSTRING` with `SIMILAR`.
+    /// The offsets in `out` of the open brackets of `SUBSTRING` calls with `SIMILAR`.
     similar: Vec<usize>,
 }
 
@@ -94,7 +96,7 @@ impl Rewriter<'_> {
         self.out.push(TokenWithSpan { token, span });
     }
 
-    /// Takes over the next token, or what stands for it and those behind it.
+    /// Copies the next token to the output, or rewrites the construct that starts with it.
     fn step(&mut self, positions: &Positions) -> Result<()> {
         match &self.tokens[self.at].token {
             Token::LParen | Token::LBracket => self.open(),
@@ -119,7 +121,8 @@ impl Rewriter<'_> {
         Ok(())
     }
 
-    /// The length of the frame offset that begins with the string here. `sqlparser` would read it as an interval.
+    /// Returns the length in tokens of the frame offset that starts with the current string literal, if there is one.
+    /// `sqlparser` would parse that literal as an interval.
     fn frame_offset(&self) -> Option<usize> {
         if !matches!(self.previous(), Some("between" | "and" | "rows" | "range" | "groups")) {
             return None;
@@ -250,7 +253,7 @@ impl Rewriter<'_> {
         Ok(())
     }
 
-    /// Whether a `SELECT` gives nothing: a clause or the end of the query is here.
+    /// Whether the select list is empty: the current token starts a clause or ends the query.
     fn ends_list(&self) -> bool {
         match self.tokens.get(self.at).map(|it| &it.token) {
             None | Some(Token::RParen) => true,
@@ -270,13 +273,13 @@ impl Rewriter<'_> {
             && self.word(2).is_some_and(|word| !query.contains(&word))
     }
 
-    /// Whether the word is directly in the brackets of a `SUBSTRING`.
+    /// Whether the current token is directly inside the parentheses of a `SUBSTRING`.
     fn begins_similar(&self) -> bool {
         let open = self.closers.last().and_then(|it| it.0.checked_sub(1));
         open.and_then(|at| self.out.get(at)).and_then(word_of) == Some("substring")
     }
 
-    /// Whether the word belongs to a `SIMILAR` in the same brackets.
+    /// Whether the current `ESCAPE` belongs to a `SIMILAR` in the same parentheses.
     fn ends_similar(&self) -> bool {
         self.similar.last().is_some_and(|it| Some(*it) == self.closers.last().map(|it| it.0))
     }
@@ -299,7 +302,7 @@ impl Rewriter<'_> {
         false
     }
 
-    /// Whether a `FROM` comes where `TRIM` may have left out what it trims.
+    /// Whether the current `FROM` is in a `TRIM` that omits the characters to trim.
     fn begins_trim(&self) -> bool {
         let word_before = |back: usize| {
             self.out.len().checked_sub(back).and_then(|at| self.out.get(at)).and_then(word_of)
@@ -310,7 +313,8 @@ impl Rewriter<'_> {
                 && word_before(3) == Some("trim")
     }
 
-    /// The row lock that starts here: what stands for it, and its length.
+    /// Recognises a locking clause at the current token. Returns the strength that it maps to, "update" or "share", and
+    /// its length in words.
     fn lock(&self) -> Option<(&'static str, usize)> {
         match (self.word(1)?, self.word(2), self.word(3)) {
             ("update", ..) => Some(("update", 2)),
@@ -321,7 +325,7 @@ impl Rewriter<'_> {
         }
     }
 
-    /// A locking clause; one of several tables becomes several of one table.
+    /// Rewrites a locking clause, splitting `OF a, b` into one clause per table.
     fn locking(&mut self, strength: &str, words: usize) {
         self.push(keyword("for"));
         self.push(keyword(strength));
@@ -349,7 +353,7 @@ impl Rewriter<'_> {
         }
     }
 
-    /// Moves a frame's exclusion into the name of its window.
+    /// Encodes a frame's `EXCLUDE` option in the name of its window.
     fn exclusion(&mut self) {
         let (words, count) = match (self.word(1), self.word(2)) {
             (Some("current"), Some("row")) => ("current", 3),

@@ -10,7 +10,7 @@ use crate::sql::utility::{
     Utility,
 };
 
-/// `CREATE`, `ALTER` and `DROP` of a role, a user or a group.
+/// Parses `CREATE`, `ALTER` or `DROP` of a role, user or group.
 pub(crate) fn role(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let verb = cursor.word().unwrap_or_default();
     cursor.advance();
@@ -67,7 +67,7 @@ fn alter(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     Ok(Utility::AlterRole { role, options })
 }
 
-/// `ALTER DATABASE name SET ..` and `RESET`; none if it is something else that is to change.
+/// Parses `ALTER DATABASE name SET ..` or `RESET ..`. Returns `None` for other forms of `ALTER DATABASE`.
 pub(crate) fn database_defaults(cursor: &mut TokenCursor<'_>) -> Result<Option<Utility>> {
     if !matches!(cursor.word_nth(3), Some("set" | "reset"))
         || cursor.word_nth(4) == Some("tablespace")
@@ -86,7 +86,7 @@ pub(crate) fn database_defaults(cursor: &mut TokenCursor<'_>) -> Result<Option<U
     Ok(Some(Utility::AlterDefaults { role, database: Some(database), change, tag }))
 }
 
-/// `[IN DATABASE name]`, then `SET` or `RESET`.
+/// Parses an optional `IN DATABASE name`, followed by `SET` or `RESET`.
 fn defaults(
     cursor: &mut TokenCursor<'_>,
     role: Option<RoleName>,
@@ -127,7 +127,7 @@ fn role_name(cursor: &mut TokenCursor<'_>) -> Result<RoleName> {
     cursor.name().map(RoleName::Name)
 }
 
-/// A role in GRANT and REVOKE, where all of them may be meant.
+/// Parses a role in `GRANT` or `REVOKE`, which may also be `PUBLIC`.
 fn grantee(cursor: &mut TokenCursor<'_>) -> Result<RoleName> {
     cursor.take("group");
     if cursor.take("public") { Ok(RoleName::Public) } else { role_name(cursor) }
@@ -149,7 +149,7 @@ fn role_options(
     Ok(())
 }
 
-/// Takes one option; whether it had been said before.
+/// Parses one role option. Returns whether it was already specified.
 fn role_option(
     cursor: &mut TokenCursor<'_>,
     options: &mut RoleOptions,
@@ -166,7 +166,7 @@ fn role_option(
         "createdb" => set(&mut options.createdb, value),
         "createrole" => set(&mut options.createrole, value),
         "inherit" => set(&mut options.inherit, value),
-        // CREATE USER has it set beforehand; saying it again is fine.
+        // `CREATE USER` presets this option, so a repetition is not an error.
         "login" => {
             options.login = Some(value);
             false
@@ -220,7 +220,7 @@ fn valued_role_option(
     Ok(false)
 }
 
-/// `GRANT` and `REVOKE`, of privileges and of roles.
+/// Parses `GRANT` or `REVOKE` of privileges or roles.
 pub(crate) fn grant(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let grant = cursor.take("grant");
     if !grant {

@@ -1,4 +1,5 @@
-//! Parses SET, RESET, SHOW, DISCARD, and LISTEN, NOTIFY, UNLISTEN, and maintenance.
+//! Parses statements for settings (`SET`, `RESET`, `SHOW`, `DISCARD`), notifications (`LISTEN`, `NOTIFY`, `UNLISTEN`)
+//! and maintenance (`CHECKPOINT`, `VACUUM`, `ANALYZE`).
 
 use sqlparser::tokenizer::Token;
 
@@ -7,7 +8,7 @@ use super::transaction::modes;
 use crate::error::Result;
 use crate::sql::utility::{DefaultsChange, Discard, Set, Utility};
 
-/// A statement about settings.
+/// Parses `SET`, `RESET`, `SHOW` or `DISCARD`.
 pub(crate) fn setting(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let verb = cursor.word().unwrap_or_default();
     cursor.advance();
@@ -38,7 +39,7 @@ fn discard(cursor: &mut TokenCursor<'_>) -> Result<Discard> {
     })
 }
 
-/// What RESET and SHOW name; none is `ALL`.
+/// Parses the setting name after `RESET` or `SHOW`. Returns `None` for `ALL`.
 pub(super) fn setting_name(cursor: &mut TokenCursor<'_>) -> Result<Option<String>> {
     if cursor.take("all") {
         return Ok(None);
@@ -55,7 +56,7 @@ pub(super) fn setting_name(cursor: &mut TokenCursor<'_>) -> Result<Option<String
     Ok(Some(special.to_owned()))
 }
 
-/// A setting's name, with the points of an extension's setting, in lower case.
+/// Parses a setting name, which may contain dots, and converts it to lower case.
 fn dotted_name(cursor: &mut TokenCursor<'_>) -> Result<String> {
     let mut name = cursor.name()?;
     while cursor.take_token(&Token::Period) {
@@ -87,7 +88,7 @@ fn set(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     }
     let local = cursor.take("local");
     if !local && cursor.is_word("session") && cursor.word_nth(1) != Some("authorization") {
-        // `SET session = ..` does not exist: `SESSION` before a name says that it is for the whole session.
+        // `SESSION` here is the scope keyword, because no setting is named `session`.
         cursor.advance();
     }
     let (name, values) = set_value(cursor)?;
@@ -101,7 +102,7 @@ fn some_modes(cursor: &mut TokenCursor<'_>) -> Result<crate::sql::utility::Trans
     modes(cursor)
 }
 
-/// The setting and its values; no values are the default.
+/// Parses the setting name and values of a `SET`. The values are `None` for `DEFAULT`.
 fn set_value(cursor: &mut TokenCursor<'_>) -> Result<(String, Option<Vec<String>>)> {
     if cursor.take_all(&["time", "zone"]) {
         return Ok(("timezone".to_owned(), time_zone(cursor)?));
@@ -144,7 +145,7 @@ fn set_value(cursor: &mut TokenCursor<'_>) -> Result<(String, Option<Vec<String>
     Ok((name, Some(cursor.list(value)?)))
 }
 
-/// What `ALTER ROLE .. SET` says behind that word.
+/// Parses the part after `SET` in `ALTER ROLE .. SET` or `ALTER DATABASE .. SET`.
 pub(super) fn default_value(cursor: &mut TokenCursor<'_>) -> Result<DefaultsChange> {
     let mut ahead = cursor.clone();
     if let Ok(name) = dotted_name(&mut ahead)
@@ -182,7 +183,7 @@ fn word_or_string(cursor: &mut TokenCursor<'_>) -> Result<String> {
     cursor.name()
 }
 
-/// A value of a setting: a string, a number or a word.
+/// Parses one setting value: a string, a number or a word.
 fn value(cursor: &mut TokenCursor<'_>) -> Result<String> {
     if let Ok(string) = cursor.string() {
         return Ok(string);
@@ -206,7 +207,7 @@ fn value(cursor: &mut TokenCursor<'_>) -> Result<String> {
     }
 }
 
-/// LISTEN, UNLISTEN, NOTIFY.
+/// Parses `LISTEN`, `UNLISTEN` or `NOTIFY`.
 pub(crate) fn notification(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let verb = cursor.word().unwrap_or_default();
     cursor.advance();
@@ -225,7 +226,7 @@ pub(crate) fn notification(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     Ok(utility)
 }
 
-/// CHECKPOINT, VACUUM and ANALYZE: there is nothing to do for them, whatever their options are.
+/// Parses `CHECKPOINT`, `VACUUM` or `ANALYZE`. All are no-ops, regardless of their options.
 pub(crate) fn maintenance(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let verb = cursor.word().unwrap_or_default();
     cursor.advance();

@@ -1,4 +1,4 @@
-//! Walks over a statement's tokens: what our own parsers of statements are written with.
+//! A cursor over a statement's tokens, on which the hand-written statement parsers are built.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::position::Positions;
 use crate::budget::PlanningBudget;
 use crate::error::{Result, SqlError, SqlState};
 
-/// A place in a statement's tokens.
+/// A read position in a statement's tokens.
 #[derive(Clone, Debug)]
 pub(crate) struct TokenCursor<'a> {
     tokens: &'a [TokenWithSpan],
@@ -40,7 +40,7 @@ impl<'a> TokenCursor<'a> {
         self.positions
     }
 
-    /// The tokens from here on.
+    /// Returns the tokens that are not consumed yet.
     pub(crate) fn rest(&self) -> &'a [TokenWithSpan] {
         &self.tokens[self.at..]
     }
@@ -57,13 +57,13 @@ impl<'a> TokenCursor<'a> {
         self.tokens.get(self.at + n).map(|token| &token.token)
     }
 
-    /// The byte at which the next token starts.
+    /// Returns the byte offset of the next token.
     pub(crate) fn byte(&self) -> usize {
         let next = self.tokens.get(self.at);
         next.map_or(self.positions.text().len(), |token| self.positions.byte(token.span.start))
     }
 
-    /// The character at which the next token starts.
+    /// Returns the 1-based character position of the next token.
     pub(crate) fn position(&self) -> Option<usize> {
         self.tokens.get(self.at).and_then(|token| self.positions.character(token.span.start))
     }
@@ -72,12 +72,12 @@ impl<'a> TokenCursor<'a> {
         self.at += 1;
     }
 
-    /// The unquoted word here, in lower case.
+    /// Returns the next token, in lower case, if it is an unquoted word.
     pub(crate) fn word(&self) -> Option<&'a str> {
         self.word_nth(0)
     }
 
-    /// The unquoted word `n` tokens on, in lower case.
+    /// Like [`Self::word`], but looks `n` tokens ahead.
     pub(crate) fn word_nth(&self, n: usize) -> Option<&'a str> {
         match self.peek_nth(n) {
             Some(Token::Word(Word { value, quote_style: None, .. })) => Some(value),
@@ -89,21 +89,21 @@ impl<'a> TokenCursor<'a> {
         self.word() == Some(word)
     }
 
-    /// Takes a word if it is this one.
+    /// Consumes the next token if it is `word`. Returns whether it did.
     pub(crate) fn take(&mut self, word: &str) -> bool {
         let found = self.is_word(word);
         self.at += usize::from(found);
         found
     }
 
-    /// Takes these words if they are all here.
+    /// Consumes a sequence of words if all of them match. Returns whether it did.
     pub(crate) fn take_all(&mut self, words: &[&str]) -> bool {
         let found = words.iter().enumerate().all(|(n, word)| self.word_nth(n) == Some(word));
         self.at += if found { words.len() } else { 0 };
         found
     }
 
-    /// Takes one of these words.
+    /// Consumes and returns the next token if it is one of `words`.
     pub(crate) fn take_one_of<'w>(&mut self, words: &[&'w str]) -> Option<&'w str> {
         words.iter().copied().find(|word| self.take(word))
     }
@@ -122,17 +122,17 @@ impl<'a> TokenCursor<'a> {
         if self.take_token(token) { Ok(()) } else { Err(self.error()) }
     }
 
-    /// Fails unless everything has been taken.
+    /// Fails unless all tokens are consumed.
     pub(crate) fn expect_end(&self) -> Result<()> {
         if self.at_end() { Ok(()) } else { Err(self.error()) }
     }
 
-    /// Takes a name: quoted, or a word that PostgreSQL does not reserve.
+    /// Parses an identifier: a quoted name, or a word that is not in [`RESERVED`].
     pub(crate) fn name(&mut self) -> Result<String> {
         Ok(self.ident()?.value)
     }
 
-    /// Takes a name with its place.
+    /// Like [`Self::name`], but keeps the identifier's span and quoting.
     pub(crate) fn ident(&mut self) -> Result<Ident> {
         match self.tokens.get(self.at) {
             Some(TokenWithSpan { token: Token::Word(word), span }) if !is_reserved(word) => {
@@ -143,7 +143,7 @@ impl<'a> TokenCursor<'a> {
         }
     }
 
-    /// Takes a name with an optional schema before it.
+    /// Parses a name that may be qualified.
     pub(crate) fn object_name(&mut self) -> Result<ObjectName> {
         let mut parts = vec![self.ident()?];
         while self.take_token(&Token::Period) {
@@ -152,7 +152,7 @@ impl<'a> TokenCursor<'a> {
         Ok(ObjectName::from(parts))
     }
 
-    /// Takes a name with an optional schema before it, as two strings.
+    /// Parses a name with an optional schema, and returns both as strings.
     pub(crate) fn qualified_name(&mut self) -> Result<(Option<String>, String)> {
         let position = self.position();
         let first = self.name()?;
@@ -167,7 +167,7 @@ impl<'a> TokenCursor<'a> {
         Ok((Some(first), second))
     }
 
-    /// Takes one or more of something, between commas.
+    /// Parses a non-empty, comma-separated list.
     pub(crate) fn list<T>(
         &mut self,
         mut item: impl FnMut(&mut Self) -> Result<T>,
@@ -179,7 +179,7 @@ impl<'a> TokenCursor<'a> {
         Ok(items)
     }
 
-    /// Takes a string constant.
+    /// Parses a string literal.
     pub(crate) fn string(&mut self) -> Result<String> {
         let value = match self.peek() {
             Some(
@@ -194,7 +194,7 @@ impl<'a> TokenCursor<'a> {
         Ok(value)
     }
 
-    /// Takes a whole number with an optional sign.
+    /// Parses an integer with an optional sign. Consumes nothing on failure.
     pub(crate) fn integer(&mut self) -> Result<i64> {
         let start = self.at;
         let negative = self.take_token(&Token::Minus);
@@ -214,7 +214,7 @@ impl<'a> TokenCursor<'a> {
         Ok(if negative { -value } else { value })
     }
 
-    /// A syntax error at the next token.
+    /// Returns a syntax error at the next token.
     pub(crate) fn error(&self) -> SqlError {
         match self.tokens.get(self.at) {
             Some(token) => syntax_error_at(token, self.positions),
@@ -222,33 +222,33 @@ impl<'a> TokenCursor<'a> {
         }
     }
 
-    /// That a feature is not offered, at the next token.
+    /// Returns a "feature not supported" error at the next token.
     pub(crate) fn unsupported(&self, message: impl Into<String>) -> SqlError {
         SqlError::unsupported(message).at(self.position())
     }
 }
 
-/// Reserved words that begin or end something in the statements that are parsed here. PostgreSQL's others are names as
-/// well, of cursors and roles for instance: programs have called them so.
+/// The reserved words that delimit parts of the statements that this cursor parses. PostgreSQL's other reserved words
+/// stay valid as names, for example of cursors and roles, because existing programs use them.
 const RESERVED: [&str; 30] = [
     "all", "and", "as", "create", "default", "false", "fetch", "for", "from", "grant", "group",
     "having", "in", "into", "limit", "not", "null", "offset", "on", "or", "order", "select",
     "table", "to", "true", "union", "user", "using", "where", "with",
 ];
 
-/// Whether a word can be no name unless it is quoted.
+/// Whether a word is unquoted and reserved, and so cannot be a name.
 fn is_reserved(word: &Word) -> bool {
     word.quote_style.is_none() && RESERVED.contains(&word.value.as_str())
 }
 
-/// `syntax error at or near "x"`.
+/// Returns the error `syntax error at or near "x"`.
 pub(crate) fn syntax_error_at(token: &TokenWithSpan, positions: &Positions) -> SqlError {
     let text = positions.slice(token.span);
     SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{text}\""))
         .at(positions.character(token.span.start))
 }
 
-/// `syntax error at end of input`.
+/// Returns the error `syntax error at end of input`.
 pub(crate) fn syntax_error_at_end(positions: &Positions) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at end of input").at(Some(positions.end()))
 }

@@ -16,8 +16,8 @@ const WINDOW_BYTES: usize = 64 << 10;
 /// `1e+5` that is cut before the `5` is three tokens.
 const UNSETTLED_TOKENS: usize = 4;
 
-/// Calls `take` for each token, including whitespace and comments, until it breaks. Returns the value that it broke with.
-/// All tokens before an error are taken.
+/// Calls `take` for each token, including whitespace and comments, until it breaks. Returns the break value. On a
+/// tokenizer error, `take` has received all preceding tokens.
 pub(crate) fn each_token<B>(
     text: &str,
     take: impl FnMut(TokenWithSpan) -> ControlFlow<B>,
@@ -40,7 +40,8 @@ fn each_token_by_windows<B>(
         tokens.clear();
         tokens.extend(previous.clone());
         let first = tokens.len();
-        // An error before the last window may come from the cut. A real one recurs until the window reaches the end.
+        // An error before the last window may be caused by the cut. A real error recurs until the window reaches the
+        // end of the text.
         let outcome = Tokenizer::new(&dialect, window).tokenize_with_location_into_buf(&mut tokens);
         let is_last = window.len() == rest.len();
         let end =
@@ -65,7 +66,7 @@ fn each_token_by_windows<B>(
     }
 }
 
-/// A location in a window as a location in the whole text, in which the window starts at `origin`.
+/// Converts a location in a window that starts at `origin` into a location in the whole text.
 fn shifted(location: Location, origin: Location) -> Location {
     match location.line {
         1 => Location::new(origin.line, origin.column + location.column - 1),

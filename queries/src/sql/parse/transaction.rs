@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::sql::utility::{BeginWord, Isolation, TransactionModes, Utility};
 use sqlparser::tokenizer::Token;
 
-/// A statement that begins, ends or divides a transaction.
+/// Parses a transaction control statement, including those for savepoints.
 pub(crate) fn transaction(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let verb = cursor.word().unwrap_or_default();
     cursor.advance();
@@ -61,7 +61,7 @@ fn chain(cursor: &mut TokenCursor<'_>) -> Result<bool> {
     Ok(chain)
 }
 
-/// Modes of a transaction, none or more, with or without commas.
+/// Parses zero or more transaction modes, optionally separated by commas.
 pub(crate) fn modes(cursor: &mut TokenCursor<'_>) -> Result<TransactionModes> {
     let mut modes = TransactionModes::default();
     let mut any = false;

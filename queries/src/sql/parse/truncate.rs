@@ -7,8 +7,8 @@ use super::token_cursor::TokenCursor;
 use crate::error::Result;
 use crate::sql::statement::{Node, TruncateNode};
 
-/// `TRUNCATE [TABLE] names [RESTART|CONTINUE IDENTITY] [CASCADE|RESTRICT]`. No column counts by itself, so there is
-/// nothing to restart.
+/// Parses `TRUNCATE [TABLE] names [RESTART|CONTINUE IDENTITY] [CASCADE|RESTRICT]`. There are no identity columns, so
+/// the identity option has no effect.
 pub(crate) fn truncate(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     cursor.expect("truncate")?;
     cursor.take("table");
@@ -21,7 +21,7 @@ pub(crate) fn truncate(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     Ok(Node::Truncate(Box::new(TruncateNode { tables, cascade })))
 }
 
-/// `[ONLY] name`, `name *`: there is no inheritance.
+/// Parses `[ONLY] name` or `name *`. Both modifiers are ignored, because there is no table inheritance.
 fn table(cursor: &mut TokenCursor<'_>) -> Result<ObjectName> {
     if cursor.take("only") {
         return cursor.object_name();

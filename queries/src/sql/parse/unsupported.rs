@@ -67,7 +67,8 @@ const CONSTRUCTS: &[(&str, &str, Option<&str>)] = &[
     ("alter ^large object", "ALTER LARGE OBJECT", None),
 ];
 
-/// Replaces a statement's syntax error by 0A000 if it lies at a construct that PostgreSQL accepts.
+/// Replaces a syntax error with "feature not supported" (SQLSTATE 0A000) if it occurs at a construct that PostgreSQL
+/// accepts.
 pub(super) fn reclassify(
     error: SqlError,
     tokens: &[TokenWithSpan],
@@ -98,7 +99,7 @@ struct Matcher<'a> {
 }
 
 impl Matcher<'_> {
-    /// Whether the elements match the tokens from an offset on.
+    /// Whether the pattern elements match the tokens that start at offset `at`.
     fn matches(&self, elements: &[&str], at: usize) -> bool {
         let Some((element, rest)) = elements.split_first() else { return true };
         if *element == "..." {
@@ -112,7 +113,7 @@ impl Matcher<'_> {
         end.is_some_and(|end| self.matches(rest, end)) || is_optional && self.matches(rest, at)
     }
 
-    /// The offset after one choice of an element, if that choice matches at an offset.
+    /// Matches one alternative of an element at offset `at`, and returns the offset after it.
     fn end_of(&self, choice: &str, at: usize) -> Option<usize> {
         let spanned = self.tokens.get(at)?;
         let is_match = match (choice, &spanned.token) {
@@ -129,7 +130,7 @@ impl Matcher<'_> {
         is_match.then_some(at + 1)
     }
 
-    /// The offset after the token or the group at an offset; none at the end of the enclosing group.
+    /// Returns the offset after the token or parenthesised group at `at`, or `None` at the end of the enclosing group.
     fn skip(&self, at: usize) -> Option<usize> {
         let mut depth = 0_usize;
         for (offset, token) in self.tokens.iter().enumerate().skip(at) {

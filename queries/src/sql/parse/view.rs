@@ -1,4 +1,4 @@
-//! Parses CREATE VIEW and DROP VIEW, and says of all other statements of PostgreSQL that they are not offered.
+//! Parses `CREATE VIEW` and `DROP VIEW`, and builds the error for PostgreSQL statements that Rotabase does not support.
 
 use sqlparser::tokenizer::Token;
 
@@ -8,7 +8,7 @@ use crate::error::{Result, SqlError};
 use crate::sql::statement::{Node, Source, ViewNode};
 use crate::sql::utility::Utility;
 
-/// `CREATE [OR REPLACE] VIEW name [(columns)] AS query`.
+/// Parses `CREATE [OR REPLACE] VIEW name [(columns)] AS query`.
 pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     let start = cursor.clone();
     cursor.expect("create")?;
@@ -39,7 +39,7 @@ pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Resu
     Ok(Node::CreateView(Box::new(ViewNode { name, columns, replace, query, text })))
 }
 
-/// `DROP VIEW [IF EXISTS] names [CASCADE|RESTRICT]`.
+/// Parses `DROP VIEW [IF EXISTS] names [CASCADE|RESTRICT]`.
 pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     cursor.expect("drop")?;
     cursor.expect("view")?;
@@ -53,7 +53,8 @@ pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
 const TABLES: &str =
     "The tables are fixed: airports, airplanes, rotations, legs. Define views with CREATE VIEW.";
 
-/// Statements that begin with a known word but are not offered, and what is no statement at all.
+/// Returns the error for a statement that no parser handles: "not supported" for a known PostgreSQL statement, and
+/// otherwise a syntax error.
 pub(crate) fn refused(cursor: &TokenCursor<'_>) -> SqlError {
     let verb = cursor.word().unwrap_or_default();
     let noun = noun(cursor);
@@ -82,7 +83,7 @@ pub(crate) fn refused(cursor: &TokenCursor<'_>) -> SqlError {
     if noun == "table" || noun == "index" { error.with_hint(TABLES) } else { error }
 }
 
-/// What a CREATE, ALTER or DROP is about.
+/// Returns the kind of object that a `CREATE`, `ALTER` or `DROP` names, or an empty string if it is unknown.
 fn noun<'a>(cursor: &TokenCursor<'a>) -> &'a str {
     let mut ahead = 1;
     while matches!(

@@ -1,4 +1,4 @@
-//! What can be written to: which relations, which of their columns.
+//! Resolves the target table and columns of a write, checks that they are writable, and binds column defaults.
 
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ use crate::tables::Target;
 use crate::types::Datum;
 
 impl Binder<'_> {
-    /// The table that a statement writes to. `verb` is what it does: `insert into`, `update`, `delete from`, `copy to`.
+    /// Resolves the target table of a write, and rejects read-only relations. `verb` is for the error: `insert into`,
+    /// `update`, `delete from` or `copy to`.
     pub(crate) fn writable(&self, name: &ast::ObjectName, verb: &str) -> Result<Arc<dyn Relation>> {
         let entry = self.find_entry(name)?;
         let relation = match &entry {
@@ -34,7 +35,7 @@ impl Binder<'_> {
         }
     }
 
-    /// The place of a table's column.
+    /// Resolves a column name to its position in the table.
     pub(crate) fn column_place(
         &self,
         schema: &RelationSchema,
@@ -49,7 +50,7 @@ impl Binder<'_> {
         })
     }
 
-    /// The places of columns that are listed to be written, each once.
+    /// Resolves a target column list to positions. Rejects duplicates.
     pub(crate) fn column_places(
         &self,
         schema: &RelationSchema,
@@ -68,7 +69,7 @@ impl Binder<'_> {
         Ok(places)
     }
 
-    /// The value of a column's default, for where it stands among values.
+    /// Parses and binds a column's default expression. Returns null if the column has none.
     pub(crate) fn default_value(&mut self, schema: &RelationSchema, place: usize) -> Result<Expr> {
         let column = &schema.columns[place];
         let Some(text) = column.default else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
@@ -88,7 +89,7 @@ impl Binder<'_> {
     }
 }
 
-/// A relation that can only be read.
+/// Returns the error for writing to a read-only relation.
 fn cannot_write(verb: &str, name: &str) -> SqlError {
     let message = format!("cannot {verb} view \"{name}\"");
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
@@ -99,12 +100,12 @@ fn target(schema: &RelationSchema) -> Option<Target> {
     (schema.schema == PUBLIC).then(|| Target::of_table(schema.name)).flatten()
 }
 
-/// Whether no statement gives a column its value.
+/// Whether a column is generated, so that statements cannot assign it.
 pub(super) fn is_maintained(schema: &RelationSchema, place: usize) -> bool {
     target(schema).is_some_and(|target| !target.insertable(place))
 }
 
-/// Fails for a column that cannot be given a value when a row is inserted.
+/// Rejects a generated column as the target of an inserted value.
 pub(crate) fn check_insertable(schema: &RelationSchema, place: usize) -> Result<()> {
     if !is_maintained(schema, place) {
         return Ok(());

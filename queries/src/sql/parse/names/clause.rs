@@ -1,22 +1,22 @@
-//! Names among the words that clauses begin with and consist of.
+//! The part of the identifier scan that tracks clauses and handles words in `WITH`, `FROM` and `INSERT INTO`.
 
 use sqlparser::tokenizer::Token;
 
 use super::{Clause, Walk};
 use crate::error::Result;
 
-/// Words that stand before `JOIN`, and itself.
+/// Whether a word is `JOIN` or one of the keywords that precede it.
 pub(super) fn is_join(word: &str) -> bool {
     matches!(word, "join" | "inner" | "left" | "right" | "full" | "outer" | "cross" | "natural")
 }
 
-/// Words that say which join it is.
+/// Whether a word specifies a join type, such as `LEFT`.
 fn is_kind(word: &str) -> bool {
     word != "join" && is_join(word)
 }
 
 impl<'a> Walk<'a> {
-    /// A word where a query, a change or an expression may begin.
+    /// Handles a word at which a query, a write or an expression may start.
     pub(super) fn begin(&mut self, word: &'a str) -> Result<()> {
         if self.top().operand && self.clause(word) {
             return Ok(());
@@ -50,7 +50,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// Goes on with the clause that a reserved word begins; whether it is one.
+    /// Switches to the clause that `word` starts. Returns false if it starts none.
     pub(super) fn clause(&mut self, word: &str) -> bool {
         let query = self.top().query;
         let clause = match word {
@@ -58,7 +58,7 @@ impl<'a> Walk<'a> {
             "where" | "having" | "limit" | "offset" => Clause::Expressions,
             "group" | "order" => {
                 self.at += usize::from(self.word(1) == Some("by"));
-                // A window and an aggregate have an order, too.
+                // `ORDER BY` also occurs in window definitions and aggregate calls.
                 if self.top().clause == Clause::Window {
                     Clause::Window
                 } else {
@@ -80,7 +80,7 @@ impl<'a> Walk<'a> {
         true
     }
 
-    /// A word of the grammar, unless a clause begins with it.
+    /// Handles a word in a context with only keywords, where it may start a new clause.
     pub(super) fn plain_word(&mut self, word: &str) {
         if word == "set" {
             self.top().go_on(Clause::Set);
@@ -89,7 +89,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// A word of `WITH` or `WINDOW`.
+    /// Handles a word in a `WITH` or `WINDOW` clause.
     pub(super) fn with_word(&mut self, word: &'a str) -> Result<()> {
         if !self.top().operand {
             return self.name();
@@ -104,7 +104,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// A word of an INSERT before its rows.
+    /// Handles a word between `INSERT INTO` and the source rows.
     pub(super) fn target_word(&mut self, word: &'a str) -> Result<()> {
         if !self.top().operand {
             return self.name();
@@ -121,7 +121,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// A word among tables and joins.
+    /// Handles a word in a list of tables and joins.
     pub(super) fn table_word(&mut self, word: &'a str) -> Result<()> {
         if !self.top().operand {
             return self.table_name(word);
@@ -139,7 +139,7 @@ impl<'a> Walk<'a> {
                 self.top().changes = false;
             }
             "on" if self.word(1) != Some("conflict") => self.top().go_on(Clause::On),
-            // The columns of a join, or the other tables of a DELETE.
+            // `USING` introduces either the columns of a join or the other tables of a DELETE.
             "using" => {
                 let columns = self.token(1) == Some(&Token::LParen)
                     && !matches!(self.word(2), Some("select" | "values" | "with" | "table"));
@@ -164,13 +164,13 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// The word that a table begins with.
+    /// Handles the first word of a table reference.
     fn table_name(&mut self, word: &str) -> Result<()> {
         let called = self.token(1) == Some(&Token::LParen);
         match word {
             "lateral" | "only" => {}
             "rows" if self.word(1) == Some("from") => self.at += 1,
-            // `JOIN` and `OUTER` behind the kind of join.
+            // `JOIN` or `OUTER` after the join type is not a table name.
             _ if !called && is_join(word) && self.word_before(1).is_some_and(is_kind) => {}
             _ if called => self.top().operand = true,
             _ => self.name()?,

@@ -1,4 +1,4 @@
-//! Names among the words of expressions, and the labels of what a query gives.
+//! The part of the identifier scan that handles words in expressions and column labels in select lists.
 
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::sql::parse::keyword::{ends_list, is_bare_label, is_keyword, is_name};
 
 impl<'a> Walk<'a> {
-    /// A word of an expression or between two of them.
+    /// Handles a word in or between expressions.
     pub(super) fn expression_word(&mut self, word: &'a str) -> Result<()> {
         if self.top().operand {
             return self.word_behind_operand(word);
@@ -34,7 +34,7 @@ impl<'a> Walk<'a> {
             "rows" | "range" | "groups" if clause == Clause::Window && self.is_opened() => {
                 self.top().go_on(Clause::Words);
             }
-            // A column of `rotabase.shards`, which PostgreSQL would want in quotes.
+            // `leading` is a column of `rotabase.shards`. PostgreSQL would require quotes.
             "leading" if !self.is_opened() => self.operand(),
             "do" | "end" | "returning" => return Err(self.error()),
             _ if self.word_before(1) == Some("by") && !is_name(word) && is_clause(word) => {
@@ -52,15 +52,15 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// Whether a bracket was opened right before.
+    /// Whether the previous token is an opening parenthesis.
     fn is_opened(&self) -> bool {
         self.at.checked_sub(1).is_some_and(|at| self.tokens[at].token == Token::LParen)
     }
 
-    /// Whether a word that is no name may stand where an operand has to be.
+    /// Whether a reserved word may appear where an operand is expected.
     fn may_begin(&self, word: &str) -> bool {
         let (before, opened) = (self.word_before(1), self.is_opened());
-        // Functions and constructs that are written like them may have such names.
+        // Functions and constructs with call syntax may have reserved names.
         self.token(1) == Some(&Token::LParen)
             || match word {
                 "all" => opened || matches!(before, Some("select" | "limit")),
@@ -77,7 +77,7 @@ impl<'a> Walk<'a> {
             }
     }
 
-    /// A word that is an operand or begins one: a column, a call, a type before a string.
+    /// Handles a word that starts an operand: a column, a function name, or the type of a typed literal.
     fn operand(&mut self) {
         let field = self.word_before(2) == Some("extract") && self.word(1) == Some("from");
         match self.token(1) {
@@ -91,7 +91,7 @@ impl<'a> Walk<'a> {
             _ => {
                 let start = self.at;
                 self.pass_type();
-                // `timestamp with time zone '..'` is no column.
+                // `timestamp with time zone '..'` is a typed literal, not a column.
                 let is_type = self.at > start + 1 && self.token(0).is_some_and(is_string);
                 if is_type {
                     self.at -= 1;
@@ -104,7 +104,8 @@ impl<'a> Walk<'a> {
         self.top().operand = true;
     }
 
-    /// Whether a call of another dialect begins here, which is the call of a function in ours.
+    /// Whether the current word is special syntax in another dialect, such as `TRY_CAST`, but an ordinary function name
+    /// in PostgreSQL.
     fn is_foreign_call(&self) -> bool {
         let Some(TokenWithSpan { token: Token::Word(Word { value, keyword, .. }), .. }) =
             self.tokens.get(self.at)
@@ -121,7 +122,7 @@ impl<'a> Walk<'a> {
         foreign.contains(keyword) && !is_keyword(value)
     }
 
-    /// Goes over the words of a type that is one word, or several as `double precision` is.
+    /// Skips a type name, which may have several words, as `double precision` does.
     pub(super) fn pass_type(&mut self) {
         let first = self.word(0);
         self.at += 1;
@@ -144,7 +145,7 @@ impl<'a> Walk<'a> {
         (level.cases, level.operand) = (level.cases.saturating_sub(1), true);
     }
 
-    /// A word behind an operand: a label, an operator, or the next clause.
+    /// Handles a word after an operand: a column label, an operator or the start of the next clause.
     fn word_behind_operand(&mut self, word: &'a str) -> Result<()> {
         let clause = self.top().clause;
         if clause == Clause::Targets && self.top().cases == 0 {
@@ -159,7 +160,7 @@ impl<'a> Walk<'a> {
             }
         }
         if clause == Clause::Instant && word != "at" && !self.is_unit(word) {
-            // The table goes on: with its alias, a join, another clause.
+            // The `AS OF` expression has ended. The table's alias, a join or another clause follows.
             (self.top().clause, self.top().operand) = (Clause::From, true);
             return self.table_word(word);
         }
@@ -185,7 +186,7 @@ impl<'a> Walk<'a> {
                 self.at += 2;
                 self.top().operand = false;
             }
-            // A time with its zone, behind the decimal places.
+            // The `WITH TIME ZONE` after a precision, as in `time(3) with time zone`.
             "with" | "without" if self.word(1) == Some("time") => self.at += 2,
             "collate" | "over" => {
                 if self.word(1).is_some() {
@@ -199,7 +200,7 @@ impl<'a> Walk<'a> {
             }
             "on" if clause == Clause::On => self.top().operand = false,
             _ if clause == Clause::On && is_join(word) => self.top().go_on(Clause::From),
-            // The operator of a sort key, and the last unit of an interval.
+            // Skip the operator of `ORDER BY .. USING`, or the last field of an interval.
             "using" | "to" if self.token(1) != Some(&Token::LParen) => self.at += 1,
             "similar" => {
                 self.at += usize::from(self.word(1) == Some("to"));
@@ -208,7 +209,7 @@ impl<'a> Walk<'a> {
             "and" | "or" | "in" | "like" | "ilike" | "between" | "overlaps" | "escape" | "when"
             | "then" | "else" | "placing" => self.top().operand = false,
             _ => {
-                // `FROM` and `FOR` stand between the arguments of some calls.
+                // `FROM` and `FOR` also separate the arguments of calls such as `SUBSTRING`.
                 if !self.clause(word) && matches!(word, "from" | "for") {
                     self.top().operand = false;
                 }
@@ -217,7 +218,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// Whether nothing more of a target follows the word here.
+    /// Whether the current word is the last token of a select-list entry.
     fn ends_target(&self) -> bool {
         match self.token(1) {
             None | Some(Token::Comma | Token::RParen | Token::SemiColon) => true,
@@ -228,7 +229,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// A word that ends a target is its label, unless it ends an interval or a test; whether it is.
+    /// Handles the last word of a select-list entry, and returns whether it is a column label. It is not if it ends an
+    /// interval or is `ISNULL` or `NOTNULL`.
     fn label(&mut self, word: &str) -> Result<bool> {
         if is_bare_label(word) {
             self.mark();
@@ -240,7 +242,7 @@ impl<'a> Walk<'a> {
         Err(self.error())
     }
 
-    /// Whether the word here says what an interval before it counts.
+    /// Whether the current word is a field of the preceding interval, such as `day`.
     fn is_unit(&self, word: &str) -> bool {
         let before = |back| self.at.checked_sub(back).and_then(|at| self.tokens.get(at));
         let is_interval = self.word_before(2) == Some("interval")
@@ -251,7 +253,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// Clauses that cannot follow `BY`.
+/// Whether a word starts a clause, and so cannot directly follow `BY`.
 fn is_clause(word: &str) -> bool {
     matches!(word, "except" | "fetch" | "for" | "intersect" | "limit" | "offset" | "union")
 }

@@ -1,8 +1,9 @@
-//! Which words of a query or a change are names.
+//! Finds the keywords in a query or a write that are used as identifiers.
 //!
-//! PostgreSQL takes nearly any word as a name where its clauses leave no doubt: `AS table`, `l.only`, `SELECT 1 at`.
-//! `sqlparser` goes by lists of words, and those are of all dialects at once. So this goes over the tokens first, with a
-//! note of the clause for each pair of brackets, and says which words are to be parsed as if they stood in quotes.
+//! PostgreSQL accepts nearly any keyword as an identifier where the grammar is unambiguous: `AS table`, `l.only`,
+//! `SELECT 1 at`. `sqlparser` instead uses keyword lists that cover all its dialects. This pass therefore scans the
+//! tokens first, tracks the current clause at each bracket level, and reports the words that must be quoted before
+//! `sqlparser` sees them.
 
 mod clause;
 mod expression;
@@ -15,7 +16,8 @@ use super::position::Positions;
 use super::token_cursor::{syntax_error_at, syntax_error_at_end};
 use crate::error::{Result, SqlError};
 
-/// The places of the words that are names, in order. Words that no grammar knows are left out.
+/// Returns the ascending offsets of the keywords that are used as identifiers. Ordinary identifiers need no quoting and
+/// are omitted.
 pub(super) fn names(tokens: &[TokenWithSpan], positions: &Positions) -> Result<Vec<usize>> {
     let mut walk =
         Walk { tokens, positions, at: 0, levels: vec![Level::new(Clause::Start)], names: vec![] };
@@ -25,54 +27,54 @@ pub(super) fn names(tokens: &[TokenWithSpan], positions: &Positions) -> Result<V
     Ok(walk.names)
 }
 
-/// What a word may belong to.
+/// The syntactic context of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Clause {
-    /// Where a query or a change may begin.
+    /// The start of a query or a write.
     Start,
     /// The names and the queries of `WITH`.
     With,
     /// The names and the definitions of `WINDOW`.
     Windows,
-    /// What a query gives, `RETURNING` too.
+    /// A select list or a `RETURNING` list.
     Targets,
     /// Tables and joins.
     From,
-    /// The condition of a join, behind which there may be more tables.
+    /// A join condition, which more tables may follow.
     On,
-    /// The instant of `FOR SYSTEM_TIME AS OF`, behind which there may be an alias and more tables.
+    /// The expression of `FOR SYSTEM_TIME AS OF`, which an alias and more tables may follow.
     Instant,
     /// The table of an INSERT and its columns.
     Into,
-    /// What an UPDATE sets: a column, and then its value.
+    /// The column of a `SET` assignment. `Value` is its right-hand side.
     Set,
     Value,
     /// All other expressions.
     Expressions,
-    /// Names between commas.
+    /// A comma-separated list of names.
     Names,
-    /// Names with types between commas.
+    /// A column definition list: names with types.
     Definitions,
     /// The definition of a window before its frame.
     Window,
-    /// Nothing but words of the grammar.
+    /// A context with only keywords.
     Words,
 }
 
-/// What is known at one level of brackets.
+/// The scanner's state at one bracket level.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a state of its own")]
 struct Level {
     clause: Clause,
-    /// An operand is complete, or in `FROM` a table.
+    /// Whether an operand, or a table in `FROM`, has just ended.
     operand: bool,
-    /// The table before has its alias.
+    /// Whether the preceding table already has an alias.
     aliased: bool,
-    /// A query or a change has begun here, so `FROM` begins its tables.
+    /// Whether a query or a write started at this level, so that `FROM` introduces tables.
     query: bool,
-    /// The table that a statement changes is to come, or was just named: no alias of it is `set`.
+    /// Whether the current table is the target of an UPDATE or DELETE. `set` is then a keyword, not an alias.
     changes: bool,
-    /// How many `CASE` are open.
+    /// The number of open `CASE` expressions.
     cases: usize,
     /// Whether the brackets as a whole are an operand.
     is_operand: bool,
@@ -101,7 +103,7 @@ struct Walk<'a> {
     tokens: &'a [TokenWithSpan],
     positions: &'a Positions,
     at: usize,
-    /// For each open bracket, and for all of them.
+    /// The top level, followed by one level per open bracket.
     levels: Vec<Level>,
     names: Vec<usize>,
 }
@@ -111,19 +113,19 @@ impl<'a> Walk<'a> {
         self.tokens.get(self.at + ahead).map(|it| &it.token)
     }
 
-    /// The unquoted word so many tokens ahead.
+    /// Returns the token at offset `ahead` if it is an unquoted word.
     fn word(&self, ahead: usize) -> Option<&'a str> {
         self.tokens.get(self.at + ahead).and_then(word_of)
     }
 
-    /// The unquoted word so many tokens back.
+    /// Returns the token `back` positions earlier if it is an unquoted word.
     fn word_before(&self, back: usize) -> Option<&'a str> {
         self.at.checked_sub(back).and_then(|at| self.tokens.get(at)).and_then(word_of)
     }
 
     fn top(&mut self) -> &mut Level {
         if self.levels.is_empty() {
-            // More brackets are closed than opened: the parser says so.
+            // There are more closing than opening brackets. The parser reports that error later.
             self.levels.push(Level::new(Clause::Words));
         }
         self.levels.last_mut().expect("one was just pushed")
@@ -142,7 +144,7 @@ impl<'a> Walk<'a> {
                 self.top().operand = closed.is_none_or(|it| it.is_operand);
             }
             Token::Period => {
-                // Whatever stands behind a point is a name, an asterisk or an operator.
+                // The token after a dot is a name, an asterisk or an operator.
                 self.at += 1;
                 if self.word(0).is_some() {
                     self.mark();
@@ -176,7 +178,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// A quoted name.
+    /// Handles a quoted identifier.
     fn on_name(&mut self) {
         let level = self.top();
         level.aliased |= level.operand;
@@ -209,7 +211,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// Notes that the word here is a name.
+    /// Records the current word as an identifier, if it is a keyword of PostgreSQL or `sqlparser`.
     fn mark(&mut self) {
         let Some(TokenWithSpan { token: Token::Word(word), .. }) = self.tokens.get(self.at) else {
             return;
@@ -221,7 +223,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// The name of a column or a table has to be here.
+    /// Handles a word that must be a column or table name. Fails if the word is reserved.
     fn name(&mut self) -> Result<()> {
         if self.word(0).is_some_and(|word| !is_name(word)) {
             return Err(self.error());
@@ -231,7 +233,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// That the next token cannot stand here.
+    /// Returns a syntax error at the current token.
     fn error(&self) -> SqlError {
         match self.tokens.get(self.at) {
             Some(token) => syntax_error_at(token, self.positions),
@@ -239,13 +241,13 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// The level of the bracket that is here.
+    /// Returns the initial state for the bracket that opens at the current token.
     fn opened(&mut self) -> Level {
         let begins = matches!(self.word(1), Some("select" | "table"))
             || self.word(1) == Some("with") && self.token(2) != Some(&Token::RParen)
             || self.word(1) == Some("values") && self.token(2) == Some(&Token::LParen);
         let before = self.word_before(1);
-        // `name (column, ..)`, but `(..) (SELECT ..)`.
+        // Distinguishes `name (column, ..)` from `(..) (SELECT ..)`.
         let named = self.at.checked_sub(1).is_some_and(|at| self.tokens[at].token != Token::RParen);
         let typed = matches!(self.token(2), Some(Token::Word(_)));
         let Level { clause, operand, aliased, .. } = *self.top();
