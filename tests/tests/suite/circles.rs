@@ -208,7 +208,7 @@ fn reached(from: &Module, imports: &BTreeMap<Module, BTreeSet<Module>>) -> BTree
 
 #[test]
 fn no_circle_of_files_is_large() {
-    for name in ["queries/values", "queries", "database", "wire"] {
+    for name in ["engine/ssim", "queries/values", "queries", "database", "wire"] {
         let imports = imports(name);
         assert!(imports.values().any(|it| !it.is_empty()), "{name} has files that import others");
         let reached: BTreeMap<&Module, BTreeSet<Module>> =

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 const MAY_USE: &[(&str, &[&str])] = &[
     ("engine", &[]),
     ("raft", &["rotabase-engine"]),
+    ("raft/base2histogram", &[]),
     ("queries/values", &[]),
     ("queries", &["rotabase-engine", "rotabase-values"]),
     ("engine/backup", &["rotabase-engine"]),
@@ -32,6 +33,22 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "rotabase-console",
         ],
     ),
+];
+
+/// The workspace crates that each test or benchmark crate may depend on. The black-box tests link no product code.
+const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
+    ("tests", &[]),
+    (
+        "tests/simulation",
+        &[
+            "rotabase-engine",
+            "rotabase-backup",
+            "rotabase-raft",
+            "rotabase-queries",
+            "rotabase-tests",
+        ],
+    ),
+    ("benches", &["rotabase-tests"]),
 ];
 
 /// The home of each foreign idea: the crates and the words that betray it.
@@ -89,16 +106,35 @@ pub(super) fn sources_of(crate_name: &str) -> Vec<(PathBuf, String)> {
 
 #[test]
 fn dependencies_point_one_way() {
-    let ours = MAY_USE.iter().flat_map(|(_, may_use)| *may_use).chain(&["rotabase"]);
-    let ours: Vec<&str> = ours.copied().collect();
-    for (name, may_use) in MAY_USE {
+    for (name, may_use) in MAY_USE.iter().chain(TOOLS_MAY_USE) {
         let manifest =
             std::fs::read_to_string(root().join(name).join("Cargo.toml")).expect("a manifest");
         let dependencies = manifest.split("[dev-dependencies]").next().unwrap_or_default();
         for line in dependencies.lines() {
             let dependency = line.split(['.', ' ', '=']).next().unwrap_or_default();
-            let allowed = !ours.contains(&dependency) || may_use.contains(&dependency);
-            assert!(allowed || line.starts_with("name"), "{name} must not depend on {dependency}");
+            let allowed = !dependency.starts_with("rotabase") || may_use.contains(&dependency);
+            assert!(allowed, "{name} must not depend on {dependency}");
+        }
+    }
+}
+
+#[test]
+fn every_crate_has_a_dependency_rule() {
+    let manifest = std::fs::read_to_string(root().join("Cargo.toml")).expect("a manifest");
+    let members = manifest.lines().find(|line| line.starts_with("members")).expect("a workspace");
+    for member in members.split('"').skip(1).step_by(2) {
+        let has_rule = MAY_USE.iter().chain(TOOLS_MAY_USE).any(|(name, _)| *name == member);
+        assert!(has_rule, "{member} is missing from MAY_USE");
+    }
+}
+
+/// The SSIM crate converts between bytes and legs. Its callers do the I/O.
+#[test]
+fn the_ssim_crate_uses_only_domain_types() {
+    for (path, text) in sources_of("engine/ssim") {
+        let text = text.replace("rotabase_engine::schedule", "");
+        for word in ["rotabase_engine::", "std::fs", "std::net"] {
+            assert!(!text.contains(word), "{} names {word}", path.display());
         }
     }
 }
@@ -176,7 +212,7 @@ fn values_know_no_relations() {
 
 #[test]
 fn time_and_randomness_are_passed_in() {
-    for name in ["engine", "raft", "queries/values", "queries"] {
+    for name in ["engine", "engine/ssim", "raft", "queries/values", "queries"] {
         for (path, text) in sources_of(name) {
             // The runtime's clock comes with the runtime: a simulation has its own.
             let text = text.replace("tokio::time::Instant::now", "");
