@@ -1,4 +1,4 @@
-//! `airports`: its columns, how it is stored, and the commands that change it.
+//! The `airports` table: its columns, its storage layout, and the commands that modify it.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::types::Datum;
 use crate::types::PgType::{Int8, Interval, Text};
 use crate::types::datetime::zone;
 
-/// How a column is read.
+/// Extracts a column's value from an airport.
 type Read = fn(&AirportRow) -> Datum;
 
 pub(super) static COLUMNS: [Column<Read>; 5] = [
@@ -108,7 +108,7 @@ fn read(row: &InsertRow) -> Result<AirportRow> {
     })
 }
 
-/// A time zone, as the IANA database spells it.
+/// Reads the `time_zone` column and normalises it to its spelling in the IANA database.
 fn time_zone(row: &GivenRow<'_>) -> Result<Option<TimeZoneName>> {
     let Some(given) = row.text(TIME_ZONE)? else { return Ok(None) };
     let name = zone::database_name(given.trim()).and_then(|name| name.parse().ok());
@@ -123,7 +123,7 @@ fn shown_row(airport: &AirportRow) -> Vec<Datum> {
     COLUMNS.iter().map(|column| (column.value)(airport)).collect()
 }
 
-/// An airport after commands, with the row that they give.
+/// Combines an airport's new row with the command that produces it.
 fn changed(airport: &AirportRow, command: Command) -> RowChange {
     RowChange {
         requests: one(AggregateId::Airport(airport.code), command),
@@ -140,7 +140,7 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
         return Ok(change);
     };
     let id = AggregateId::Airport(airport.code);
-    // It belongs to the airport's beginning, and is no change.
+    // Setting the time zone increments the revision, so reset it for a new airport.
     let rest = [Command::SetAirportTimeZone(Some(time_zone)), Command::Revise(airport.revision)];
     change.requests.extend(rest.map(|command| request(id, command)));
     change.versioned_by = change.requests.len() - 1;
@@ -158,7 +158,7 @@ pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
         .then_some(Command::ChangeAirportMinimumGroundTime(airport.minimum_ground_time));
     let time_zone = (airport.time_zone != before.time_zone)
         .then_some(Command::SetAirportTimeZone(airport.time_zone));
-    // Both are one change; and so is a revision alone.
+    // An UPDATE increments the revision once. Set it explicitly if both fields change, or if only the revision does.
     let revise = (minimum.is_some() == time_zone.is_some()).then_some(Command::Revise(revision));
     let id = AggregateId::Airport(airport.code);
     let commands = minimum.into_iter().chain(time_zone).chain(revise);

@@ -1,6 +1,7 @@
-//! `changes`: who has changed what together, why, and who has taken it back. A row is a transaction in the log.
+//! The `changes` relation, an audit log with one row per committed transaction: its role, time, note, size and undo
+//! status.
 //!
-//! It stands in the schema `rotabase` as well, for databases whose users have a view of that name.
+//! It also exists in the `rotabase` schema, for databases in which a user-defined view is named `changes`.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use crate::relation::{self, Access, Bound, Index, Relation, RelationSchema, RowS
 use crate::types::PgType::{self, Int8, Text, TimestampTz, Uuid, UuidArray};
 use crate::types::{ArrayValue, Datum};
 
-/// A column: its name, type and comment, and its value for a change.
+/// A column definition, with the function that computes its value.
 struct Column {
     name: &'static str,
     ty: PgType,
@@ -28,7 +29,7 @@ struct Column {
     value: fn(&Row<'_>) -> rows::Result<Datum>,
 }
 
-/// What the values of a row are read from.
+/// The inputs from which a row's values are computed.
 struct Row<'a> {
     change: &'a Change,
     touched: &'a Touched,
@@ -107,7 +108,7 @@ pub(super) struct ChangesRelation {
 }
 
 impl ChangesRelation {
-    /// The one in a schema.
+    /// Creates the relation for the schema `public` or `rotabase`.
     pub(super) fn of(schema: &'static str, estimates: &Arc<Estimates>) -> Self {
         let oid = if schema == "public" { 16520 } else { 16530 };
         let shown = |column: &Column| {
@@ -184,13 +185,13 @@ fn change(snapshot: &Snapshot, id: Id) -> rows::Result<Option<(Change, Touched)>
     Ok(together.into_iter().find(|(it, _)| it.id == id))
 }
 
-/// The entries whose times are equal to one, or within bounds.
+/// Converts an equality or range on `changed_at` to a key range over the log entries by time.
 fn within(prefix: &[Datum], lower: &Bound, upper: &Bound) -> Result<Range> {
     let time = |value: &Datum| match value {
         Datum::TimestampTz(time) => Ok(*time),
         other => Err(SqlError::internal(format!("{other:?} is no bound for a time"))),
     };
-    // Times are told in microseconds; timestamps divide these further.
+    // SQL times have microsecond resolution. Log timestamps add a logical counter below that.
     let at = |time: i64| Timestamp::from_microseconds(time.clamp(0, i64::MAX >> LOGICAL_BITS));
     let after = |time: i64| at(time.saturating_add(1));
     if let [value] = prefix {
@@ -210,13 +211,13 @@ fn within(prefix: &[Datum], lower: &Bound, upper: &Bound) -> Result<Range> {
     Ok(between(from, to))
 }
 
-/// Changes being read.
+/// A scan of `changes`.
 struct ChangeScan {
     snapshot: Snapshot,
     columns: Vec<usize>,
-    // Those that come next.
+    // The changes that are loaded but not yet returned.
     found: std::vec::IntoIter<(Change, Touched)>,
-    // The entries of those behind them.
+    // The key range that remains to be read.
     left: Option<Range>,
     direction: Direction,
 }

@@ -1,5 +1,5 @@
-//! What there is to say of a column, said once: the schema, the comments of the catalog, what statements may write, and
-//! how values are read and shown are all made from it.
+//! Column definitions of the writable tables. The relation schema, catalog comments, write restrictions and value
+//! decoding all derive from one definition per column.
 
 use rotabase_engine::schedule::MinimumGroundTime;
 
@@ -9,62 +9,62 @@ use crate::projection::rows::Result;
 use crate::relation;
 use crate::types::{Datum, Interval, PgType};
 
-/// What a column holds where a statement gives it no value.
+/// What happens if a statement omits a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Missing {
-    /// The statement is refused.
+    /// The statement fails, because the column is required.
     Refused,
-    /// Null.
+    /// The column is null.
     Null,
-    /// The value of this expression.
+    /// The column gets the value of this SQL expression.
     Default(&'static str),
 }
 
-/// Which statements give a column its value.
+/// Which statements may set a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Written {
     /// INSERT, UPDATE and COPY.
     Always,
-    /// INSERT and COPY: it is what the row is known by, in these words.
+    /// Only INSERT and COPY, because the column identifies the row. The text describes its role in the error message.
     Once(&'static str),
-    /// None: it is maintained.
+    /// None, because the database maintains the column.
     Never,
 }
 
-/// A column as statements and the catalog know it.
+/// The SQL-level definition of a column.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Definition {
     pub(crate) name: &'static str,
     pub(crate) ty: PgType,
     pub(crate) missing: Missing,
     pub(crate) written: Written,
-    /// What `\d+` says of it; nothing if it is empty.
+    /// The description that `\d+` shows, or an empty string for none.
     pub(crate) comment: &'static str,
-    /// What it is in memory, where the columns of its table are kept there.
+    /// The column's representation in the column cache, if its table is cached.
     pub(crate) kept: ColumnKind,
 }
 
-/// A column of a table that takes commands. `V` makes its value from what a command carries.
+/// A column of a writable table. `V` is a function that extracts its value from the domain object in a command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Column<V> {
     pub(crate) definition: Definition,
-    /// Reads its value from the key and the value of a stored row.
+    /// Decodes the column's value from the key and value of a stored row.
     pub(crate) stored: fn(&[u8], &[u8], &mut Versions) -> Result<Datum>,
     pub(crate) value: V,
 }
 
-/// A column that has to be given.
+/// Defines a `NOT NULL` column without a default.
 pub(crate) const fn required(name: &'static str, ty: PgType, comment: &'static str) -> Definition {
     let (missing, written) = (Missing::Refused, Written::Always);
     Definition { name, ty, missing, written, comment, kept: ColumnKind::Any }
 }
 
-/// A column that may be null.
+/// Defines a nullable column.
 pub(crate) const fn nullable(name: &'static str, ty: PgType, comment: &'static str) -> Definition {
     Definition { missing: Missing::Null, ..required(name, ty, comment) }
 }
 
-/// A column with a default, which is never null.
+/// Defines a `NOT NULL` column with a default.
 pub(crate) const fn defaulted(
     name: &'static str,
     ty: PgType,
@@ -75,22 +75,22 @@ pub(crate) const fn defaulted(
 }
 
 impl Definition {
-    /// The row is known by it.
+    /// Marks the column as immutable after insertion. `what` describes it in the error message.
     pub(crate) const fn once(self, what: &'static str) -> Self {
         Self { written: Written::Once(what), ..self }
     }
 
-    /// No statement gives it a value.
+    /// Marks the column as maintained by the database, so that statements cannot set it.
     pub(crate) const fn maintained(self) -> Self {
         Self { written: Written::Never, ..self }
     }
 
-    /// It is kept in memory as a column of its own.
+    /// Sets the column's representation in the column cache.
     pub(crate) const fn kept(self, kept: ColumnKind) -> Self {
         Self { kept, ..self }
     }
 
-    /// The column as a relation shows it.
+    /// Converts the definition to a column of a relation schema.
     pub(crate) fn shown(&self) -> relation::Column {
         let default = match self.missing {
             Missing::Default(default) => Some(default),
@@ -103,12 +103,12 @@ impl Definition {
     }
 }
 
-/// The columns of a relation.
+/// Converts a table's columns to those of its relation schema.
 pub(crate) fn shown<V>(columns: &[Column<V>]) -> Vec<relation::Column> {
     columns.iter().map(|column| column.definition.shown()).collect()
 }
 
-/// The place of a column, found when the program is compiled.
+/// Returns the position of the column `name`. In a constant, an unknown name is a compile error.
 pub(crate) const fn place<V>(columns: &[Column<V>], name: &str) -> usize {
     let mut place = 0;
     while place < columns.len() {
@@ -139,7 +139,7 @@ pub(crate) const fn names<V, const N: usize>(columns: &[Column<V>; N]) -> [&'sta
     names
 }
 
-/// What the columns of a table are in memory.
+/// Returns the column cache representation of each column.
 pub(crate) const fn kinds<V, const N: usize>(columns: &[Column<V>; N]) -> [ColumnKind; N] {
     let mut kinds = [ColumnKind::Any; N];
     let mut place = 0;
@@ -150,7 +150,7 @@ pub(crate) const fn kinds<V, const N: usize>(columns: &[Column<V>; N]) -> [Colum
     kinds
 }
 
-/// The value of a column of a stored row.
+/// Decodes one column of a stored row.
 #[inline]
 pub(crate) fn value_of<V>(
     columns: &[Column<V>],
@@ -163,13 +163,13 @@ pub(crate) fn value_of<V>(
     (column.stored)(key, value, versions)
 }
 
-/// A minimum ground time as SQL shows it.
+/// Converts a minimum ground time to a SQL interval.
 pub fn interval(ground_time: MinimumGroundTime) -> Datum {
     let (months, days, microseconds) = ground_time.parts();
     Datum::Interval(Interval { months, days, microseconds })
 }
 
-/// The text of a code, which is empty for none.
+/// Converts a stored code to a SQL value. An empty code stands for null.
 pub(super) fn optional_text(text: &str) -> Datum {
     if text.is_empty() { Datum::Null } else { Datum::text(text) }
 }

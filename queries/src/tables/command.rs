@@ -1,8 +1,8 @@
-//! From SQL rows to commands: the one place where SQL values become domain values.
+//! Translates the rows of INSERT, UPDATE, DELETE and COPY into domain commands.
 //!
-//! A statement's rows, already coerced to the columns' types, come in; for each row the commands that carry it out come
-//! out, with the row as it will be, so that `RETURNING` needs no second look. Nothing here reads a projection or sends
-//! anything: what has to be looked up is handed in. The file of each table says what its rows ask for.
+//! The input rows are already coerced to the column types. For each row, the functions here return its commands and the
+//! resulting row, so that `RETURNING` needs no further read. They neither read projections nor submit commands: the
+//! caller passes in any state that they need. Each table's own module contains its translation.
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, Leg, Registration};
@@ -15,33 +15,33 @@ use super::{InsertRow, airplane_rotations, airplanes, airports, legs, rotations}
 use crate::error::{Result, SqlError, SqlState};
 use crate::types::{Datum, compare};
 
-/// A command to one aggregate, as the write path takes it.
+/// A command addressed to one aggregate, as submitted to the write path.
 #[derive(Clone, Debug)]
 pub struct CommandRequest {
-    /// The aggregate.
+    /// The target aggregate.
     pub id: AggregateId,
-    /// The version that it has to have at the moment of decision, if one was asked for.
+    /// The version that the aggregate must have when the command is decided, if any.
     pub expected_version: Option<Version>,
     /// The command.
     pub command: Command,
 }
 
-/// The commands of a row: mostly one.
+/// The commands for one row. Most rows need only one.
 pub type CommandRequests = SmallVec<[CommandRequest; 2]>;
 
-/// What one row of a statement does.
+/// The commands and the resulting row for one row of a write statement.
 #[derive(Clone, Debug)]
 pub struct RowChange {
-    /// The commands, in the order in which they are to be decided.
+    /// The commands, in the order in which they must be decided.
     pub requests: CommandRequests,
-    /// Which of them gives the row its `version`; none when the row has no command.
+    /// The index of the command whose outcome gives the row's `version`. It is unused if there are no commands.
     pub versioned_by: usize,
-    /// The row as it will be, in the table's columns; its `version` is filled in from the outcome.
+    /// The resulting row, with all columns of the table. The caller fills in `version` from the outcome.
     pub row: Vec<Datum>,
 }
 
 impl RowChange {
-    /// Has a new row begin with a revision.
+    /// Appends a command that sets a new row's initial revision, unless that is the default of 1.
     pub(super) fn begin_with(&mut self, revision: i64) {
         if revision != 1 {
             let id = self.requests[0].id;
@@ -51,7 +51,7 @@ impl RowChange {
     }
 }
 
-/// The tables that take commands.
+/// A writable table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
     /// `airports`.
@@ -67,7 +67,7 @@ pub enum Target {
 }
 
 impl Target {
-    /// The target with this table name.
+    /// Returns the writable table with this name, if any.
     pub fn of_table(name: &str) -> Option<Self> {
         match name {
             "airports" => Some(Self::Airports),
@@ -111,7 +111,7 @@ impl Target {
         }
     }
 
-    /// The place of `version`, if the table has one.
+    /// Returns the position of the `version` column, if the table has one.
     pub fn version_column(self) -> Option<usize> {
         match self {
             Self::Airports => Some(airports::VERSION),
@@ -122,7 +122,8 @@ impl Target {
         }
     }
 
-    /// The place of `revision`, if the table has one: the last column, but where others have come later.
+    /// Returns the position of the `revision` column, if the table has one. It is the last column unless others were
+    /// added after it.
     pub fn revision_column(self) -> Option<usize> {
         match self {
             Self::Airports => Some(airports::REVISION),
@@ -131,13 +132,13 @@ impl Target {
         }
     }
 
-    /// How many columns are its key, from the first on.
+    /// Returns the number of leading columns that form the primary key.
     pub fn key_columns(self) -> usize {
         if self == Self::AirplaneRotations { 2 } else { 1 }
     }
 
-    /// Whether a maintained column of a new row can be said to be this. Mappers write all columns: null for what they
-    /// leave to the database, or what it begins with.
+    /// Returns whether an INSERT may specify `value` for a maintained column. ORMs write every column, and send either
+    /// null or the initial value for those that the database maintains.
     pub fn begins_with(self, column: usize, value: &Datum) -> bool {
         let first = i64::from(Some(column) == self.version_column());
         match value {
@@ -153,8 +154,8 @@ impl Target {
     }
 }
 
-/// Turns a row to be inserted into commands. `new_id` makes the id of a rotation or a leg that has none. Where nobody will
-/// look at [`RowChange::row`], that of a leg is not made.
+/// Translates an inserted row into commands. `new_id` generates the id of a rotation or leg that has none. If
+/// `is_looked_at` is false, [`RowChange::row`] is left empty for legs.
 pub fn insert(
     target: Target,
     row: &InsertRow,
@@ -170,8 +171,8 @@ pub fn insert(
     }
 }
 
-/// Turns a row before and after an UPDATE into commands. `expected` is the version that the statement's
-/// `WHERE version = n` asks for.
+/// Translates the old and new row of an UPDATE into commands. `expected` is the version from the statement's
+/// `WHERE version = n`, if any.
 pub fn update(
     target: Target,
     old: &[Datum],
@@ -186,15 +187,15 @@ pub fn update(
         Target::Rotations => rotations::update(old, new)?,
         Target::Legs => legs::update(old, new)?,
     };
-    // The row's aggregate is that of the row as it was: its first command goes there.
+    // The version applies to the aggregate that held the old row, which is the target of the first command.
     if let (Some(expected), Some(first)) = (expected, change.requests.first_mut()) {
         first.expected_version = Some(expected);
     }
     Ok(change)
 }
 
-/// Fails if a row is to have another key, or another value that is maintained. Mappers write all columns, and what is set to
-/// what it is changes nothing.
+/// Rejects an UPDATE that changes a key or maintained column. Assigning the current value is allowed, because ORMs
+/// write every column.
 fn refuse_others(target: Target, old: &[Datum], new: &[Datum]) -> Result<()> {
     for (place, name) in target.columns().iter().enumerate() {
         let written = target.column(place).written;
@@ -222,8 +223,8 @@ fn refuse_others(target: Target, old: &[Datum], new: &[Datum]) -> Result<()> {
     Ok(())
 }
 
-/// Turns a row to be deleted into commands. A rotation needs what it holds: its legs, which return to the open
-/// pool, and the airplanes that it is assigned to.
+/// Translates a deleted row into commands. For a rotation, the caller passes its legs, which become open legs, and the
+/// airplanes that it is assigned to.
 pub fn delete(
     target: Target,
     old: &[Datum],

@@ -1,5 +1,5 @@
-//! `events`: the log itself as a relation. It is read from the feed and not stored twice; a snapshot shows what
-//! was folded into it and nothing later.
+//! The `events` relation, which exposes the event log. Rows are read from the feed, not from a projection. A scan
+//! returns exactly the events that its snapshot has applied.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,16 +24,16 @@ use crate::projection::rows::{self, Direction};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::waiting_entries::{PartlyFolded, partly_folded};
 
-/// The log entries that a backward scan looks at in one go, unless they are large.
+/// The maximum number of log entries per read in a backward scan. Large entries shrink the window.
 const WINDOW_ENTRIES_MAX: u64 = 1024;
 
-/// The shard of a heartbeat.
+/// The `shard` value of a heartbeat row.
 const HEARTBEAT_SHARD: i32 = -1;
 
-/// The event type of a heartbeat.
+/// The `event_type` value of a heartbeat row.
 const HEARTBEAT_TYPE: &str = "heartbeat";
 
-/// A column: its name, type and comment, and its value for an event of an entry.
+/// A column definition, with the function that computes its value from a log entry and an event's index in it.
 struct Column {
     name: &'static str,
     ty: PgType,
@@ -172,7 +172,7 @@ impl Projected for EventsRelation {
             }
         };
         if direction == Direction::Forward {
-            // The spans are taken from the end.
+            // The scan pops spans from the end.
             spans.reverse();
         }
         Ok(Box::new(EventScan {
@@ -197,7 +197,7 @@ impl Projected for EventsRelation {
     }
 }
 
-/// Events of one shard, both ends included.
+/// An inclusive range of event positions in one shard.
 #[derive(Clone, Copy, Debug)]
 struct Span {
     shard: ShardId,
@@ -205,7 +205,7 @@ struct Span {
     last: Position,
 }
 
-/// The parts of the spans whose (shard, position) an index access asks for.
+/// Restricts the spans to the `(shard, position)` range of an index access.
 fn narrowed(
     seen: impl Iterator<Item = Span>,
     prefix: &[Datum],
@@ -281,7 +281,7 @@ fn highest(upper: &Bound) -> Result<i64> {
     })
 }
 
-/// A scan without a feed.
+/// An empty scan, for snapshots that have no feed.
 struct Nothing;
 
 impl RowScan for Nothing {
@@ -290,20 +290,20 @@ impl RowScan for Nothing {
     }
 }
 
-/// Events being read: one read of the feed at a time is held in memory.
+/// A scan of `events`. It buffers one read of the feed at a time.
 struct EventScan {
     feed: Arc<dyn Feed>,
     columns: Vec<usize>,
-    // Events that are newer had not happened.
+    // For time travel, events after this timestamp are hidden.
     as_of: Option<Timestamp>,
     direction: Direction,
-    // What is left, the next span last.
+    // A stack of the spans that remain to be read.
     spans: Vec<Span>,
-    // Entries within them that are not folded.
+    // For each shard, the entries within its span that the snapshot has not applied.
     beyond: BTreeMap<ShardId, PartlyFolded>,
     window: u64,
     entries: Vec<CommittedEntry>,
-    // Which events of `entries` come next, the next one last.
+    // A stack of the (entry, event) indexes in `entries` that remain to be returned.
     places: Vec<(usize, usize)>,
 }
 
@@ -329,7 +329,7 @@ impl RowScan for EventScan {
 }
 
 impl EventScan {
-    /// Reads the next entries; whether there may be any.
+    /// Loads the next log entries. Returns `false` if no span remains.
     fn fill(&mut self) -> Result<bool, StoreError> {
         self.entries.clear();
         let Some(span) = self.spans.pop() else { return Ok(false) };
@@ -358,7 +358,7 @@ impl EventScan {
         Ok(true)
     }
 
-    /// Reads from the start of the span; returns what is left of it.
+    /// Reads entries from the start of a span and returns its remainder.
     fn read_forward(&mut self, span: Span) -> Result<Option<Span>, StoreError> {
         let before = LogIndex(span.first.index().0.saturating_sub(1));
         let read = self.feed.read(span.shard, before, &mut self.entries)?;
@@ -366,7 +366,7 @@ impl EventScan {
         Ok((read > before && first <= span.last).then_some(Span { first, ..span }))
     }
 
-    /// Reads from the end of the span, as many entries as one read of the feed holds; returns what is left of it.
+    /// Reads from the end of a span as many entries as fit in one read of the feed, and returns its remainder.
     fn read_backward(&mut self, span: Span) -> Result<Option<Span>, StoreError> {
         let end = span.last.index();
         loop {
@@ -388,7 +388,7 @@ impl EventScan {
     }
 }
 
-/// Appends an event as a row of `events`, all columns of it.
+/// Appends all columns of an event's row to `out`.
 pub(crate) fn event_row(
     committed: &CommittedEntry,
     ordinal: usize,
@@ -400,8 +400,8 @@ pub(crate) fn event_row(
     Ok(())
 }
 
-/// A row of `events` that is no event: it carries a position, as of a moment. Its shard is none, its type
-/// `heartbeat`; `metadata` holds the position, `recorded_at` the moment, and everything else is null.
+/// Appends a heartbeat row, which reports a position and a time instead of an event. Its `shard` is -1 and its
+/// `event_type` is `heartbeat`. `metadata` holds the position and `recorded_at` the time. All other columns are null.
 pub(crate) fn heartbeat_row(positions: &Positions, now: i64, out: &mut Vec<Datum>) {
     let mut metadata = Map::new();
     metadata.insert("position".to_owned(), positions.to_string().into());
@@ -423,7 +423,7 @@ fn payload(event: StoredEvent<'_>) -> Result<Value, StoreError> {
         .map_err(|error| StoreError::Corrupted(format!("a payload is no JSON: {error}")))
 }
 
-/// The metadata as `jsonb`: shorter keys first; what the client did not give is left out.
+/// Converts event metadata to `jsonb`, whose key order puts shorter keys first. Absent fields are omitted.
 fn metadata(metadata: &Metadata) -> Value {
     let Metadata { user, application, correlation, transaction, note, undoes } = metadata;
     let mut object = Map::new();
@@ -445,7 +445,7 @@ fn metadata(metadata: &Metadata) -> Value {
     Value::Object(object)
 }
 
-/// What is in the log and cannot be decoded is corrupted.
+/// Reports an undecodable log event as corruption.
 fn undecoded(error: &DecodeError) -> StoreError {
     StoreError::Corrupted(error.to_string())
 }

@@ -1,4 +1,5 @@
-//! `filed_legs`: what files have last said of each leg, cancelled ones included.
+//! The `filed_legs` relation: each leg as the most recent SSIM file specified it, including legs that were later
+//! cancelled.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -27,7 +28,7 @@ pub(super) struct FiledLegsRelation {
     estimates: Arc<Estimates>,
 }
 
-/// What files say of a leg: all but where it is planned.
+/// Returns the columns of `legs` that a filing specifies: all except `rotation_id`, `version` and `revision`.
 fn columns() -> impl Iterator<Item = &'static Column<LegValue>> {
     let of_files = |(place, _): &(usize, _)| {
         ![legs::ROTATION_ID, legs::VERSION, legs::REVISION].contains(place)
@@ -93,7 +94,7 @@ impl Projected for FiledLegsRelation {
     }
 }
 
-/// The dated legs of a filing, in the order of their days.
+/// Expands a stored filing into its dated legs, ordered by day of origin.
 fn legs_of(key: &[u8], value: &[u8]) -> rows::Result<Vec<Leg>> {
     let (_, filing): (FlightId, _) = read_filing(key, value)?;
     let runs = filing.legs().map_err(|error| corrupted(&error.to_string()))?;
@@ -110,7 +111,7 @@ struct Scan {
 }
 
 impl RowScan for Scan {
-    /// Reads one flight at a time, whose legs are few.
+    /// Returns one flight per call and ignores the row limit, because a flight has few legs.
     fn next(&mut self, _rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
         let Some(left) = &mut self.left else { return Ok(false) };
         let mut flight = None;

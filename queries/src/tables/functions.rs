@@ -1,8 +1,7 @@
-//! Functions over the schedule: what a change did to its validity, which change brought each violation, and what has
-//! changed since an instant.
+//! Table functions over the schedule's history: `violations_of_change`, `violation_causes` and `changes_since`.
 //!
-//! In FROM each is a scan of a relation whose first column is the argument, so that it reads the statement's snapshot, is
-//! read as of an instant, and wants the privileges of a table.
+//! A call in FROM is planned as a scan of a relation whose first column is the argument. The function therefore reads
+//! the statement's snapshot, supports time travel and requires table privileges.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -30,10 +29,10 @@ use crate::types::PgType::{self, Jsonb, Text, TimestampTz, Uuid};
 use crate::types::functions::define::{Rows, rows};
 use crate::types::functions::{FunctionTable, SetFunction};
 
-/// The legs that are compared at a time.
+/// The number of legs that `changes_since` compares per batch.
 const LEGS_TOGETHER: usize = 4096;
 
-/// These functions, as calls find them.
+/// The entries of these functions in the function registry.
 pub(crate) static FUNCTIONS: FunctionTable =
     FunctionTable { schema: "pg_catalog", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
 
@@ -82,10 +81,10 @@ fn only_in_from() -> Result<Rows> {
     Err(SqlError::unsupported("a function over the schedule can only be called in FROM"))
 }
 
-/// Gives the rows for an argument, or for none.
+/// Computes a function's rows from its optional argument.
 type Read = fn(&ExecContext, Option<&Datum>, Limits) -> Result<Rows>;
 
-/// The relation that a function reads, if it is one of these.
+/// Returns the relation that implements `function`, if it is one of these table functions.
 pub(crate) fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
     static RELATIONS: LazyLock<[(&str, Arc<FunctionRelation>); 3]> = LazyLock::new(|| {
         let of = |name, argument, columns, read| {
@@ -102,7 +101,7 @@ pub(crate) fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relati
     Some(relation)
 }
 
-/// What a function reads.
+/// A table function exposed as a relation.
 #[derive(Debug)]
 struct FunctionRelation {
     schema: Arc<RelationSchema>,
@@ -180,7 +179,7 @@ impl RowScan for Scan {
         for _ in 0..rows_max.max(1) {
             let Some(row) = self.rows.next() else { return Ok(false) };
             let row = row?;
-            // The argument is the first.
+            // Column 0 is the argument, which `row` does not contain.
             let value = |column: &usize| row.get(column.wrapping_sub(1)).cloned();
             out.extend(self.columns.iter().map(|column| value(column).unwrap_or(Datum::Null)));
         }
@@ -194,7 +193,7 @@ fn batches(mut next: impl FnMut() -> Result<Option<Rows>> + Send + 'static) -> R
     Box::new(std::iter::from_fn(move || next().unwrap_or_else(|it| Some(failed(it)))).flatten())
 }
 
-/// The row of a violation in `schedule_violations`.
+/// Returns a violation's values for the columns of `schedule_violations`.
 fn violation(finding: &Finding, context: &impl FindingContext) -> rows::Result<Vec<Datum>> {
     (0..Finding::COLUMNS.len()).map(|column| finding.value(column, context)).collect()
 }
@@ -302,7 +301,7 @@ fn since(context: &ExecContext, instant: Option<&Datum>, limits: Limits) -> Resu
     }))
 }
 
-/// The legs that have events from a timestamp on. The set is charged to `memory`.
+/// Returns the legs that have events at or after `from`. The set is charged to `memory`.
 fn legs_since(
     snapshot: &Snapshot,
     from: Timestamp,
@@ -330,7 +329,7 @@ fn legs_since(
     Ok(legs)
 }
 
-/// The rows of legs that are not what they were at an instant.
+/// Returns the `changes_since` rows for those of `legs` whose current state differs from their state at `at`.
 fn differences(
     snapshot: &Snapshot,
     legs: &[LegId],
@@ -362,15 +361,15 @@ fn differences(
     found.into_iter().zip(last).map(|(found, (_, record))| found.row(&record)).collect()
 }
 
-/// A leg, and the rotation that it is in.
+/// A leg with its rotation, if any.
 type Placed = (Option<RotationId>, Leg);
 
-/// Revisions count changes, and are none.
+/// Clears the revision, so that a difference in revision alone does not count as a change.
 fn but_for_revisions(leg: Option<Placed>) -> Option<Placed> {
     leg.map(|(rotation, leg)| (rotation, Leg { revision: 0, ..leg }))
 }
 
-/// A leg that is not what it was.
+/// The old and current state of a leg that has changed.
 struct Difference {
     id: LegId,
     was: Option<Placed>,
@@ -378,7 +377,7 @@ struct Difference {
 }
 
 impl Difference {
-    /// Its row; `last` is the newest that has happened to it.
+    /// Builds the result row. `last` is the leg's most recent event.
     fn row(self, last: &Record) -> Result<Vec<Datum>> {
         let effect = match (&self.was, &self.is) {
             (None, _) => "added",

@@ -1,4 +1,4 @@
-//! What a statement gives for a row, read as values of the domain.
+//! Parses the SQL values of an input row into domain values, reporting invalid ones as SQL errors.
 
 use std::str::FromStr;
 
@@ -10,22 +10,22 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::types::compare::span;
 use crate::types::{Datum, Interval};
 
-/// A row given to INSERT or COPY: a value for each column of the table, none where the default stands.
+/// An input row of INSERT or COPY, with one entry per table column. `None` selects the column's default.
 pub type InsertRow = [Option<Datum>];
 
-/// Makes the id of a rotation or a leg that has none.
+/// Generates the id of a rotation or leg that has none.
 pub(super) type NewId<'a> = &'a mut dyn FnMut() -> Uuid;
 
-/// A row that is there already, as if all of it were given.
+/// Converts an existing row to an input row in which every column is specified.
 pub(super) fn given(row: &[Datum]) -> Vec<Option<Datum>> {
     row.iter().cloned().map(Some).collect()
 }
 
-/// Reads domain values out of a row, with the errors of `docs/reference/errors.md`.
+/// Reads domain values out of an input row, with the errors of `docs/reference/errors.md`.
 #[derive(Clone, Copy)]
 pub(super) struct GivenRow<'a> {
     pub(super) table: &'static str,
-    /// The table's columns.
+    /// Returns the definition of the column at a position.
     pub(super) column: fn(usize) -> &'static Definition,
     pub(super) row: &'a InsertRow,
 }
@@ -39,7 +39,7 @@ impl GivenRow<'_> {
         (self.column)(column).name
     }
 
-    /// 23502, as PostgreSQL words it.
+    /// Returns the not-null violation (23502) for a column, with PostgreSQL's message.
     pub(super) fn missing(&self, column: usize) -> SqlError {
         let (name, table) = (self.name(column), self.table);
         let message = format!(
@@ -51,7 +51,7 @@ impl GivenRow<'_> {
         error
     }
 
-    /// 23514, in the domain's words.
+    /// Returns a check violation (23514) with a domain-specific message.
     pub(super) fn check(&self, constraint: &str, message: String) -> SqlError {
         let mut error = SqlError::new(SqlState::CHECK_VIOLATION, message);
         error.table = Some(self.table.to_owned());
@@ -104,7 +104,8 @@ impl GivenRow<'_> {
         sql
     }
 
-    /// A column with a default: null is refused, absence is the default.
+    /// Reads a `NOT NULL` column that has a default. An omitted value yields `default`, and an explicit null is an
+    /// error.
     pub(super) fn defaulted<T>(
         &self,
         column: usize,

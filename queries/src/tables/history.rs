@@ -1,7 +1,7 @@
-//! `leg_history`, `rotation_history`, `airplane_history`, `airport_history`: who changed what, when, from what to
-//! what, for people.
+//! The relations `leg_history`, `rotation_history`, `airplane_history` and `airport_history`.
 //!
-//! A row is an event of the subject, with the subject before and after it.
+//! Each row is one event of a subject (a leg, rotation, airplane or airport), with its role, its time, and the
+//! subject's state before and after it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,14 +27,14 @@ use crate::projection::row::{AirplaneRow, AirportRow, Fields, corrupted};
 use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
 
-/// The rows of histories that are read together at first.
+/// The number of history rows in a scan's first read.
 const ROWS_MIN: usize = 64;
 
-/// The same later: each time may read the whole log, so that a history of everything reads it once for as many. An event
-/// takes some 400 bytes of memory.
+/// The maximum number of history rows per read. Each read may pass over the whole log, so large reads keep a full scan
+/// fast. An event takes about 400 bytes of memory.
 const ROWS_MAX: usize = 1 << 15;
 
-/// What a history is of.
+/// The type of subject that a history relation covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Leg,
@@ -43,7 +43,7 @@ pub(super) enum Kind {
     Airport,
 }
 
-/// The history of all subjects of a kind.
+/// The history relation for one type of subject.
 #[derive(Debug)]
 pub(super) struct HistoryRelation {
     kind: Kind,
@@ -51,7 +51,8 @@ pub(super) struct HistoryRelation {
     estimates: Arc<Estimates>,
 }
 
-/// The shape of a history: `subject` says what it is of. The OID of its index is the next one.
+/// Builds the schema of a history relation. `subject` holds the columns that identify the subject. The index gets the
+/// OID `oid + 1`.
 fn schema(
     oid: u32,
     name: &'static str,
@@ -66,7 +67,7 @@ fn schema(
     })
 }
 
-/// The columns of a history behind those that say what it is of.
+/// Appends the columns common to all history relations.
 fn columns(mut columns: Vec<Column>) -> Vec<Column> {
     columns.extend([
         Column::required("version", Int8),
@@ -161,7 +162,7 @@ impl Relation for HistoryRelation {
 }
 
 impl HistoryRelation {
-    /// Reads histories as a snapshot shows them.
+    /// Opens a scan of the history in `snapshot`.
     pub(super) fn open(
         &self,
         snapshot: &Snapshot,
@@ -178,7 +179,7 @@ impl HistoryRelation {
         };
         Ok(Box::new(HistoryScan {
             snapshot: snapshot.clone(),
-            // What only rotations have stands behind their key.
+            // `rotation_history` has an extra `leg_id` after its key, so map its columns to the common numbering.
             columns: columns
                 .iter()
                 .map(|column| match (self.kind, *column) {
@@ -198,10 +199,10 @@ impl HistoryRelation {
     }
 }
 
-/// The place of `leg_id` of a rotation's history.
+/// The internal column number of `rotation_history.leg_id`.
 const LEG: usize = usize::MAX;
 
-/// What a subject is.
+/// The state of a subject at one point in its history.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SubjectState {
     Leg(Option<RotationId>, Box<Leg>),
@@ -210,7 +211,7 @@ pub(super) enum SubjectState {
     Airport(AirportRow),
 }
 
-/// A row: an event, and its subject before and after.
+/// A history row: an event, with the state of its subject before and after it.
 pub(super) struct Fact {
     pub(super) subject: Subject,
     pub(super) record: Record,
@@ -219,16 +220,16 @@ pub(super) struct Fact {
     pub(super) after: Option<SubjectState>,
 }
 
-/// Histories being read, one subject after the other.
+/// A scan that returns the history of one subject after another.
 struct HistoryScan {
     snapshot: Snapshot,
     columns: Vec<usize>,
-    // None: there are no more subjects.
+    // The key range of the remaining subjects, or `None` after the last.
     subjects: Option<Range>,
     direction: Direction,
-    // What is left of the history of the subject that is read.
+    // The unread key range of the current subject's history.
     left: Option<Range>,
-    // The rows that are read together next.
+    // The size of the next read, in rows.
     rows_max: usize,
     events: std::vec::IntoIter<(Subject, Record)>,
     walk: Option<Walk>,
@@ -256,7 +257,7 @@ impl RowScan for HistoryScan {
 }
 
 impl HistoryScan {
-    /// Takes the next event; whether there was anything left.
+    /// Processes the next event. Returns `false` at the end of the scan.
     fn advance(&mut self) -> rows::Result<bool> {
         if self.events.as_slice().is_empty() {
             self.read()?;
@@ -274,7 +275,7 @@ impl HistoryScan {
         Ok(true)
     }
 
-    /// Reads the next events: few at first, since that may be all that is asked for.
+    /// Loads the next events. Reads start small and grow, in case the query needs only a few rows.
     fn read(&mut self) -> rows::Result<()> {
         let Some(feed) = self.snapshot.feed().cloned() else { return Ok(()) };
         let mut rows: Vec<Row> = Vec::new();
@@ -296,7 +297,7 @@ impl HistoryScan {
         Ok(())
     }
 
-    /// The history of the next subject that has one.
+    /// Advances to the next subject and returns the key range of its history.
     fn next_subject(&mut self) -> rows::Result<Option<Range>> {
         let Some(mut range) = self.subjects.take() else { return Ok(None) };
         let found = self.snapshot.first(&range, self.direction, |key, _| {
@@ -317,7 +318,7 @@ impl HistoryScan {
     }
 }
 
-/// What is shown of a subject; of a leg, its newest claim.
+/// Returns the state that a history row shows for a subject. If several aggregates hold a leg, the newest claim wins.
 pub(super) fn shown(then: &Then) -> Option<SubjectState> {
     match then {
         Then::Leg(claims) => state::newest(claims)
@@ -325,7 +326,7 @@ pub(super) fn shown(then: &Then) -> Option<SubjectState> {
         Then::Rotation(rotation) => rotation.clone().map(SubjectState::Rotation),
         Then::Airplane(_, row) => row.clone().map(SubjectState::Airplane),
         Then::Airport(row) => row.map(SubjectState::Airport),
-        // No relation shows it.
+        // Filings have no history relation.
         Then::Filing(_) => None,
     }
 }
@@ -355,13 +356,14 @@ impl Fact {
         })
     }
 
-    /// The fields that differ, each with what it was and what it is; none where there was or is nothing.
+    /// Computes the `change` column: the old and new value of each field that differs. It is null if the subject was
+    /// created or removed.
     fn change(&self) -> rows::Result<Datum> {
         let (Some(before), Some(after)) = (&self.before, &self.after) else {
             return Ok(Datum::Null);
         };
         let (before, mut after) = (before.fields()?, after.fields()?);
-        // A field may be left out while it has no value.
+        // A field without a value may be omitted, so treat it as null.
         let left_out = |(key, _): &&(String, Jsonb)| after.iter().all(|(it, _)| it != key);
         let gone: Vec<_> = before.iter().filter(left_out).cloned().collect();
         after.extend(gone.into_iter().map(|(key, _)| (key, Jsonb::Null)));
@@ -378,7 +380,7 @@ impl Fact {
     }
 }
 
-/// A leg as histories show it.
+/// Converts a leg to the `jsonb` form of the `before` and `after` columns.
 pub(super) fn leg_jsonb(rotation: Option<RotationId>, leg: &Leg) -> rows::Result<Datum> {
     jsonb(Some(&SubjectState::Leg(rotation, Box::new(*leg))))
 }
@@ -389,7 +391,8 @@ fn jsonb(state: Option<&SubjectState>) -> rows::Result<Datum> {
 }
 
 impl SubjectState {
-    /// As an event shows it, and the rotation.
+    /// Returns the JSON fields of the state: the payload of the event that would create it, plus its rotations or time
+    /// zone.
     fn fields(&self) -> rows::Result<Vec<(String, Jsonb)>> {
         let rotation_of = |rotation: &Option<RotationId>| {
             ("rotation_id", rotation.map_or(Jsonb::Null, |id| Jsonb::String(id.to_string())))
@@ -402,12 +405,12 @@ impl SubjectState {
             Self::Airplane(FlyingAirplane { row, rotations }) => {
                 let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
                 let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
-                // The one that it has had for longest, so that a further one leaves it as it is.
+                // Show the oldest assignment, so that adding another rotation does not change this field.
                 (event, Some(rotation_of(&rotations.first().copied())))
             }
             Self::Airport(AirportRow { minimum_ground_time, time_zone, .. }) => {
                 let event = Event::AirportRegistered { minimum_ground_time: *minimum_ground_time };
-                // Left out where there is none, as it always was.
+                // Omitted if unset, to keep the output for airports without a time zone unchanged.
                 let time_zone = time_zone.map(|it| Jsonb::String(it.to_string()));
                 (event, time_zone.map(|it| ("time_zone", it)))
             }
@@ -425,7 +428,7 @@ impl SubjectState {
             let ids = rotations.iter().map(|id| Jsonb::String(id.to_string())).collect();
             fields.push(("rotations".to_owned(), Jsonb::Array(ids)));
         }
-        // It counts the changes, and is none itself.
+        // The revision only counts changes, so it is not reported as one.
         fields.retain(|(key, _)| key != "revision");
         Ok(fields)
     }

@@ -1,4 +1,4 @@
-//! Histories as SQL reads them.
+//! Tests of the history relations.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn each_row_goes_on_where_the_one_before_ended(
+    fn before_state_equals_previous_after_state(
         actions in actions(20..120),
         at_once in 1usize..8,
     ) {
@@ -61,7 +61,7 @@ proptest! {
             for [id, _, before, after] in &all {
                 let was = last.insert(text(id), after).unwrap_or(&Datum::Null);
                 prop_assert_eq!(text(before), text(was));
-                prop_assert!(!(before.is_null() && after.is_null()), "it was and is nothing");
+                prop_assert!(!(before.is_null() && after.is_null()), "both before and after are null");
             }
             let mut again = Vec::new();
             let everything = |backward| Access::Index {

@@ -1,7 +1,7 @@
-//! From the events of a subject to the rows of its history.
+//! Converts the events of one subject into its history rows.
 //!
-//! A leg that moves is given up by one aggregate and taken by another, or by the same one where legs change places; all in
-//! one transaction. That is one row, the move.
+//! Moving a leg produces a removal and an addition in one transaction, usually in different aggregates, or in the same
+//! rotation if legs swap times. The two events are merged into one row.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,21 +13,21 @@ use super::history::{Fact, SubjectState, shown};
 use crate::projection::history::state::Then;
 use crate::projection::history::{Record, Subject};
 
-/// The rows of a rotation that wait for the end of their transaction: of what has left before that, it is not looked
-/// whether it has come back.
+/// The maximum number of a rotation's rows that are buffered until their transaction ends. Beyond it, a leg's removal
+/// is not merged with a later addition.
 const HELD_MAX: usize = 1 << 16;
 
-/// The history of one subject, as its events come.
+/// Replays the events of one subject in order and emits its history rows.
 pub(super) struct Walk {
     pub(super) subject: Subject,
     now: Then,
-    /// Of a leg: it was given up, and may be about to be taken.
+    /// For a leg, a removal event that may turn out to be the first half of a move.
     given_up: Option<Record>,
-    /// Of a rotation: the legs in it.
+    /// For a rotation, its current legs.
     legs: BTreeMap<LegId, Box<Leg>>,
-    /// Of a rotation: what has happened since the first leg left it in a transaction.
+    /// For a rotation, the rows buffered since the first removal of a leg in the current transaction.
     held: VecDeque<Option<Fact>>,
-    /// The legs that have left in it, and the places among these.
+    /// The legs removed in that transaction, with the positions of their rows in `held`.
     left: BTreeMap<LegId, usize>,
 }
 
@@ -43,7 +43,7 @@ impl Walk {
         }
     }
 
-    /// Takes the next event.
+    /// Processes the next event, appending any completed rows to `facts`.
     pub(super) fn follow(&mut self, record: Record, facts: &mut VecDeque<Fact>) {
         if let (Subject::Rotation(_), Some(leg)) = (self.subject, record.event.leg_id()) {
             return self.follow_leg(leg, record, facts);
@@ -68,7 +68,7 @@ impl Walk {
         }
     }
 
-    /// No more events come.
+    /// Emits the rows that are still buffered after the last event.
     pub(super) fn end(&mut self, facts: &mut VecDeque<Fact>) {
         if let Some(given_up) = self.given_up.take() {
             let before = shown(&self.now);
@@ -80,7 +80,8 @@ impl Walk {
     fn apply(&mut self, record: Record, before: Option<SubjectState>, facts: &mut VecDeque<Fact>) {
         self.now.apply(&record);
         let after = shown(&self.now);
-        // The leg had been taken by another aggregate already; and a revision only counts changes.
+        // Hide the removal of a leg that another aggregate has already taken over, and events that only set the
+        // revision.
         let is_silent = gives_up(&record.event) && before == after
             || matches!(record.event, Event::Revised { .. });
         if !is_silent {
@@ -88,7 +89,7 @@ impl Walk {
         }
     }
 
-    /// Gives a row, or holds it behind others.
+    /// Emits a row, or buffers it behind earlier buffered rows.
     fn give(&mut self, fact: Fact, facts: &mut VecDeque<Fact>) {
         if self.left.is_empty() && self.held.is_empty() {
             facts.push_back(fact);
@@ -97,7 +98,7 @@ impl Walk {
         }
     }
 
-    /// Takes an event of a leg in the rotation.
+    /// Processes a leg event in the history of a rotation.
     fn follow_leg(&mut self, id: LegId, record: Record, facts: &mut VecDeque<Fact>) {
         self.release(Some(&record), facts);
         let (mut before, after) = match &record.event {
@@ -120,7 +121,7 @@ impl Walk {
         self.give(Fact { subject: self.subject, record, leg: Some(id), before, after }, facts);
     }
 
-    /// Gives what was held, unless the next event is of the same transaction.
+    /// Emits the buffered rows, unless `next` belongs to the same transaction and the buffer has capacity.
     fn release(&mut self, next: Option<&Record>, facts: &mut VecDeque<Fact>) {
         let last = self.held.iter().rev().flatten().next();
         let together = last.zip(next).is_some_and(|(last, next)| of_one(&last.record, next));
@@ -136,7 +137,7 @@ fn gives_up(event: &Event) -> bool {
     matches!(event, Event::LegRemoved { .. } | Event::OpenLegCancelled { .. })
 }
 
-/// Whether two events are of one transaction.
+/// Returns whether two events belong to the same transaction.
 fn of_one(one: &Record, other: &Record) -> bool {
     let id = |record: &Record| -> (Option<Uuid>, Option<Timestamp>) {
         let id = record.metadata.transaction;
@@ -145,7 +146,7 @@ fn of_one(one: &Record, other: &Record) -> bool {
     id(one) == id(other)
 }
 
-/// Whether a leg that was given up is taken, all in one transaction.
+/// Returns whether the removal `given_up` and the next event `taken` form a move: an addition in the same transaction.
 fn moves(given_up: &Record, taken: &Record) -> bool {
     let takes = matches!(taken.event, Event::LegAdded(_) | Event::OpenLegScheduled(_));
     takes && of_one(given_up, taken)

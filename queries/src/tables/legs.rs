@@ -1,4 +1,4 @@
-//! `legs`: its columns, how it is stored, and the commands that change it.
+//! The `legs` table: its columns, its storage layout, and the commands that modify it.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::relation::{ForeignKey, Index, RelationSchema};
 use crate::types::Datum;
 use crate::types::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};
 
-/// Makes the value of a column of a leg, which is in a rotation or open.
+/// Extracts a column's value from a leg and its rotation, which is `None` for an open leg.
 pub(super) type LegValue = fn(&Leg, Option<RotationId>) -> Datum;
 
 pub(super) static COLUMNS: [Column<LegValue>; 19] = [
@@ -130,10 +130,10 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
     },
 ];
 
-/// The place of `id`.
+/// The position of the `id` column.
 pub const ID: usize = place(&COLUMNS, "id");
 pub(super) const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
-/// The place of `carrier`.
+/// The position of the `carrier` column.
 pub const CARRIER: usize = place(&COLUMNS, "carrier");
 const FLIGHT_NUMBER: usize = place(&COLUMNS, "flight_number");
 const SUFFIX: usize = place(&COLUMNS, "suffix");
@@ -148,9 +148,9 @@ const LEG_SEQUENCE: usize = place(&COLUMNS, "leg_sequence");
 const ITINERARY_VARIATION: usize = place(&COLUMNS, "itinerary_variation");
 const SERVICE_TYPE: usize = place(&COLUMNS, "service_type");
 const AIRCRAFT_TYPE: usize = place(&COLUMNS, "aircraft_type");
-/// The place of `version`.
+/// The position of the `version` column.
 pub const VERSION: usize = place(&COLUMNS, "version");
-/// The place of `operating_carrier`.
+/// The position of the `operating_carrier` column.
 pub const OPERATING_CARRIER: usize = place(&COLUMNS, "operating_carrier");
 
 pub(super) const REVISION: usize = place(&COLUMNS, "revision");
@@ -171,7 +171,7 @@ impl Table for Legs {
 
     const COLUMNS: &'static [ColumnKind] = &kinds(&COLUMNS);
 
-    /// It changes with its aggregate's other legs.
+    /// The version is not cached, because it changes with the other legs of the aggregate.
     const VERSION: Option<usize> = Some(VERSION);
 
     const AGGREGATE: &'static [usize] = &[ROTATION_ID, CARRIER, FLIGHT_NUMBER, SUFFIX];
@@ -253,13 +253,13 @@ impl Table for Legs {
     }
 }
 
-/// Entries whose keys end with the id of a leg.
+/// Resolves an index entry whose key ends with a leg id.
 fn leg_at_end(_: &mut Versions, key: &[u8], _: &[u8], keys: &mut Vec<Key>) -> rows::Result<()> {
     keys.push(Key::table(table::LEGS).bytes(id_at_end(key)?));
     Ok(())
 }
 
-/// The leg of a designator or, if several share it, those.
+/// Resolves an entry of the designator index to all legs that share the designator.
 fn legs_of_designator(
     versions: &mut Versions,
     key: &[u8],
@@ -307,7 +307,8 @@ pub(super) fn delete(old: &[Datum]) -> Result<RowChange> {
     Ok(RowChange { requests, versioned_by: 0, row: old.to_vec() })
 }
 
-/// The commands that make of a leg, as it was seen, what it is to be, there or elsewhere.
+/// Returns the commands that change the leg `before` in rotation `from` into `leg` in rotation `to`. They are refused
+/// if the leg no longer equals `before`.
 pub fn change_leg(
     before: &Leg,
     from: Option<RotationId>,
@@ -330,7 +331,8 @@ pub fn change_leg(
     }])
 }
 
-/// The commands that take a leg, as it was seen, from where it is, and put it elsewhere as it is to be.
+/// Returns the commands that move a leg: one removes `before` from `from`, and the other adds `leg` to `to` with the
+/// next revision.
 pub fn move_leg(
     before: &Leg,
     from: Option<RotationId>,
@@ -341,7 +343,7 @@ pub fn move_leg(
     [remove_leg(before, from), add_leg(&leg, to)]
 }
 
-/// The command that puts a leg into a rotation or, without one, into the open legs of its flight.
+/// Returns the command that adds a leg to a rotation or, without one, to the open legs of its flight.
 pub fn add_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
     match rotation {
         Some(rotation) => request(AggregateId::Rotation(rotation), Command::AddLeg(Box::new(*leg))),
@@ -349,7 +351,7 @@ pub fn add_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
     }
 }
 
-/// The command that takes a leg, as it was seen, out of where it is.
+/// Returns the command that removes a leg from its rotation or flight, provided that it still equals `leg`.
 pub fn remove_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
     let (id, expected) = (leg.id, Some(Box::new(*leg)));
     match rotation {
@@ -360,12 +362,12 @@ pub fn remove_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
     }
 }
 
-/// A leg as a row of `legs`, its version left null.
+/// Converts a leg to a row of `legs` with a null `version`.
 pub fn leg_row(leg: &Leg, rotation: Option<RotationId>) -> Vec<Datum> {
     COLUMNS.iter().map(|column| (column.value)(leg, rotation)).collect()
 }
 
-/// Reads a leg and the rotation it is in from a row of `legs`.
+/// Parses a row of `legs` into a leg and its rotation.
 pub fn read_leg(row: &[Datum]) -> Result<(Leg, Option<RotationId>)> {
     let row = given(row);
     let row = given_row(&row);

@@ -1,7 +1,7 @@
-//! The UTC offsets of legs, where the time zones of their airports are known.
+//! Derives the UTC offsets of legs from the time zones of their airports, where those are known.
 //!
-//! An offset follows from the clock at its airport, unless a statement gives another one than is stored. Who writes back what
-//! was read, as mappers do, gives nothing.
+//! An offset is derived unless the statement specifies one. In an UPDATE, only a value that differs from the stored one
+//! counts as specified, because ORMs write back every column that they read.
 
 use rotabase_engine::schedule::{AirportCode, Leg, UtcTime};
 
@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::projection::TimeZones;
 use crate::types::{Datum, compare};
 
-/// A leg's departure and arrival: the columns that say where and when, and the offset there.
+/// The airport, time and UTC offset columns of a leg's departure or arrival.
 struct End {
     airport: usize,
     time: usize,
@@ -27,7 +27,8 @@ const ENDS: [End; 2] = [
 ];
 
 impl End {
-    /// Where and when a row says it is; none if that is no such thing, which is said where the row is read.
+    /// Returns the airport and time in a row, or `None` if either is missing or invalid. Parsing the row reports that
+    /// error later.
     fn place<'r>(
         &self,
         value: impl Fn(usize) -> Option<&'r Datum>,
@@ -42,12 +43,12 @@ impl End {
     }
 }
 
-/// Whether rows of an INSERT that gives these columns may get offsets from time zones.
+/// Returns whether an INSERT into `columns` omits a UTC offset, which may then be derived from a time zone.
 pub fn leaves_out_offsets(target: Target, columns: &[usize]) -> bool {
     target == Target::Legs && ENDS.iter().any(|end| !columns.contains(&end.offset))
 }
 
-/// Gives a row that is to be inserted the offsets that the statement leaves out.
+/// Derives the UTC offsets that an inserted row omits.
 pub fn fill_in_offsets(
     target: Target,
     row: &mut [Option<Datum>],
@@ -63,8 +64,8 @@ pub fn fill_in_offsets(
     Ok(())
 }
 
-/// Has the offsets of a row that changes follow its times and airports. `defaulted` are the columns that are set to their
-/// default.
+/// Recomputes the UTC offsets of an updated row whose times or airports changed. `defaulted` lists the columns set to
+/// `DEFAULT`, whose offsets are always recomputed.
 pub fn follow_clocks(
     target: Target,
     old: &[Datum],
@@ -88,7 +89,7 @@ pub fn follow_clocks(
     Ok(())
 }
 
-/// The same for a leg that is re-timed.
+/// Recomputes the UTC offsets of a leg whose times changed from those of `before`.
 pub(crate) fn follow_clocks_of_leg(
     before: &Leg,
     leg: &mut Leg,

@@ -1,12 +1,12 @@
-//! In which order the commands of a statement leave no two legs of a rotation overlapping.
+//! Orders the commands of a statement so that no intermediate state has overlapping legs in a rotation.
 //!
-//! A rotation refuses a leg that would overlap another at any moment, and a planner moves many legs at once: whole lines
-//! by some minutes, or two legs into each other's places. So a leg goes where it is to be once no other leg of the
-//! statement stands there any more. In a circle, each leg waits for the next one: there one leg is taken out first, and
-//! put back last.
+//! A rotation refuses any command that makes two legs overlap. A statement, however, can move many legs at once, for
+//! example to shift a sequence by a few minutes or to swap two legs. Each leg is therefore moved only after the other
+//! legs of the statement have vacated its target slot. If the dependencies form a cycle, one leg is removed first and
+//! added back last.
 //!
-//! Neither the places that legs leave overlap among themselves nor those that they get, or the statement is refused; so
-//! the pairs that are in each other's way are found by going over both in the order of time, and are few.
+//! The old slots never overlap each other, and neither do the new slots of a valid statement. A sweep over both in time
+//! order thus finds all dependencies, and there are few of them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,32 +15,32 @@ use smallvec::SmallVec;
 
 use super::command::{CommandRequests, request};
 
-/// A command: the row that it belongs to, and its place among the row's commands.
+/// The position of a command: the index of its row, and its index among that row's commands.
 pub type Place = (usize, usize);
 
-/// A command of a statement to one rotation.
+/// A command that adds, reschedules or removes a leg in one rotation.
 #[derive(Clone, Copy, Debug)]
 struct Step {
     place: Place,
-    /// When the leg is in the rotation before.
+    /// The leg's slot in the rotation before the command, or `None` if it is added.
     old: Option<BlockTime>,
-    /// When it is there afterwards.
+    /// The leg's slot after the command, or `None` if it is removed.
     new: Option<BlockTime>,
 }
 
-/// What is done with a leg.
+/// An operation on the leg with the given index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Move {
-    /// It goes where it is to be.
+    /// Moves the leg directly to its new slot.
     There(usize),
-    /// It leaves the rotation for a while.
+    /// Removes the leg from the rotation temporarily.
     Out(usize),
-    /// It comes back to where it is to be.
+    /// Adds a temporarily removed leg back in its new slot.
     Back(usize),
 }
 
-/// The order in which the commands of some rows are to be decided; none if the order of the rows does. A leg that has to
-/// leave its rotation for a while has two commands from now on instead of one.
+/// Returns the order in which the commands of `rows` must be decided, or `None` if row order already works. If a leg
+/// must be removed temporarily, its command is split into a removal and an addition.
 pub fn arrange(rows: &mut [&mut CommandRequests]) -> Option<Vec<Place>> {
     if rows.len() < 2 {
         return None;
@@ -85,13 +85,13 @@ pub fn arrange(rows: &mut [&mut CommandRequests]) -> Option<Vec<Place>> {
     Some(order)
 }
 
-/// Whether a row's commands may have to wait for those of others, or others for them.
+/// Returns whether a row's commands change the slot of a leg in a rotation, so that their order may matter.
 pub fn moves_legs(requests: &CommandRequests) -> bool {
     let moved = requests.iter().filter(|request| matches!(request.id, AggregateId::Rotation(_)));
     moved.filter_map(|request| times(&request.command)).any(|(old, new)| old != new)
 }
 
-/// When the leg of a command to a rotation is there before and afterwards.
+/// Returns the old and new slot of the leg that a rotation command affects.
 fn times(command: &Command) -> Option<(Option<BlockTime>, Option<BlockTime>)> {
     match command {
         Command::AddLeg(leg) => Some((None, Some(leg.block))),
@@ -103,7 +103,7 @@ fn times(command: &Command) -> Option<(Option<BlockTime>, Option<BlockTime>)> {
     }
 }
 
-/// Has the leg of a row leave its rotation and come back as it is to be, as one that moves elsewhere does.
+/// Splits a row's reschedule command into a removal and an addition, as for a move between rotations.
 fn take_out(requests: &mut CommandRequests) {
     let Some(first) = requests.first_mut() else { return };
     let Command::RescheduleLeg { leg, expected } = &mut first.command else { return };
@@ -116,7 +116,8 @@ fn take_out(requests: &mut CommandRequests) {
     requests.push(back);
 }
 
-/// Which steps find another one's leg where theirs is to be: pairs of a step and the one in its way, in the order of time.
+/// Returns the dependencies as (blocked, blocker) pairs of indexes, in time order. The new slot of the first overlaps
+/// the old slot of the second.
 fn blocked(steps: &[Step]) -> Vec<(usize, usize)> {
     let in_order = |time: fn(&Step) -> Option<BlockTime>| {
         let timed = steps.iter().enumerate();
@@ -137,19 +138,19 @@ fn blocked(steps: &[Step]) -> Vec<(usize, usize)> {
     blocked
 }
 
-/// Whether two legs are to be in the rotation at the same time.
+/// Returns whether any two of the new slots overlap.
 fn overlap(steps: &[Step]) -> bool {
     let mut new: Vec<BlockTime> = steps.iter().filter_map(|step| step.new).collect();
     new.sort_unstable_by_key(|block| block.departure());
     new.windows(2).any(|pair| pair[0].overlaps(pair[1]))
 }
 
-/// What is done with the legs that are to be in the rotation; those that leave it for good have done so.
+/// Orders the moves of the legs that end up in the rotation. Permanent removals are assumed to have happened already.
 fn moves(steps: &[Step], blocked: &[(usize, usize)]) -> Vec<Move> {
     let stays = |step: &usize| steps[*step].new.is_some();
     let all = (0..steps.len()).filter(stays);
     if overlap(steps) {
-        // They are refused. With all of them out first, they are so as they are to be.
+        // The statement will be refused. Remove all legs first, so that the refusal reports their new times.
         let stood = all.clone().filter(|step| steps[*step].old.is_some()).map(Move::Out);
         let back = |step: usize| match steps[step].old {
             Some(_) => Move::Back(step),
@@ -166,23 +167,24 @@ fn moves(steps: &[Step], blocked: &[(usize, usize)]) -> Vec<Move> {
     jam.dissolve(all)
 }
 
-/// A leg that waits until its place is free.
+/// A leg in the dependency graph, waiting for its new slot to become free.
 #[derive(Clone, Debug, Default)]
 struct Waiting {
-    /// The legs that stood in its place.
+    /// The legs that initially occupied its new slot.
     waits_for: SmallVec<[usize; 2]>,
-    /// How many of them still do.
+    /// The number of those legs that have not left yet.
     in_its_way: usize,
-    /// The legs in whose places it stands.
+    /// The legs whose new slots it occupies.
     holds_up: SmallVec<[usize; 2]>,
-    /// It has left the place where it stood.
+    /// Whether it has left its old slot.
     has_left: bool,
-    /// It is where it is to be.
+    /// Whether it has reached its new slot.
     is_there: bool,
-    /// It is in the queue that is being followed.
+    /// Whether it is on the current path of the cycle search.
     is_queued: bool,
 }
 
+/// The dependency graph of the leg moves in one rotation.
 struct Jam {
     legs: Vec<Waiting>,
     free: VecDeque<usize>,
@@ -194,11 +196,11 @@ impl Jam {
         Self { legs: vec![Waiting::default(); legs], free: VecDeque::new(), moves: Vec::new() }
     }
 
-    /// Moves all legs.
+    /// Orders the moves of all legs topologically, breaking cycles as needed.
     fn dissolve(mut self, all: impl Iterator<Item = usize>) -> Vec<Move> {
         let all: Vec<usize> = all.collect();
         self.free.extend(all.iter().filter(|leg| self.legs[**leg].in_its_way == 0));
-        // Legs each of which waits for the next.
+        // The path of the cycle search. Each leg waits for the next.
         let mut queue: Vec<usize> = Vec::new();
         let mut others = all.into_iter();
         loop {
@@ -215,7 +217,7 @@ impl Jam {
         }
     }
 
-    /// Moves every leg whose place is free, and those whose places become so.
+    /// Moves every leg whose new slot is free, including those that these moves unblock.
     fn move_free(&mut self) {
         while let Some(leg) = self.free.pop_front() {
             self.legs[leg].is_there = true;
@@ -228,7 +230,7 @@ impl Jam {
         }
     }
 
-    /// Frees the place where a leg stood.
+    /// Vacates a leg's old slot and unblocks the legs that wait for it.
     fn leave(&mut self, leg: usize) {
         self.legs[leg].has_left = true;
         for held_up in std::mem::take(&mut self.legs[leg].holds_up) {
@@ -240,12 +242,12 @@ impl Jam {
         }
     }
 
-    /// Follows a queue from leg to leg until one is in it already, and takes that out.
+    /// Extends the path along the dependencies until it finds a cycle, and temporarily removes one leg of that cycle.
     fn break_circle(&mut self, queue: &mut Vec<usize>) {
         while let Some(last) = queue.last().copied() {
             let waits_for = self.legs[last].waits_for.iter().copied();
             let next = waits_for.into_iter().find(|leg| !self.legs[*leg].has_left);
-            let next = next.expect("a leg that is not there waits for one that has not left");
+            let next = next.expect("a blocked leg waits for a leg that has not left");
             if self.legs[next].is_queued {
                 while let Some(leg) = queue.pop() {
                     self.legs[leg].is_queued = false;

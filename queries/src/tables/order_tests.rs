@@ -1,4 +1,5 @@
-//! Random legs in two rotations, and where they are to be: the statement succeeds exactly if no two overlap in the end.
+//! Tests of command ordering. A statement that moves random legs across two rotations must succeed exactly if no legs
+//! overlap in its final state.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -14,7 +15,7 @@ use crate::tables::legs::{leg_row, update};
 
 const HOUR: i64 = 3_600_000_000;
 
-/// A leg that departs at an hour, and takes some.
+/// Returns a leg that departs at hour `departs` and lasts `takes` hours.
 fn leg(number: usize, departs: i64, takes: i64) -> Leg {
     let flight = FlightId {
         carrier: "LH".parse().unwrap(),
@@ -43,10 +44,10 @@ fn rotation(number: u128) -> RotationId {
     RotationId(Uuid::from_u128(0x1000 + number))
 }
 
-/// A leg, and the rotation that it is in.
+/// A leg with its rotation, if any.
 type Placed = (Leg, Option<RotationId>);
 
-/// The aggregates that hold legs; none if some overlap.
+/// Builds the aggregate states that hold `legs`, or returns `None` if any overlap.
 fn holding(legs: &[Placed]) -> Option<BTreeMap<AggregateId, AggregateState>> {
     let mut states = BTreeMap::new();
     for number in 0..2 {
@@ -59,7 +60,7 @@ fn holding(legs: &[Placed]) -> Option<BTreeMap<AggregateId, AggregateState>> {
     Some(states)
 }
 
-/// Has an aggregate decide a command; none if it is refused.
+/// Decides and applies a command. Returns `None` if it is refused.
 fn decide(
     states: &mut BTreeMap<AggregateId, AggregateState>,
     request: &super::super::CommandRequest,
@@ -90,7 +91,8 @@ fn ordered(before: &[Placed], after: &[Placed]) -> Vec<super::super::CommandRequ
     order.into_iter().map(|(row, at)| rows[row][at].clone()).collect()
 }
 
-/// Legs that are placed one after the other by gaps and lengths; each belongs to a rotation or to none.
+/// Lays out consecutive legs from (gap, duration, owner) triples. Owners 0 and 1 are rotations, and 2 makes an open
+/// leg.
 fn line(steps: &[(i64, i64, u8)]) -> Vec<Placed> {
     let mut ends = [0; 3];
     let place = |(number, (gap, takes, owner)): (usize, &(i64, i64, u8))| {
@@ -103,7 +105,7 @@ fn line(steps: &[(i64, i64, u8)]) -> Vec<Placed> {
     steps.iter().enumerate().map(place).collect()
 }
 
-/// The same legs with other times and rotations: those of another line in another order, or any.
+/// Generates legs before and after an UPDATE. The new slots are either a shuffled valid schedule or arbitrary.
 fn places() -> impl Strategy<Value = (Vec<Placed>, Vec<Placed>)> {
     let steps = || vec((0..3_i64, 1..4_i64, 0..3_u8), 12);
     let any = || vec((0..25_i64, 1..4_i64, 0..3_u8), 12);
@@ -132,7 +134,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4000))]
 
     #[test]
-    fn a_statement_succeeds_exactly_if_no_legs_overlap_in_the_end((before, after) in places()) {
+    fn update_succeeds_iff_final_state_has_no_overlap((before, after) in places()) {
         let mut states = holding(&before).expect("a line has no overlaps");
         let fits = holding(&after).is_some();
         let requests = ordered(&before, &after);
@@ -159,7 +161,7 @@ proptest! {
 }
 
 #[test]
-fn a_line_moves_as_it_is_and_only_a_circle_takes_a_leg_out() {
+fn only_a_cycle_needs_a_temporary_removal() {
     let before: Vec<Placed> =
         (0..50).map(|it| (leg(it, 2 * i64::try_from(it).unwrap(), 2), Some(rotation(0)))).collect();
     let later = |by: i64, (leg, rotation): &Placed| {
@@ -177,7 +179,7 @@ fn a_line_moves_as_it_is_and_only_a_circle_takes_a_leg_out() {
 }
 
 #[test]
-fn a_refusal_names_legs_as_they_are_to_be() {
+fn overlap_refusal_reports_the_new_times() {
     let before = [(leg(0, 0, 2), Some(rotation(0))), (leg(1, 4, 2), Some(rotation(0)))];
     let after = [(leg(0, 10, 2), Some(rotation(0))), (leg(1, 11, 2), Some(rotation(0)))];
     let mut states = holding(&before).unwrap();

@@ -1,4 +1,4 @@
-//! The references from airplanes to rotations that a write adds and removes.
+//! Enforces the foreign key from airplanes to rotations by tracking the references that a write adds and removes.
 //!
 //! | reference | enforced by |
 //! | --- | --- |
@@ -6,9 +6,10 @@
 //! | `airplane_rotations.registration` | the airplane, which contains its assignments |
 //! | `airplane_rotations.rotation_id`, `airplanes.rotation_id` | both writers, as described here |
 //!
-//! A write that assigns a rotation holds that rotation with [`Command::RequireRotation`] until it is stored, so it fails after
-//! a deletion. It leaves no event in the rotation, so no version warns a later deletion. A write that deletes a rotation must
-//! therefore hold the rotation, bring the projections up to date, and look for [`References::dangling`] assignments.
+//! A write that assigns a rotation reserves that rotation with [`Command::RequireRotation`] until it is stored, so it
+//! fails after a deletion. The command emits no event, so a later deletion cannot detect the assignment from the
+//! rotation's version. A write that deletes a rotation must therefore reserve the rotation, bring the projections up to
+//! date, and look for [`References::dangling`] assignments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,8 +37,8 @@ pub struct References {
 }
 
 impl References {
-    /// Follows commands in the order in which they are decided. A write that removes no rotation needs no check, and
-    /// gets an empty result.
+    /// Analyses a write's commands in the order in which they are decided. A write that removes no rotation needs no
+    /// check, and gets an empty result.
     pub fn of_commands<'c>(
         commands: impl Iterator<Item = (AggregateId, &'c Command)> + Clone,
     ) -> Self {

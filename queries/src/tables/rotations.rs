@@ -1,4 +1,4 @@
-//! `rotations`: its columns, how it is stored, and the commands that change it.
+//! The `rotations` table: its columns, its storage layout, and the commands that modify it.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::relation::{Index, RelationSchema};
 use crate::types::Datum;
 use crate::types::PgType::{Int8, Text, TimestampTz, Uuid};
 
-/// How a column is read.
+/// Extracts a column's value from a rotation.
 type Read = fn(&RotationRow) -> Datum;
 
 pub(super) static COLUMNS: [Column<Read>; 7] = [
@@ -75,7 +75,7 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
     },
 ];
 
-/// The place of `id`.
+/// The position of the `id` column.
 pub const ID: usize = place(&COLUMNS, "id");
 const NAME: usize = place(&COLUMNS, "name");
 const REVISION: usize = place(&COLUMNS, "revision");
@@ -172,7 +172,7 @@ pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
     Ok(RowChange { requests, versioned_by: 0, row: shown })
 }
 
-/// Its legs return to the open ones, and no airplane flies it any more.
+/// Returns the commands that delete a rotation, after making its legs open and unassigning it from its airplanes.
 pub(super) fn delete(old: &[Datum], legs: &[Leg], airplanes: &[Registration]) -> Result<RowChange> {
     let rotation = RotationId(given_row(&given(old)).required_uuid(ID)?);
     let moved = legs.iter().flat_map(|leg| move_leg(leg, Some(rotation), leg, None));

@@ -1,4 +1,4 @@
-//! `schedule_violations`: all kinds of violations as one relation, each told in the domain's words.
+//! The `schedule_violations` relation, which combines all kinds of violations and gives each a readable description.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ const COUNTED: [Count; 4] = [
 
 const KIND_INDEX: u32 = 16462;
 
-/// Where the violations of each kind stand; the next one that is read last.
+/// The storage table of each kind of violation, in reverse scan order.
 const KINDS: [(&str, u8); 4] = [
     ("airplane", table::AIRPLANE),
     ("designator", table::DESIGNATOR),
@@ -132,9 +132,9 @@ impl Projected for ScheduleViolationsRelation {
     }
 }
 
-/// Whether an access by the index of kinds finds a kind.
+/// Returns whether `kind` lies in the range of an access to the index on `kind`.
 fn is_within(kind: &str, prefix: &[Datum], lower: &Bound, upper: &Bound) -> bool {
-    // Null is neither less nor more than a kind.
+    // A comparison with null matches no kind.
     let is = |value: &Datum, wanted: fn(Ordering) -> bool| match value {
         Datum::Text(text) => wanted(kind.cmp(text)),
         _ => false,
@@ -152,11 +152,11 @@ fn is_within(kind: &str, prefix: &[Datum], lower: &Bound, upper: &Bound) -> bool
         }
 }
 
-/// All violations, kind by kind.
+/// A scan of all violations of the selected kinds, one kind at a time.
 struct FullScan {
     snapshot: Snapshot,
     columns: Vec<usize>,
-    // The next one last.
+    // A stack of the key ranges that remain to be read.
     left: Vec<Range>,
 }
 
@@ -173,11 +173,11 @@ impl RowScan for FullScan {
     }
 }
 
-/// The violations of rotations, rotation by rotation.
+/// A scan of the violations in a range of rotations, one rotation at a time.
 struct RotationScan {
     snapshot: Snapshot,
     columns: Vec<usize>,
-    // Of the legs of rotations. None: there is nothing left.
+    // The remaining range of the index of legs by rotation, or `None` at the end.
     left: Option<Range>,
     direction: Direction,
 }
@@ -208,10 +208,11 @@ impl RowScan for RotationScan {
     }
 }
 
-/// For how many shared designators in all a leg of a rotation is looked for among them, rather than its own looked up.
+/// Up to this many designator violations in total per leg of a rotation, scanning them all is cheaper than one lookup
+/// per leg.
 const SHARED_A_LEG: u64 = 16;
 
-/// The violations that the legs of a rotation are in.
+/// Returns the violations that involve the legs of a rotation.
 pub(super) fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Vec<Finding>> {
     let mut findings = Vec::new();
     for table in [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE] {

@@ -49,7 +49,7 @@ fn all_relations() -> Vec<Box<dyn Projected>> {
     ]
 }
 
-/// The rows that a scan gives.
+/// Collects all rows of a scan.
 fn rows(
     relation: &dyn Projected,
     snapshot: &Snapshot,
@@ -63,7 +63,7 @@ fn rows(
     values.chunks(columns.len()).map(<[Datum]>::to_vec).collect()
 }
 
-/// A value that compares as its column does.
+/// A value that implements `Ord` in the order of its column.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Sortable {
     Number(i64),
@@ -121,7 +121,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_index_gives_what_a_full_scan_and_a_filter_give(
+    fn index_scan_matches_filtered_full_scan(
         actions in actions(40..140),
         read_max in 1usize..4,
         at_once in 1usize..6,
@@ -171,7 +171,7 @@ proptest! {
                     prop_assert!(keys.is_sorted(), "{} is not in order", index.name);
                 }
             }
-            // Some columns, in any order, are those of all columns.
+            // Reading a reordered subset of the columns returns the same values as reading all.
             let some = [columns.len() - 1, 0];
             let pruned = rows(relation.as_ref(), &snapshot, &Access::Full, &some, at_once);
             let expected: Vec<_> = all.iter().map(|row| some.map(|column| row[column].clone()).to_vec()).collect();
@@ -189,7 +189,7 @@ fn names_and_oids_are_unique() {
         let mut add = |name: &'static str, oid: u32| {
             assert!(names.insert(name), "{name}");
             assert!(oids.insert(oid) && oid >= 16384, "{name}");
-            assert!(name.len() < 64, "{name} is a name of PostgreSQL");
+            assert!(name.len() < 64, "{name} exceeds PostgreSQL's name length");
         };
         add(schema.name, schema.oid);
         schema.indexes.iter().for_each(|index| add(index.name, index.oid));
@@ -205,7 +205,8 @@ fn an_empty_database_has_no_rows() {
     }
 }
 
-/// LH400 to JFK; 5 minutes later LH400 of the same day from JFK, from where nothing continues but LH401 from MUC.
+/// A schedule with violations: LH400 to JFK, LH400 from JFK 5 minutes later on the same day, and then LH401 from MUC,
+/// which breaks continuity.
 fn planned() -> Vec<Action> {
     use Action as A;
     vec![
@@ -224,7 +225,7 @@ fn planned() -> Vec<Action> {
 }
 
 #[test]
-fn violations_say_what_is_wrong_in_the_words_of_planners() {
+fn violations_have_readable_details() {
     let (_directory, _feed, snapshot) = snapshot(&planned(), 10);
     let estimates = Arc::new(Estimates::default());
     let relation = ScheduleViolationsRelation::of(&estimates);
@@ -249,7 +250,7 @@ fn violations_say_what_is_wrong_in_the_words_of_planners() {
 [Text("designator"), Text("2 legs share the flight designator LH400 FRA of 2000-01-01")]
 [Text("designator"), Text("2 legs share the flight designator LH400 FRA of 2000-01-01")]"#
     );
-    assert_eq!(details(&of_rotation).len(), 3, "the open leg's violation is of no rotation");
+    assert_eq!(details(&of_rotation).len(), 3, "the open leg's violation has no rotation");
     let legs = rows(&relation, &snapshot, &Access::Full, &[1, 2, 3], 10);
     let ids: Vec<_> = written(&legs);
     let (in_rotation, open) = (Sortable::Uuid(leg_id(0).0), Sortable::Uuid(leg_id(3).0));
@@ -258,7 +259,7 @@ fn violations_say_what_is_wrong_in_the_words_of_planners() {
 }
 
 #[test]
-fn the_ground_time_is_a_difference_as_postgresql_prints_it() {
+fn ground_time_is_split_into_days_like_postgresql() {
     use super::stored::difference;
     const DAY: i64 = 86_400_000_000;
     let parts = |microseconds| {
@@ -271,7 +272,7 @@ fn the_ground_time_is_a_difference_as_postgresql_prints_it() {
 }
 
 #[test]
-fn events_show_what_happened_up_to_the_snapshot() {
+fn events_relation_ends_at_the_snapshot() {
     let (_directory, feed, snapshot) = snapshot(&planned(), 2);
     let estimates = Arc::new(Estimates::default());
     let relation = EventsRelation::of(&estimates);
@@ -295,7 +296,7 @@ fn events_show_what_happened_up_to_the_snapshot() {
     assert_eq!(payload.to_string(), r#"{"name":"R1"}"#);
     assert_eq!(metadata.to_string(), r#"{"user":"planner","application":"test"}"#);
 
-    // One event by its key, and those after a position, newest first.
+    // Look up one event by its key, and then the events after a position, newest first.
     let (shard, position) = (created[0].clone(), created[1].clone());
     let access = |prefix: Vec<Datum>, lower, backward| Access::Index {
         index: 0,

@@ -1,4 +1,5 @@
-//! `unregistered_airports`: where legs depart or arrive, and no ground time is checked since nobody has said which.
+//! The `unregistered_airports` relation: airports that legs use but that have no row in `airports`, and therefore no
+//! minimum ground time.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use crate::projection::count::{Count, Estimates};
 use crate::projection::row::corrupted;
 use crate::projection::snapshot::Snapshot;
 
-/// The places of `departure_airport` and `arrival_airport` among the columns of legs.
+/// The positions of `departure_airport` and `arrival_airport` in `legs`.
 const AIRPORTS: [usize; 2] = [DEPARTURE_AIRPORT, ARRIVAL_AIRPORT];
 
 /// The relation `unregistered_airports`.
@@ -79,7 +80,7 @@ impl Relation for UnregisteredAirportsRelation {
     }
 
     fn estimate(&self) -> u64 {
-        // Mostly none, and never more than there are legs.
+        // There are usually none, and never any without legs.
         self.estimates.get(Count::Legs).min(10)
     }
 
@@ -88,7 +89,7 @@ impl Relation for UnregisteredAirportsRelation {
     }
 }
 
-/// Where legs depart and arrive, by columns where these are kept.
+/// The departure and arrival airports of all legs, read from the column cache if possible.
 enum LegAirports {
     Columns(Arc<dyn ColumnSource>),
     Rows(Box<dyn RowScan>),
@@ -97,10 +98,10 @@ enum LegAirports {
 struct Scan {
     snapshot: Snapshot,
     cancel: Cancel,
-    /// None once they have been looked at.
+    /// The input, until the first call consumes it.
     legs: Option<LegAirports>,
     columns: Vec<usize>,
-    /// Airports that are to be given and how many legs use them, the next one last.
+    /// A stack of the airport codes that remain to be returned, with their leg counts.
     left: Vec<(u32, i64)>,
 }
 
@@ -122,7 +123,7 @@ impl RowScan for Scan {
     }
 }
 
-/// How many legs depart or arrive at each airport.
+/// Counts the legs that depart from or arrive at each airport.
 fn used(legs: LegAirports, cancel: &Cancel) -> Result<FxHashMap<u32, i64>> {
     let mut used: FxHashMap<u32, i64> = FxHashMap::default();
     let mut both = |departure: u32, arrival: u32| {
@@ -167,7 +168,7 @@ fn used(legs: LegAirports, cancel: &Cancel) -> Result<FxHashMap<u32, i64>> {
     Ok(used)
 }
 
-/// Those that are not registered, from the last to the first.
+/// Returns the unregistered airports among `used`, in descending order of code.
 fn unregistered(snapshot: &Snapshot, used: FxHashMap<u32, i64>) -> Result<Vec<(u32, i64)>> {
     let mut used: Vec<(u32, i64)> = used.into_iter().collect();
     used.sort_unstable_by(|a, b| b.cmp(a));

@@ -1,4 +1,5 @@
-//! `continuity_violations`, `ground_time_violations`, `designator_violations`: each kind of violation as it is stored.
+//! The relations `continuity_violations`, `ground_time_violations` and `designator_violations`, each of which exposes
+//! the stored rows of one kind of violation.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! A table read by columns: from what is kept of them in memory, and where that is missing or has changed from its rows.
+//! Columnar reads of a stored table. Chunks come from the column cache. Missing chunks and changed rows are decoded
+//! from the stored rows and then cached.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -16,19 +17,20 @@ use crate::projection::rows::{self, Direction, Range, ReadRows};
 use crate::projection::snapshot::Snapshot;
 use crate::projection::store::StoreSnapshot;
 
-/// Columns of a table as of one snapshot.
+/// A columnar view of a table in one snapshot.
 pub(super) struct TableColumns<T> {
     snapshot: Snapshot,
     stored: StoreSnapshot,
     scan: u64,
     columns: Vec<usize>,
-    /// Those of the columns that are kept, and those that the others are found by.
+    /// The columns needed from the cache: the requested ones except the version, plus those that the version is looked
+    /// up by.
     kept: Vec<usize>,
     rows: u64,
     table: PhantomData<fn() -> T>,
 }
 
-/// Rows being gathered.
+/// Decodes stored rows into columns.
 struct Gathering {
     keys: Column,
     columns: Vec<Option<Column>>,
@@ -36,7 +38,8 @@ struct Gathering {
 }
 
 impl<T: Table> TableColumns<T> {
-    /// The columns, all of them among those that the table keeps; none if nothing is stored.
+    /// Opens `columns`, which must all be columns that the table supports in the cache. Returns `None` if the snapshot
+    /// has no stored rows behind it.
     pub(super) fn of(snapshot: &Snapshot, columns: &[usize], rows: u64) -> Option<Self> {
         let stored = snapshot.stored()?.clone();
         let scan = stored.leg_columns().scan();
@@ -62,7 +65,8 @@ impl<T: Table> TableColumns<T> {
         T::indexes()[0].table
     }
 
-    /// The rows at the beginning of a piece as they are stored, and where they stand, which may be more than the piece.
+    /// Returns the chunk that contains the start of `piece`, without uncommitted changes, and its key range, which may
+    /// extend beyond `piece`.
     fn stored_rows(&self, piece: Piece) -> rows::Result<(Piece, Rows)> {
         let shows = self.stored.shows();
         match self.store().find(piece, shows, self.scan) {
@@ -86,7 +90,8 @@ impl<T: Table> TableColumns<T> {
                     return Ok((piece, rows));
                 }
                 let wanted = |column: usize| known(column) || self.kept.contains(&column);
-                // All of the chunk: what was asked for may stand at its end. It has not grown by more than the changes.
+                // Read the whole chunk, because the requested rows may be at its end. It has grown by at most the
+                // changed rows.
                 let (piece, rows) = self.read_rows(piece, wanted, usize::MAX)?;
                 self.keep(piece, &rows);
                 Ok((piece, rows))
@@ -94,7 +99,7 @@ impl<T: Table> TableColumns<T> {
         }
     }
 
-    /// Reads the rows at the beginning of a piece, so many at most.
+    /// Decodes up to `rows_max` rows from the start of `piece`. Returns them with the key range that they cover.
     fn read_rows(
         &self,
         piece: Piece,
@@ -114,7 +119,7 @@ impl<T: Table> TableColumns<T> {
         Ok((Piece { to, ..piece }, gathering.finish()))
     }
 
-    /// Keeps rows, in two chunks if they have become many.
+    /// Stores a chunk in the cache, splitting it in two if it has grown too large.
     fn keep(&self, piece: Piece, rows: &Rows) {
         let keep = |piece: Piece, rows: Rows| {
             self.store().keep(piece, rows, self.stored.shows(), self.scan);
@@ -128,7 +133,7 @@ impl<T: Table> TableColumns<T> {
         keep(Piece { from: middle, ..piece }, rows.slice(count / 2..count));
     }
 
-    /// The rows of a chunk with those read again that may have changed.
+    /// Returns a cached chunk with the `changed` rows reread from the store.
     fn read_changed(&self, rows: &Rows, changed: &[u128]) -> rows::Result<Rows> {
         let keys: Vec<Key> = changed.iter().map(|id| key::<T>(*id)).collect();
         let mut gathering = self.gathering(|column| rows.columns[column].is_some(), keys.len());
@@ -136,7 +141,7 @@ impl<T: Table> TableColumns<T> {
         Ok(merged(rows, changed, &gathering.finish()))
     }
 
-    /// The rows with what is on top of them.
+    /// Applies the snapshot's overlay, such as the transaction's own writes, to a chunk.
     fn with_own(&self, piece: Piece, rows: Rows) -> rows::Result<Rows> {
         let mut changed = Vec::new();
         let mut gathering = self.gathering(|column| rows.columns[column].is_some(), 0);
@@ -152,7 +157,8 @@ impl<T: Table> TableColumns<T> {
         Ok(merged(&rows, &changed, &gathering.finish()))
     }
 
-    /// The versions of the rows' aggregates, as the snapshot shows them: they change with other rows than these.
+    /// Looks up the aggregate version of each row in the snapshot. Versions cannot be cached, because changes to other
+    /// rows increment them.
     fn versions(&self, rows: &Rows) -> rows::Result<Column> {
         let by: Vec<&Arc<Column>> =
             T::AGGREGATE.iter().map(|column| known(rows, *column)).collect::<rows::Result<_>>()?;
@@ -190,7 +196,7 @@ impl<T: Table> ColumnSource for TableColumns<T> {
     fn read(&self, piece: Piece) -> Result<(ColumnBatch, Option<Piece>)> {
         let (at, rows) = self.stored_rows(piece)?;
         let rows = self.with_own(at, rows)?;
-        // What was asked for may begin or end within the chunk.
+        // The requested piece may start or end inside the chunk.
         let start = rows.place(piece.from);
         let end = piece.to.map_or(rows.keys.len(), |to| rows.place(to));
         let rows = if end - start < rows.keys.len() { rows.slice(start..end) } else { rows };
@@ -236,13 +242,14 @@ impl Gathering {
     }
 }
 
-/// A column that was read.
+/// Returns a column that must have been loaded.
 fn known(rows: &Rows, column: usize) -> rows::Result<&Arc<Column>> {
     let column = rows.columns.get(column).and_then(Option::as_ref);
     column.ok_or_else(|| corrupted("a column that was asked for is not there"))
 }
 
-/// The rows with the `changed` ones, which ascend, replaced by those that are `found` of them.
+/// Replaces the rows with the ascending ids `changed` by their versions in `found`. Ids missing from `found` are
+/// deleted.
 fn merged(rows: &Rows, changed: &[u128], found: &Rows) -> Rows {
     let (old, new) = (rows.ids(), found.ids());
     let mut places = Vec::with_capacity(old.len() + new.len());
@@ -264,7 +271,7 @@ fn merged(rows: &Rows, changed: &[u128], found: &Rows) -> Rows {
     Rows { keys: gather(&rows.keys, &found.keys), columns: columns.collect() }
 }
 
-/// The keys of a piece.
+/// Returns the storage key range of a piece.
 fn range<T: Table>(piece: Piece) -> Range {
     let to = match piece.to {
         Some(to) => Some(key::<T>(to)),
@@ -277,7 +284,7 @@ fn key<T: Table>(number: u128) -> Key {
     Key::table(TableColumns::<T>::table()).bytes(&number.to_be_bytes())
 }
 
-/// The number that a key is behind its first byte.
+/// Returns the 128-bit id that follows a key's prefix byte.
 fn number(key: &[u8]) -> rows::Result<u128> {
     let number = key.get(1..).and_then(|number| number.try_into().ok());
     number.map(u128::from_be_bytes).ok_or_else(|| corrupted("not a key of 16 bytes"))

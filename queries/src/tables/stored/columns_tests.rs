@@ -1,4 +1,4 @@
-//! What is read by columns is what is stored, whatever was written, kept or forgotten meanwhile.
+//! Tests that columnar reads return the stored rows under any interleaving of writes, caching and eviction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::projection::snapshot::Snapshot;
 use crate::projection::store::Store;
 use crate::projection::testing::MemoryFeed;
 
-/// Rows of an id and a number, where the legs are.
+/// A test table of ids and numbers, stored under the key prefix of `legs`.
 #[derive(Debug)]
 struct Numbers;
 
@@ -51,18 +51,18 @@ impl Table for Numbers {
 
 type Model = BTreeMap<u128, i32>;
 
-/// What happens to the table.
+/// One operation of a test run.
 #[derive(Clone, Debug)]
 enum Step {
-    /// A write of some rows; none is a removal.
+    /// Writes some rows. `None` deletes a row.
     Write(Vec<(u8, Option<i32>)>),
-    /// A snapshot is taken.
+    /// Takes a snapshot.
     Snapshot,
-    /// A snapshot that was taken reads columns: the date beside the number, or not.
+    /// Reads columns from an earlier snapshot, including the date column if `wide` is set.
     Read { snapshot: prop::sample::Index, wide: bool },
-    /// It reads them with changes on top of it.
+    /// Reads from an earlier snapshot with uncommitted changes on top.
     ReadWith { snapshot: prop::sample::Index, own: Vec<(u8, Option<i32>)> },
-    /// A write between the beginning of a scan and its end.
+    /// Writes in the middle of a scan.
     ReadWhile { write: Vec<(u8, Option<i32>)>, at: prop::sample::Index },
 }
 
@@ -83,7 +83,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Ids are spread, but not evenly.
+/// Maps a number to an id, with a deliberately uneven distribution.
 fn id(number: u8) -> u128 {
     match number {
         255 => u128::MAX,
@@ -162,7 +162,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_read_by_columns_is_what_is_stored(
+    fn columnar_reads_match_stored_rows(
         steps in prop::collection::vec(step(), 1..60),
         chunk_rows in 1usize..40,
         changed in 1usize..12,
@@ -207,7 +207,7 @@ proptest! {
             }
             prop_assert!(snapshots[0].0.stored().unwrap().leg_columns().bytes() <= limits.bytes);
         }
-        // Whatever was kept, the newest state is read twice: from rows, and from what is kept of them.
+        // Read the final state twice: first to fill the cache, and then from the cache.
         for _ in 0..2 {
             check(&snapshot(&store), &model, true, |_| ());
         }
@@ -215,7 +215,7 @@ proptest! {
 }
 
 #[test]
-fn what_was_read_once_is_kept() {
+fn columns_stay_cached_after_a_read() {
     let directory = tempfile::tempdir().unwrap();
     let store = Store::open(directory.path(), 1, &DbOptions::default()).unwrap();
     let mut model = Model::new();
@@ -224,12 +224,13 @@ fn what_was_read_once_is_kept() {
     let first = snapshot(&store);
     let kept = |snapshot: &Snapshot| snapshot.stored().unwrap().leg_columns().bytes();
     check(&first, &model, false, |_| ());
-    // Nobody had asked when the rows were written, so nothing says that they did not change after the snapshot.
+    // The rows were written before the cache was in use, so it has no record that they are unchanged since the
+    // snapshot.
     let narrow = kept(&first);
     assert!(narrow > 256 * 20, "{narrow}");
     check(&first, &model, true, |_| ());
     assert_eq!(kept(&first), narrow + 256 * 4);
     write(&store, &[(7, Some(-7)), (9, None)], &mut model);
     check(&snapshot(&store), &model, true, |_| ());
-    assert!(kept(&first) > narrow, "a few changes do not make it forget");
+    assert!(kept(&first) > narrow, "a few changes do not evict the chunk");
 }

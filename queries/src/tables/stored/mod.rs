@@ -1,4 +1,7 @@
-//! Relations whose rows are stored: one scan for all of them, reading only what is asked for.
+//! The generic implementation of relations that are stored in the projections.
+//!
+//! A [`Table`] describes the keys and columns of one relation. [`TableRelation`] provides scans, key lookups and
+//! columnar access for it, and decodes only the requested columns.
 
 mod columns;
 #[cfg(test)]
@@ -33,60 +36,62 @@ use columns::TableColumns;
 use parts::Parts;
 use range::{KeyPart, key, range};
 
-/// Tables of fewer rows are read from the store: columns of them would save nothing.
+/// The minimum row count for using the column cache. Smaller tables gain nothing from it.
 const COLUMNS_ROWS_MIN: u64 = 2048;
 
-/// The versions that a scan remembers, because the rows of one aggregate stand together or come back.
+/// The maximum number of aggregate versions that a scan caches. The cache helps because rows of one aggregate are often
+/// adjacent or recur.
 const VERSIONS_REMEMBERED_MAX: usize = 4096;
 
-/// An index as it is stored.
+/// The storage layout of an index.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Layout {
-    /// Its table.
+    /// The key prefix byte of its storage table.
     pub(super) table: u8,
-    /// The columns of the index in its keys.
+    /// The encoding of the index columns in its keys.
     pub(super) parts: &'static [KeyPart],
-    /// From an entry to the keys of the rows that it stands for; none where the entries are the rows.
+    /// Resolves an index entry to row keys. `None` if the entries are the rows themselves.
     pub(super) rows: Option<RowsOf>,
 }
 
 impl Layout {
-    /// Whether that many columns of the index, which is `unique` or not, are the whole key of one row.
+    /// Returns whether the first `columns` columns of the index form the complete key of one row.
     fn is_key(&self, columns: usize, unique: bool) -> bool {
-        // The keys of an index that is not unique go on behind its columns.
+        // The keys of a non-unique index have further parts after its columns.
         unique && self.rows.is_none() && columns == self.parts.len()
     }
 }
 
-/// Appends the keys of the rows that an entry of an index stands for, in the index's order.
+/// Appends the keys of the rows that an index entry points to, in index order.
 pub(super) type RowsOf = fn(&mut Versions, &[u8], &[u8], &mut Vec<Key>) -> rows::Result<()>;
 
-/// What tells one stored relation from another.
+/// Describes the schema and storage layout of one stored relation.
 pub(super) trait Table: Debug + Send + Sync + 'static {
-    /// Its name and shape.
+    /// Returns the relation's SQL schema.
     fn schema() -> Arc<RelationSchema>;
 
-    /// The indexes in the order of the schema. The first table in the list holds the rows.
+    /// Returns the layout of each index, in schema order. The first one holds the rows.
     fn indexes() -> &'static [Layout];
 
-    /// Its count.
+    /// The counter that maintains the relation's row count.
     const COUNT: Count;
 
-    /// What its columns are, where they are kept as columns: then its keys are a byte and 128 bits.
+    /// The representation of each column in the column cache, or empty if the table is not cached. The keys of a cached
+    /// table must be a prefix byte and a 128-bit id.
     const COLUMNS: &'static [ColumnKind] = &[];
 
-    /// The column that is not kept but found: the version of the row's aggregate.
+    /// The column with the version of the row's aggregate, which is looked up instead of cached.
     const VERSION: Option<usize> = None;
 
-    /// The columns that the version is found by.
+    /// The columns that identify a row's aggregate.
     const AGGREGATE: &'static [usize] = &[];
 
-    /// The aggregate of a row with these values of those columns.
+    /// Returns the aggregate for the values of the [`Table::AGGREGATE`] columns.
     fn aggregate(_values: &[Datum]) -> rows::Result<AggregateId> {
         Err(corrupted("rows of this relation belong to no aggregate"))
     }
 
-    /// The value of a column.
+    /// Decodes one column of a stored row.
     fn value(
         column: usize,
         key: &[u8],
@@ -95,7 +100,7 @@ pub(super) trait Table: Debug + Send + Sync + 'static {
     ) -> rows::Result<Datum>;
 }
 
-/// A stored relation.
+/// The relation for the stored table `T`.
 #[derive(Debug)]
 pub(super) struct TableRelation<T> {
     schema: Arc<RelationSchema>,
@@ -115,7 +120,8 @@ impl<T: Table> TableRelation<T> {
     }
 }
 
-/// A relation that needs nothing of a statement but its snapshot.
+/// A simplified [`Relation`] that needs only the statement's snapshot and start time. Every implementor gets `Relation`
+/// through a blanket implementation.
 pub(crate) trait Projected: Debug + Send + Sync {
     /// See [`Relation::schema`].
     fn schema(&self) -> &Arc<RelationSchema>;
@@ -128,7 +134,7 @@ pub(crate) trait Projected: Debug + Send + Sync {
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>>;
 
-    /// The same for a statement that began at an instant, where values depend on that.
+    /// Like [`Projected::scan`], with the statement's start time for columns that depend on the current time.
     fn scan_at(
         &self,
         snapshot: &Snapshot,
@@ -237,7 +243,7 @@ impl<P: Projected> Relation for P {
     }
 }
 
-/// When a statement began.
+/// Returns the statement's start time.
 fn began(context: &ExecContext) -> UtcTime {
     UtcTime(context.eval.statement_time)
 }
@@ -361,24 +367,24 @@ impl<T: Table> Projected for TableRelation<T> {
     }
 }
 
-/// What is left to be read.
+/// The unread part of a table scan.
 enum Rest {
     Nothing,
-    /// The one row with this key, which takes no search for what comes after it.
+    /// A single row, read with a point lookup instead of an iterator.
     Row(Key),
     Range(Range),
-    /// Of a large table, in whatever order: in parts by others, as soon as many rows are wanted.
+    /// A large table that may be read in any order. The scan switches to parallel reads once a full batch is requested.
     Whole(&'static ThreadPool, Range),
     Parts(Parts),
 }
 
-/// Rows being read. Between two calls it holds no more than what is left of the range.
+/// A scan of a stored table. Between calls it keeps only the remaining key range, not an open iterator.
 struct TableScan<T> {
     snapshot: Snapshot,
     rows_of: Option<RowsOf>,
     rest: Rest,
     direction: Direction,
-    // Of the table, about.
+    // The estimated row count of the table.
     rows: u64,
     columns: Vec<usize>,
     versions: Versions,
@@ -411,13 +417,13 @@ impl<T: Table> RowScan for TableScan<T> {
 }
 
 impl<T: Table> TableScan<T> {
-    /// Reads the row with a key; says whether there is one.
+    /// Appends the row with `key` to `out`, and returns whether it exists.
     fn read_row(&mut self, key: &Key, out: &mut Vec<Datum>) -> rows::Result<bool> {
         let Self { snapshot, columns, versions, .. } = self;
         read_row::<T>(snapshot, key, columns, versions, out)
     }
 
-    /// Whether there may be more behind the last key that was read of a range.
+    /// Saves the part of `range` after `last` for the next call, and returns whether more rows may follow.
     fn go_on(
         &mut self,
         mut range: Range,
@@ -430,7 +436,7 @@ impl<T: Table> TableScan<T> {
         true
     }
 
-    /// Reads rows; returns the last key if there may be more.
+    /// Reads up to `rows_max` rows. Returns the last key if more may follow.
     fn read_rows(
         &mut self,
         range: &Range,
@@ -460,7 +466,7 @@ impl<T: Table> TableScan<T> {
         Ok(more)
     }
 
-    /// Reads entries of an index and the rows that they stand for; returns the last entry's key if there may be more.
+    /// Reads secondary index entries and fetches their rows. Returns the last entry's key if more may follow.
     fn read_entries(
         &mut self,
         range: &Range,
@@ -494,7 +500,7 @@ impl<T: Table> TableScan<T> {
     }
 }
 
-/// Reads the row with a key; says whether there is one.
+/// Appends the row with `key` to `out`, and returns whether it exists.
 fn read_row<T: Table>(
     snapshot: &Snapshot,
     key: &Key,
@@ -511,7 +517,7 @@ fn read_row<T: Table>(
     Ok(snapshot.get(key, row)?.is_some())
 }
 
-/// Reads rows; returns the last key if there may be more.
+/// Reads up to `rows_max` rows. Returns the last key if more may follow.
 fn read_rows<T: Table>(
     snapshot: &Snapshot,
     range: &Range,
@@ -537,14 +543,15 @@ fn read_rows<T: Table>(
     Ok(last)
 }
 
-/// The versions of aggregates and what else stands beside the rows that are read, looked up when its column is asked for.
+/// Looks up and caches column values that are not stored in the row itself, such as aggregate versions and an
+/// airplane's current rotation.
 #[derive(Debug)]
 pub(super) struct Versions {
     pub(super) snapshot: Snapshot,
-    // What is now for who reads.
+    // The current time from the statement's point of view.
     instant: UtcTime,
     known: FxHashMap<AggregateId, i64>,
-    // Of the last airplane that was asked for, and of the last rotation.
+    // The most recent airplane-to-rotation and rotation-to-airplane lookups.
     flown: Option<(Registration, Option<RotationId>)>,
     flown_by: Option<(RotationId, Option<Registration>)>,
 }
@@ -555,13 +562,14 @@ impl Versions {
         Self::at(snapshot, newest)
     }
 
-    /// For a statement that began at an instant; what is of the past is read as of then.
+    /// Creates the lookups for a statement that began at `instant`. A time-travel snapshot uses its own timestamp
+    /// instead.
     pub(super) fn at(snapshot: Snapshot, instant: UtcTime) -> Self {
         let instant = snapshot.as_of().map_or(instant, |as_of| UtcTime(as_of.microseconds()));
         Self { snapshot, instant, known: FxHashMap::default(), flown: None, flown_by: None }
     }
 
-    /// The rotation of an airplane that counts now.
+    /// Returns the rotation that an airplane currently flies, or else its next one, or else its last one.
     pub(super) fn rotation_of(
         &mut self,
         registration: Registration,
@@ -603,17 +611,17 @@ impl Versions {
     }
 }
 
-/// A column that the schema does not have was asked for.
+/// Returns the error for a column number that the relation does not have.
 pub(super) fn no_column(column: usize) -> StoreError {
     corrupted(&format!("column {column} is not of this relation"))
 }
 
-/// The id that a key ends with.
+/// Returns the 16-byte id at the end of a key.
 pub(super) fn id_at_end(key: &[u8]) -> rows::Result<&[u8]> {
     key.last_chunk::<16>().map(<[u8; 16]>::as_slice).ok_or_else(|| corrupted("a key is too short"))
 }
 
-/// A difference of two times, as PostgreSQL subtracts them.
+/// Converts a difference of timestamps to an interval of days and microseconds, as PostgreSQL's subtraction does.
 pub(super) fn difference(microseconds: i64) -> Interval {
     let (days, microseconds) = days_and_rest(microseconds);
     Interval { months: 0, days, microseconds }

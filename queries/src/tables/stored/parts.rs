@@ -1,12 +1,11 @@
-//! A large table read in parts, on all cores.
+//! Parallel row scans of large tables.
 //!
-//! Reading a row costs far more than most operators spend on it, and a statement runs on one thread. So the table is
-//! cut into parts by its keys, a few parts are read ahead by the threads of a pool that all statements share, and the
-//! statement takes them in the order of their keys. What is in a part depends on nothing but the snapshot, so a
-//! statement sees the same rows whoever reads them, in the same order, but for parts that turn out far larger than the
-//! others: what is left of them comes later.
+//! Reading a row costs far more than most operators spend on it, and a statement runs on one thread. The table is
+//! therefore split into key ranges, called parts. The shared reader pool reads a few parts ahead, and the statement
+//! consumes them in key order. The contents of a part depend only on the snapshot, so the result does not depend on
+//! which thread reads it. Rows come in key order, except that the remainder of an oversized part is returned later.
 //!
-//! Nothing here knows what rows are: reading one range is passed in.
+//! The caller supplies the function that reads and decodes a range.
 
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
@@ -19,30 +18,30 @@ use crate::projection::key::Key;
 use crate::projection::rows::{Direction, Range, Result};
 use crate::types::Datum;
 
-/// The rows that parts are meant to have.
+/// The target number of rows per part.
 const PART_ROWS: u64 = 4096;
 
-/// The rows that are read of a part at once, should it have more: keys need not be spread evenly.
+/// The maximum number of rows per read of a part. Parts can exceed their target size if keys are unevenly distributed.
 const PART_ROWS_MAX: usize = 8192;
 
-/// The parts that one statement has read ahead at most. With [`PART_ROWS_MAX`] it bounds the memory.
+/// The maximum number of parts that one scan reads ahead. With [`PART_ROWS_MAX`], it bounds memory usage.
 const AHEAD_MAX: usize = 8;
 
-/// The parts of a table at most: cuts are two bytes long.
+/// The maximum number of parts per table. Split points are two bytes long.
 const PARTS_MAX: u64 = 1 << 12;
 
-/// Reads so many rows of a range; gives the last key if there may be more.
+/// Reads up to the given number of rows from a range, and returns the last key if more may follow.
 pub(super) type ReadRange =
     dyn Fn(&Range, usize, &mut Vec<Datum>) -> Result<Option<Key>> + Send + Sync;
 
-/// The rows of a part, and what is left of it.
+/// The result of reading a part: its rows and its unread remainder.
 type Rows = Result<(Vec<Datum>, Option<Range>)>;
 
-/// A table that is being read in parts.
+/// A parallel scan in progress.
 pub(super) struct Parts {
     readers: &'static ThreadPool,
     read: Arc<ReadRange>,
-    // In order; nobody reads them yet.
+    // The parts that have not been started, in key order.
     rest: VecDeque<Range>,
     reading: VecDeque<Receiver<Rows>>,
     ahead: usize,
@@ -50,7 +49,8 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// All of `range`, which begins with a table's byte and has about so many `rows`, read by `read`.
+    /// Prepares a scan of `range` with `read`. The range's keys start with a table's prefix byte, and `rows` is its
+    /// estimated size.
     pub(super) fn new(
         readers: &'static ThreadPool,
         range: Range,
@@ -62,7 +62,7 @@ impl Parts {
         Self { readers, read, rest, reading: VecDeque::new(), ahead, rows_max: PART_ROWS_MAX }
     }
 
-    /// Appends the rows of the next part; whether there may be more.
+    /// Appends the rows of the next part to `out`, and returns whether more may follow.
     pub(super) fn next(&mut self, out: &mut Vec<Datum>) -> Result<bool> {
         while self.reading.len() < self.ahead
             && let Some(range) = self.rest.pop_front()
@@ -94,7 +94,7 @@ impl Parts {
                     range
                 })
             });
-            // Nobody listens once the statement has ended.
+            // The receiver is gone if the statement has ended.
             let _ = sender.send(left.map(|left| (rows, left)));
         });
         self.reading.push_back(receiver);
@@ -102,7 +102,7 @@ impl Parts {
 }
 
 impl Drop for Parts {
-    /// Waits for what is being read: whoever reads holds the snapshot, and through it the store.
+    /// Waits for reads in flight, because they keep the snapshot, and through it the store, open.
     fn drop(&mut self) {
         for part in self.reading.drain(..) {
             let _ = part.recv();
@@ -110,7 +110,8 @@ impl Drop for Parts {
     }
 }
 
-/// Cuts a table into so many ranges, as if what follows its first byte was spread evenly.
+/// Splits a table's key range into up to `parts` ranges, assuming that the keys after the prefix byte are uniformly
+/// distributed.
 fn cut(range: Range, parts: u64) -> VecDeque<Range> {
     let table = range.from[0];
     let place = |part: u64| {
@@ -199,19 +200,19 @@ mod tests {
     }
 
     #[test]
-    fn parts_come_in_order() {
+    fn parts_are_returned_in_key_order() {
         let places: Vec<u16> = (0..1000).map(|it| it * 60).collect();
         assert!(read_all(whole(read_from(places))).is_sorted());
     }
 
     #[test]
-    fn a_part_that_cannot_be_read_is_an_error() {
+    fn read_error_fails_the_scan() {
         let broken = |_: &Range, _: usize, _: &mut Vec<Datum>| Err(corrupted("a row"));
         assert!(whole(Arc::new(broken)).next(&mut Vec::new()).is_err());
     }
 
     #[test]
-    fn a_panic_of_a_reader_continues_on_the_thread_of_the_statement() {
+    fn reader_panic_resumes_on_the_statement_thread() {
         let broken = |_: &Range, _: usize, _: &mut Vec<Datum>| panic!("a row");
         let read = || whole(Arc::new(broken)).next(&mut Vec::new());
         assert!(std::panic::catch_unwind(read).is_err());

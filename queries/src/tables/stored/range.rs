@@ -1,4 +1,4 @@
-//! From an access as SQL asks for it to the range of keys that answers it.
+//! Converts the equality prefix and bounds of an index access into a range of storage keys.
 
 use std::cmp::Ordering;
 
@@ -9,12 +9,12 @@ use crate::types::Datum;
 use crate::projection::key::Key;
 use crate::projection::rows::Range;
 
-/// How a column stands in a key.
+/// The encoding of an index column in a storage key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::tables) enum KeyPart {
-    /// A code filled up to that many bytes.
+    /// A code, padded to the given number of bytes.
     Code(usize),
-    /// A text of any length.
+    /// A string of any length.
     Text,
     /// An `int4` or a `date`.
     Int4,
@@ -24,7 +24,7 @@ pub(in crate::tables) enum KeyPart {
     Uuid,
 }
 
-/// The key below `start` whose first parts equal `prefix`. None if no key can.
+/// Appends the values of `prefix` to the key `start`. Returns `None` if no stored key can match them.
 pub(in crate::tables) fn key(
     start: Key,
     parts: &[KeyPart],
@@ -34,15 +34,15 @@ pub(in crate::tables) fn key(
     for (part, value) in parts.iter().zip(prefix) {
         match part.place(key, value)? {
             (key_of_value, Ordering::Equal) => key = key_of_value,
-            // No key has a part that equals the value.
+            // The value is too long to equal any stored code.
             (_, Ordering::Less | Ordering::Greater) => return Ok(None),
         }
     }
     Ok(Some(key))
 }
 
-/// The keys below `start` whose first parts equal `prefix` and whose next part lies within the bounds. None if no
-/// key can.
+/// Returns the range of keys under `start` whose leading parts equal `prefix` and whose next part lies within the
+/// bounds. Returns `None` if no key can match.
 pub(in crate::tables) fn range(
     start: Key,
     parts: &[KeyPart],
@@ -80,8 +80,8 @@ pub(in crate::tables) fn range(
 }
 
 impl KeyPart {
-    /// The key of the value after `key`. A text that is longer than any code gets the key of the greatest code
-    /// below it, and how that compares: less.
+    /// Appends `value` to `key`, and returns how the encoded value compares with the original. A string that is too
+    /// long for a code is truncated and yields `Less`.
     fn place(self, key: Key, value: &Datum) -> Result<(Key, Ordering), SqlError> {
         Ok(match (self, value) {
             (Self::Code(width), Datum::Text(text)) if text.len() <= width => {
@@ -139,7 +139,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_range_of_texts_is_a_range_of_keys(
+        fn key_range_matches_text_bounds(
             codes in prop::collection::vec("[A-C]{1,3}", 1..20),
             lower in (0u8..3, "[A-D]{0,5}"),
             upper in (0u8..3, "[A-D]{0,5}"),
