@@ -193,7 +193,7 @@ impl Graph {
                     equalities.entry(*right).or_default().push((call, *left));
                 }
                 [Expr::Column(column, ty), other] | [other, Expr::Column(column, ty)]
-                    if other.ty() == *ty && references::is_rowless(other) =>
+                    if other.ty() == *ty && references::is_row_independent(other) =>
                 {
                     constants.push((*column, other));
                 }

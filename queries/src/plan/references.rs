@@ -84,7 +84,7 @@ pub(crate) fn has_subquery(expr: &Expr) -> bool {
 
 /// Whether an expression can be evaluated once without an input row: it has no input columns, subqueries or volatile
 /// calls.
-pub(crate) fn is_rowless(expr: &Expr) -> bool {
+pub(crate) fn is_row_independent(expr: &Expr) -> bool {
     columns(expr).is_empty() && !has_subquery(expr) && is_repeatable(expr)
 }
 
@@ -159,7 +159,7 @@ pub(crate) fn substitute(expr: &mut Expr, replacements: &[Expr]) {
 }
 
 /// Decrements the depth of a plan's outer references after an unreferenced lateral row has been removed.
-pub(crate) fn lower_plan(plan: &mut Plan) {
+pub(crate) fn remove_lateral_level(plan: &mut Plan) {
     transform_plan(plan, 0, &mut |expr, level| {
         if let Expr::Outer { depth, .. } = expr
             && *depth > level

@@ -10,7 +10,7 @@ use crate::catalog::{Catalog, Entry, PG_CATALOG, quote};
 
 /// A reference to a relation in the text of a query.
 #[derive(Clone, Debug)]
-pub(crate) struct Named {
+pub(crate) struct RelationReference {
     /// The catalog entry that the name resolves to.
     pub(crate) entry: Entry,
     /// The byte offset at which to insert a schema, if the name is unqualified.
@@ -41,7 +41,11 @@ impl Visitor for Names {
 
 /// Returns the relations that `query` refers to, resolved with the search path `path`. Returns an empty list if the
 /// text is not a single valid query.
-pub(crate) fn named_relations(catalog: &Catalog, query: &str, path: &[String]) -> Vec<Named> {
+pub(crate) fn named_relations(
+    catalog: &Catalog,
+    query: &str,
+    path: &[String],
+) -> Vec<RelationReference> {
     let Ok(statements) = super::parse(query) else { return Vec::new() };
     let [statement] = statements.as_slice() else { return Vec::new() };
     let Node::Query(parsed) = &statement.node else { return Vec::new() };
@@ -57,7 +61,7 @@ pub(crate) fn named_relations(catalog: &Catalog, query: &str, path: &[String]) -
         };
         let entry = catalog.find(schema, &relation.value, path)?.clone();
         let at = statement.source.positions.byte(relation.span.start);
-        Some(Named { entry, bare_at: schema.is_none().then_some(at) })
+        Some(RelationReference { entry, bare_at: schema.is_none().then_some(at) })
     };
     names.relations.iter().filter_map(found).collect()
 }

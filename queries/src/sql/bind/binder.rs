@@ -131,13 +131,13 @@ impl<'a> Binder<'a> {
 
     /// Runs `bind` and also returns whether it referred to a level that existed before the call, that is, whether it is
     /// correlated.
-    pub(crate) fn watching_outer<T>(
+    pub(crate) fn track_correlation<T>(
         &mut self,
         bind: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<(T, bool)> {
         let watch = self.scopes.watch();
         let bound = bind(self)?;
-        Ok((bound, self.scopes.went_below(watch)))
+        Ok((bound, self.scopes.end_watch(watch)))
     }
 }
 

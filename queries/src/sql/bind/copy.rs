@@ -7,7 +7,7 @@ use sqlparser::ast;
 use super::binder::{Binder, unsupported};
 use super::parameters::Parameters;
 use super::query::from::scan;
-use super::query::with_queries::WithPlace;
+use super::query::with_queries::WithContext;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use super::write::writable::check_insertable;
 use crate::catalog::Entry;
@@ -24,7 +24,7 @@ use crate::tables::Target;
 
 /// A name that `COPY` accepts in place of a table, but that is not in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Special {
+enum PseudoTable {
     Ssim,
     LegRotations,
 }
@@ -33,7 +33,7 @@ impl Binder<'_> {
     pub(crate) fn bind_copy(&mut self, node: &CopyNode) -> Result<Bound> {
         self.parameters = Parameters::forbidden();
         let mut options = node.options.clone();
-        let is_ssim = matches!(&node.subject, CopySubject::Table { name, .. } if self.special(name) == Some(Special::Ssim));
+        let is_ssim = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name) == Some(PseudoTable::Ssim));
         if !is_ssim && !node.from && node.predicate.is_some() {
             let message = "WHERE clause not allowed with COPY TO";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
@@ -44,8 +44,8 @@ impl Binder<'_> {
         }
         match &node.subject {
             CopySubject::Table { name, columns } => {
-                if let Some(special) = self.special(name) {
-                    return self.bind_special_copy(special, node, name, columns, options);
+                if let Some(special) = self.pseudo_table(name) {
+                    return self.bind_pseudo_table_copy(special, node, name, columns, options);
                 }
                 if node.from {
                     self.bind_copy_from(node, name, columns, options)
@@ -64,18 +64,18 @@ impl Binder<'_> {
                         ) {
                             return Err(unsupported("COPY of a writing statement"));
                         }
-                        self.with.expect(WithPlace::Copy);
+                        self.with.expect(WithContext::Copy);
                         let plan = self.bind_query(query, true)?;
                         let names: Vec<String> =
                             plan.columns.iter().map(|column| column.name.clone()).collect();
-                        force(&mut options, node, &names, "query result")?;
+                        resolve_force_columns(&mut options, node, &names, "query result")?;
                         CopySource::Plan(plan)
                     }
                     Node::Subscribe(subscribe) => {
                         let subscribe = self.bind_subscribe(subscribe)?;
                         let names: Vec<String> =
                             subscribe.columns.iter().map(|column| column.name.clone()).collect();
-                        force(&mut options, node, &names, "query result")?;
+                        resolve_force_columns(&mut options, node, &names, "query result")?;
                         CopySource::Subscribe(subscribe)
                     }
                     _ => return Err(unsupported("COPY of a writing statement")),
@@ -86,11 +86,11 @@ impl Binder<'_> {
     }
 
     /// Returns the pseudo-table that `name` denotes, unless a real relation has that name.
-    fn special(&self, name: &ast::ObjectName) -> Option<Special> {
+    fn pseudo_table(&self, name: &ast::ObjectName) -> Option<PseudoTable> {
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
         let special = match ident.value.as_str() {
-            "ssim" => Special::Ssim,
-            "leg_rotations" => Special::LegRotations,
+            "ssim" => PseudoTable::Ssim,
+            "leg_rotations" => PseudoTable::LegRotations,
             _ => return None,
         };
         self.catalog
@@ -99,9 +99,9 @@ impl Binder<'_> {
             .then_some(special)
     }
 
-    fn bind_special_copy(
+    fn bind_pseudo_table_copy(
         &mut self,
-        special: Special,
+        special: PseudoTable,
         node: &CopyNode,
         name: &ast::ObjectName,
         columns: &[ast::Ident],
@@ -112,7 +112,7 @@ impl Binder<'_> {
             return Err(SqlError::unsupported(message).at(self.text.at_name(name)));
         }
         let all: &[&str] = match special {
-            Special::Ssim => {
+            PseudoTable::Ssim => {
                 let ssim = std::mem::take(&mut options.ssim);
                 if !columns.is_empty() || options != CopyOptions::default() {
                     let message = "COPY ssim takes no columns and no options of other formats";
@@ -138,7 +138,7 @@ impl Binder<'_> {
                     Bound::CopyTo(CopyTo { source: CopySource::Ssim(filter), options })
                 });
             }
-            Special::LegRotations => &LEG_ROTATIONS_COLUMNS,
+            PseudoTable::LegRotations => &LEG_ROTATIONS_COLUMNS,
         };
         if !node.from {
             return Err(SqlError::unsupported(format!("COPY {name} TO is not supported"))
@@ -164,7 +164,7 @@ impl Binder<'_> {
             places = (0..all.len()).collect();
         }
         let names: Vec<String> = places.iter().map(|place| all[*place].to_owned()).collect();
-        force(&mut options, node, &names, &name.to_string())?;
+        resolve_force_columns(&mut options, node, &names, &name.to_string())?;
         let target = CopyTarget::LegRotations(places);
         Ok(Bound::CopyFrom(CopyFrom { target, named: !columns.is_empty(), filter: None, options }))
     }
@@ -185,7 +185,7 @@ impl Binder<'_> {
                 .filter(|place| check_insertable(&schema, *place).is_ok())
                 .collect()
         } else {
-            let places = self.column_places(&schema, columns)?;
+            let places = self.column_positions(&schema, columns)?;
             for (place, ident) in places.iter().zip(columns) {
                 if check_insertable(&schema, *place).is_err() {
                     let message = format!("column \"{}\" is a generated column", ident.value);
@@ -197,7 +197,7 @@ impl Binder<'_> {
         };
         let names: Vec<String> =
             places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();
-        force(&mut options, node, &names, schema.name)?;
+        resolve_force_columns(&mut options, node, &names, schema.name)?;
         let filter = match &node.predicate {
             Some(predicate) => Some(self.bind_copy_filter(&table, predicate)?),
             None => None,
@@ -294,11 +294,11 @@ impl Binder<'_> {
         let places: Vec<usize> = if columns.is_empty() {
             (0..schema.columns.len()).collect()
         } else {
-            self.column_places(&schema, columns)?
+            self.column_positions(&schema, columns)?
         };
         let names: Vec<String> =
             places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();
-        force(&mut options, node, &names, schema.name)?;
+        resolve_force_columns(&mut options, node, &names, schema.name)?;
         let expressions =
             places.iter().map(|place| Expr::Column(*place, schema.columns[*place].ty)).collect();
         let output: Vec<_> = places.iter().map(|place| plan.columns[*place].clone()).collect();
@@ -308,7 +308,7 @@ impl Binder<'_> {
 }
 
 /// Resolves the column names of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL` to positions in `names`.
-fn force(
+fn resolve_force_columns(
     options: &mut CopyOptions,
     node: &CopyNode,
     names: &[String],

@@ -5,19 +5,19 @@ pub(super) const DISTANCE_MAX: usize = 3;
 
 /// The closest matching columns found so far. If more than two are equally close, none is suggested.
 #[derive(Debug)]
-pub(crate) struct Guess {
+pub(crate) struct ColumnSuggestion {
     distance: usize,
     first: Option<(String, String)>,
     second: Option<(String, String)>,
 }
 
-impl Default for Guess {
+impl Default for ColumnSuggestion {
     fn default() -> Self {
         Self { distance: DISTANCE_MAX + 1, first: None, second: None }
     }
 }
 
-impl Guess {
+impl ColumnSuggestion {
     /// Considers a column as a candidate for the name `written`. `penalty` is the edit distance between the written
     /// qualifier and the relation's name.
     pub(crate) fn consider(&mut self, penalty: usize, relation: &str, column: &str, written: &str) {

@@ -3,13 +3,13 @@
 //! This file has the entry points and dispatches on the kind of statement. Submodules bind expressions, queries and
 //! writes.
 
-mod alike;
 mod binder;
 mod copy;
 mod definition;
+mod equality;
 mod expression;
 mod fuzzy;
-mod meant;
+mod hints;
 mod names;
 mod parameters;
 pub(crate) mod privileges;
@@ -43,7 +43,7 @@ use binder::{Binder, unsupported};
 use parameters::Parameters;
 use privileges::RequiredPrivileges;
 use query::lock_marker::with_locking;
-use query::with_queries::WithPlace;
+use query::with_queries::WithContext;
 use scope::{Clause, Level, NamedRelation, Namespace};
 use text::StatementText;
 
@@ -152,27 +152,27 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
         Node::Definition(definition) => binder.bind_definition(definition),
         Node::Query(query) => match &*query.body {
             SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) => {
-                bind_change_with(binder, query)
+                bind_write_with_ctes(binder, query)
             }
             _ => {
-                binder.with.expect(WithPlace::Top);
+                binder.with.expect(WithContext::Top);
                 let plan = binder.bind_query(query, true)?;
                 let locks = binder.locks;
                 let bound = BoundQuery { plan, parameters: Vec::new(), locks, locking: None };
-                with_locking(finished(binder, Bound::Query(bound))?)
+                with_locking(finish_statement(binder, Bound::Query(bound))?)
             }
         },
         Node::Insert(insert) => {
             let bound = Bound::Insert(binder.bind_insert(insert)?);
-            finished(binder, bound)
+            finish_statement(binder, bound)
         }
         Node::Update(update) => {
             let bound = Bound::Update(binder.bind_update(update)?);
-            finished(binder, bound)
+            finish_statement(binder, bound)
         }
         Node::Delete(delete) => {
             let bound = Bound::Delete(binder.bind_delete(delete)?);
-            finished(binder, bound)
+            finish_statement(binder, bound)
         }
         Node::Copy(copy) => binder.bind_copy(copy),
         Node::Subscribe(subscribe) => Ok(Bound::Subscribe(binder.bind_subscribe(subscribe)?)),
@@ -199,7 +199,7 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
 
 /// Completes a bound statement with its inferred parameter types and the data-modifying statements of its `WITH`
 /// clause.
-fn finished(binder: Binder<'_>, mut bound: Bound) -> Result<Bound> {
+fn finish_statement(binder: Binder<'_>, mut bound: Bound) -> Result<Bound> {
     let found = binder.parameters.finish()?;
     let writes = binder.with.into_writes();
     if !writes.is_empty() {
@@ -216,7 +216,7 @@ fn finished(binder: Binder<'_>, mut bound: Bound) -> Result<Bound> {
 }
 
 fn bind_declare(mut binder: Binder<'_>, declare: &DeclareNode) -> Result<Bound> {
-    binder.with.expect(WithPlace::Cursor);
+    binder.with.expect(WithContext::Cursor);
     let plan = binder.bind_query(&declare.query, true)?;
     let locks = binder.locks;
     if let Some(lock) = locks {
@@ -249,13 +249,13 @@ fn check_read_only(declare: &DeclareNode, lock: &str) -> Result<()> {
 }
 
 /// Binds an INSERT, UPDATE or DELETE that has a `WITH` clause.
-fn bind_change_with(mut binder: Binder<'_>, query: &ast::Query) -> Result<Bound> {
+fn bind_write_with_ctes(mut binder: Binder<'_>, query: &ast::Query) -> Result<Bound> {
     let ctes = match &query.with {
-        Some(with) => binder.bind_with(with, WithPlace::Top)?,
+        Some(with) => binder.bind_with(with, WithContext::Top)?,
         None => Vec::new(),
     };
-    let bound = binder.bind_change(&query.body, &ctes)?;
-    finished(binder, bound)
+    let bound = binder.bind_write(&query.body, &ctes)?;
+    finish_statement(binder, bound)
 }
 
 fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) -> Result<Bound> {
@@ -286,7 +286,7 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
             .at(binder.text.at_name(&node.name)));
     }
-    binder.with.expect(WithPlace::View);
+    binder.with.expect(WithContext::View);
     let plan = binder.bind_query(&node.query, true)?;
     let mut columns = plan.columns.to_vec();
     if node.columns.len() > columns.len() {
@@ -317,7 +317,7 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
 
 impl Binder<'_> {
     /// Binds an INSERT, UPDATE or DELETE that can read `ctes`.
-    pub(crate) fn bind_change(
+    pub(crate) fn bind_write(
         &mut self,
         body: &SetExpr,
         ctes: &[(usize, Arc<Plan>)],

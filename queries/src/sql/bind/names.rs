@@ -143,7 +143,7 @@ impl Binder<'_> {
             Some(relation) => format!("column {}.{name} does not exist", relation.value),
             None => format!("column \"{name}\" does not exist"),
         };
-        let mut guess = fuzzy::Guess::default();
+        let mut guess = fuzzy::ColumnSuggestion::default();
         let alias = relation.map(|relation| relation.value.as_str());
         let mut error =
             SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(self.text.at_ident(column));

@@ -39,7 +39,7 @@ impl Binder<'_> {
         name: &CallName<'_>,
         list: &ast::FunctionArgumentList,
     ) -> Result<(&'static Procedure, Vec<Expr>)> {
-        let (mut arguments, names) = self.bind_unplaced_arguments(&list.args, name)?;
+        let (mut arguments, names) = self.bind_written_arguments(&list.args, name)?;
         if !names.is_empty() {
             let functions = self.catalog.functions();
             named_argument::place(functions, name, &mut arguments, &names).map_err(of_procedure)?;

@@ -246,13 +246,13 @@ impl Scopes {
         self.levels.pop().expect("every pop follows a push")
     }
 
-    /// Starts tracking references to the levels that exist now. Pass the result to [`Self::went_below`].
+    /// Starts tracking references to the levels that exist now. Pass the result to [`Self::end_watch`].
     pub(crate) fn watch(&mut self) -> (usize, usize) {
         (std::mem::replace(&mut self.lowest, usize::MAX), self.levels.len())
     }
 
     /// Ends the tracking that [`Self::watch`] started, and returns whether any of its levels was referenced.
-    pub(crate) fn went_below(&mut self, (before, height): (usize, usize)) -> bool {
+    pub(crate) fn end_watch(&mut self, (before, height): (usize, usize)) -> bool {
         let correlated = self.lowest < height;
         self.lowest = before.min(self.lowest);
         correlated

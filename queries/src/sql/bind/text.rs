@@ -59,7 +59,7 @@ impl StatementText {
     }
 
     /// Returns a syntax error at the first token after `end`.
-    pub(crate) fn syntax_error_behind(&self, end: Location) -> SqlError {
+    pub(crate) fn syntax_error_after(&self, end: Location) -> SqlError {
         let Some(positions) = &self.positions else { return syntax("syntax error") };
         match first_token(positions, end, |_| true) {
             Some(token) if token.token != Token::SemiColon => syntax_error_at(&token, positions),

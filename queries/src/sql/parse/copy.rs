@@ -13,7 +13,7 @@ use crate::types::Encoding;
 
 /// The options as parsed, before defaults and validation.
 #[derive(Debug, Default)]
-struct Raw {
+struct RawOptions {
     format: Option<CopyFormat>,
     delimiter: Option<String>,
     null: Option<String>,
@@ -37,7 +37,7 @@ const FORCE_NULL: usize = 2;
 /// Parses `COPY table [(columns)] FROM STDIN` or `COPY table|(query)|(SUBSCRIBE ..) TO STDOUT`.
 pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     cursor.expect("copy")?;
-    let mut raw = Raw::default();
+    let mut raw = RawOptions::default();
     if cursor.is_word("binary") && !matches!(cursor.word_nth(1), Some("from" | "to")) {
         cursor.advance();
         raw.format = Some(CopyFormat::Binary);
@@ -151,7 +151,7 @@ fn endpoint(cursor: &mut TokenCursor<'_>, from: bool) -> Result<()> {
 }
 
 /// Parses one option of the parenthesised list.
-fn option(cursor: &mut TokenCursor<'_>, raw: &mut Raw) -> Result<()> {
+fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
     let position = cursor.position();
     let Some(name) = cursor.word() else { return Err(cursor.error()) };
     cursor.advance();
@@ -249,7 +249,12 @@ fn header(cursor: &mut TokenCursor<'_>) -> Result<CopyHeader> {
     }
 }
 
-fn force(cursor: &mut TokenCursor<'_>, raw: &mut Raw, which: usize, name: &str) -> Result<bool> {
+fn force(
+    cursor: &mut TokenCursor<'_>,
+    raw: &mut RawOptions,
+    which: usize,
+    name: &str,
+) -> Result<bool> {
     let position = cursor.position();
     let again = !matches!(raw.force[which], ForceColumns::None);
     raw.force[which] = if which == FORCE_QUOTE && cursor.take_token(&Token::Mul) {
@@ -266,7 +271,7 @@ fn force(cursor: &mut TokenCursor<'_>, raw: &mut Raw, which: usize, name: &str) 
 }
 
 /// Parses one option in the legacy syntax from before PostgreSQL 9.0.
-fn old_option(cursor: &mut TokenCursor<'_>, raw: &mut Raw) -> Result<()> {
+fn old_option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
     let position = cursor.position();
     let Some(name) = cursor.word() else { return Err(cursor.error()) };
     cursor.advance();
@@ -328,7 +333,7 @@ fn encoding(name: Option<&str>) -> Result<Option<Encoding>> {
 
 /// Applies defaults and validates the combination of options. The checks run in PostgreSQL's order, so that the same
 /// error is reported.
-fn check(raw: Raw, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])> {
+fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])> {
     let format = raw.format.unwrap_or_default();
     let (binary, csv) = (format == CopyFormat::Binary, format == CopyFormat::Csv);
     if raw.freeze == Some(true) {

@@ -5,7 +5,7 @@ use sqlparser::tokenizer::Token;
 
 use super::parse_type;
 use super::token_cursor::TokenCursor;
-use super::view::refused;
+use super::view::unsupported_statement;
 use crate::error::{Result, SqlState};
 use crate::sql::statement::{
     ArgumentType, Definition, DefinitionNode, DroppedFunction, Node, ObjectClass, ObjectKind,
@@ -119,7 +119,7 @@ fn take_kind(cursor: &mut TokenCursor<'_>) -> Option<&'static ObjectKind> {
 
 /// Parses `CREATE` or `DROP` of a kind in [`KINDS`]. Rejects other kinds without parsing further.
 pub(crate) fn definition(cursor: &mut TokenCursor<'_>) -> Result<Node> {
-    let refusal = refused(cursor);
+    let refusal = unsupported_statement(cursor);
     let is_drop = cursor.is_word("drop");
     let verb = cursor.take_one_of(&["create", "drop"]);
     if verb == Some("create") {

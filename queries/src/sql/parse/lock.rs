@@ -2,7 +2,7 @@
 //! Tables cannot be dropped in Rotabase, so that mode is a no-op.
 
 use super::token_cursor::TokenCursor;
-use super::view::refused;
+use super::view::unsupported_statement;
 use crate::error::Result;
 use crate::sql::utility::Utility;
 
@@ -16,7 +16,7 @@ pub(super) fn lock(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
         cursor.qualified_name()
     })?;
     if !cursor.take_all(&["in", "access", "share", "mode"]) {
-        return Err(refused(&start));
+        return Err(unsupported_statement(&start));
     }
     cursor.take("nowait");
     cursor.expect_end()?;

@@ -118,7 +118,7 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
         "checkpoint" | "vacuum" | "analyze" | "analyse" => {
             setting::maintenance(&mut cursor).map(Node::Utility)
         }
-        _ => Err(view::refused(&cursor)),
+        _ => Err(view::unsupported_statement(&cursor)),
     }
 }
 
@@ -133,12 +133,12 @@ fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
         }
         ("alter", "database") => match role::database_defaults(cursor)? {
             Some(utility) => Ok(Node::Utility(utility)),
-            None => Err(view::refused(cursor)),
+            None => Err(view::unsupported_statement(cursor)),
         },
         ("create", "view" | "or" | "recursive") => view::create_view(cursor, source),
         ("drop", "view") => view::drop_view(cursor).map(Node::Utility),
         ("create" | "drop", _) => definition::definition(cursor),
-        _ => Err(view::refused(cursor)),
+        _ => Err(view::unsupported_statement(cursor)),
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Resu
             .with_hint("Use WITH RECURSIVE."));
     }
     if !cursor.take("view") {
-        return Err(refused(&start));
+        return Err(unsupported_statement(&start));
     }
     let name = cursor.object_name()?;
     let mut columns = Vec::new();
@@ -55,7 +55,7 @@ const TABLES: &str =
 
 /// Returns the error for a statement that no parser handles: "not supported" for a known PostgreSQL statement, and
 /// otherwise a syntax error.
-pub(crate) fn refused(cursor: &TokenCursor<'_>) -> SqlError {
+pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
     let verb = cursor.word().unwrap_or_default();
     let noun = noun(cursor);
     let feature = match verb {

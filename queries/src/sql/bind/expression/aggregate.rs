@@ -7,9 +7,9 @@ use super::record::unannotated;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::walk::{aggregate_expressions, aggregate_expressions_mut, transform, visit};
 use crate::plan::{AggregateCall, Expr, SortKey};
-use crate::sql::bind::alike::same;
 use crate::sql::bind::binder::{Binder, unsupported};
-use crate::sql::bind::query::check_ordered;
+use crate::sql::bind::equality::same;
+use crate::sql::bind::query::check_comparable;
 use crate::sql::bind::scope::{AGGREGATES, Clause};
 use crate::types::PgType;
 use crate::types::functions::resolve::signature;
@@ -74,14 +74,15 @@ impl Binder<'_> {
         } else {
             for key in order_asts {
                 let bound = self.bind_expr(&key.expr)?;
-                let expression = self.decided(bound, Some(&key.expr))?;
+                let expression = self.unknown_to_text(bound, Some(&key.expr))?;
                 order.push(self.sort_key(expression, key)?);
             }
         }
         if distinct {
             Self::check_distinct_order(&values, &order, name.position)?;
             for value in &values {
-                check_ordered(value.ty(), "equality").map_err(|error| error.at(name.position))?;
+                check_comparable(value.ty(), "equality")
+                    .map_err(|error| error.at(name.position))?;
             }
         }
         let filter = match filter {

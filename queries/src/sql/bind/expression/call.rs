@@ -13,8 +13,8 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::{column_at, is_repeatable, uses_row};
 use crate::plan::walk::visit;
 use crate::plan::{Call, Expr, SetCall};
-use crate::sql::bind::alike::same_set_call;
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
+use crate::sql::bind::equality::same_set_call;
 use crate::sql::bind::scope::{AGGREGATES, Clause, Grouping, SETS};
 use crate::sql::parse::dialect::VARIADIC;
 use crate::types::functions::resolve::signature;
@@ -108,13 +108,13 @@ impl Binder<'_> {
         Ok(Some(match name.name {
             "row" => Expr::Row(self.bind_row(plain()?)?),
             "coalesce" => {
-                let (values, ty) = self.bind_alike(&plain()?, "COALESCE", name)?;
+                let (values, ty) = self.bind_unified(&plain()?, "COALESCE", name)?;
                 Expr::Coalesce(values, ty)
             }
             "greatest" | "least" => {
                 let greatest = name.name == "greatest";
                 let construct = if greatest { "GREATEST" } else { "LEAST" };
-                let (inputs, ty) = self.bind_alike(&plain()?, construct, name)?;
+                let (inputs, ty) = self.bind_unified(&plain()?, construct, name)?;
                 Expr::Extreme { inputs, greatest, ty }
             }
             "nullif" => {
@@ -159,7 +159,7 @@ impl Binder<'_> {
     }
 
     /// Binds the arguments and coerces them to their common type.
-    fn bind_alike(
+    fn bind_unified(
         &mut self,
         arguments: &[&Ast],
         construct: &'static str,
@@ -184,7 +184,7 @@ impl Binder<'_> {
         let left = if bound.ty() == PgType::Unknown && right.ty() != PgType::Unknown {
             self.coerce(bound, right.ty(), Some(left_ast))?
         } else {
-            self.decided(bound, Some(left_ast))?
+            self.unknown_to_text(bound, Some(left_ast))?
         };
         let mut operands = SharedOperands::default();
         let left = operands.share(left);
@@ -216,7 +216,7 @@ impl Binder<'_> {
         }
         let uses = self.scopes.level().uses.len();
         let positions = arguments.iter().map(|it| self.text.at_expr(it)).collect();
-        let (arguments, is_outer) = self.watching_outer(|binder| {
+        let (arguments, is_outer) = self.track_correlation(|binder| {
             arguments.iter().map(|it| binder.bind_expr(it)).collect::<Result<Vec<_>>>()
         })?;
         if is_outer && !arguments.iter().any(uses_row) {
@@ -303,7 +303,7 @@ impl Binder<'_> {
         list: &'e [FunctionArg],
         name: &CallName<'_>,
     ) -> Result<BoundArguments<'e>> {
-        let (mut arguments, names) = self.bind_unplaced_arguments(list, name)?;
+        let (mut arguments, names) = self.bind_written_arguments(list, name)?;
         if !names.is_empty() {
             let functions = self.catalog.functions();
             super::named_argument::place(functions, name, &mut arguments, &names)?;
@@ -312,7 +312,7 @@ impl Binder<'_> {
     }
 
     /// Binds arguments in their written order. Also returns the names of the trailing named arguments.
-    pub(crate) fn bind_unplaced_arguments<'e>(
+    pub(crate) fn bind_written_arguments<'e>(
         &mut self,
         list: &'e [FunctionArg],
         name: &CallName<'_>,

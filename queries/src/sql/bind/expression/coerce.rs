@@ -5,7 +5,7 @@ use sqlparser::ast;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Call, Expr, size};
 use crate::sql::bind::binder::Binder;
-use crate::sql::bind::meant::with_name_hint;
+use crate::sql::bind::hints::with_name_hint;
 use crate::types::datetime::interval;
 use crate::types::functions::{CoercionContext, Step, common_type, length_coercion, resolve_cast};
 use crate::types::text::{self, ReadContext};
@@ -107,7 +107,7 @@ impl Binder<'_> {
     }
 
     /// Coerces the argument of a construct to its required type, such as `bigint` for `LIMIT`.
-    pub(crate) fn as_wanted(
+    pub(crate) fn coerce_argument(
         &mut self,
         expr: Expr,
         to: PgType,
@@ -131,7 +131,7 @@ impl Binder<'_> {
     ) -> Result<(Vec<Expr>, PgType)> {
         let types: Vec<PgType> = branches.iter().map(Expr::ty).collect();
         let ty = common_type(&types, construct).map_err(|error| {
-            let culprit = self.mismatch_place(&types, origins);
+            let culprit = self.mismatch_position(&types, origins);
             error.at(culprit)
         })?;
         let mut unified = Vec::with_capacity(branches.len());
@@ -142,7 +142,11 @@ impl Binder<'_> {
     }
 
     /// Returns the text position of the first branch whose type conflicts with the earlier ones.
-    pub(crate) fn mismatch_place(&self, types: &[PgType], origins: &[&ast::Expr]) -> Option<usize> {
+    pub(crate) fn mismatch_position(
+        &self,
+        types: &[PgType],
+        origins: &[&ast::Expr],
+    ) -> Option<usize> {
         let mut distinct = Vec::new();
         let unfit = types.iter().position(|ty| {
             !distinct.contains(ty) && {
@@ -155,7 +159,7 @@ impl Binder<'_> {
 
     /// Clones an operand for another use and counts the clone against the budget. A parameter gets any type that was
     /// inferred in the meantime. Share the operand first ([`super::operands`]), so that it is evaluated once.
-    pub(crate) fn again(&self, operand: &Expr) -> Expr {
+    pub(crate) fn reuse_operand(&self, operand: &Expr) -> Expr {
         self.budget.count(size::of_expression(operand));
         match operand {
             Expr::Parameter(place, PgType::Unknown) => {
@@ -166,7 +170,11 @@ impl Binder<'_> {
     }
 
     /// Coerces an expression of type `unknown` to `text`, and returns others unchanged.
-    pub(crate) fn decided(&mut self, expr: Expr, origin: Option<&ast::Expr>) -> Result<Expr> {
+    pub(crate) fn unknown_to_text(
+        &mut self,
+        expr: Expr,
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
         if expr.ty() == PgType::Unknown {
             self.coerce(expr, PgType::Text, origin)
         } else {

@@ -181,7 +181,7 @@ impl Binder<'_> {
         let subject = match operand {
             Some(operand) => {
                 let bound = self.bind_expr(operand)?;
-                Some((operands.share_fields(self.decided(bound, Some(operand))?), operand))
+                Some((operands.share_fields(self.unknown_to_text(bound, Some(operand))?), operand))
             }
             None => None,
         };
@@ -192,7 +192,7 @@ impl Binder<'_> {
                     let value = self.bind_expr(&when.condition)?;
                     let test = self.binary(
                         &BinaryOperator::Eq,
-                        self.again(subject),
+                        self.reuse_operand(subject),
                         origin,
                         value,
                         &when.condition,
@@ -218,7 +218,7 @@ impl Binder<'_> {
             otherwise.unwrap_or_else(|| conditions.first().map_or(origins[0], |it| &it.result)),
         );
         let ty = common_type(&types, "CASE")
-            .map_err(|error| error.at(self.mismatch_place(&types, &all_origins)))?;
+            .map_err(|error| error.at(self.mismatch_position(&types, &all_origins)))?;
         let mut branches = Vec::with_capacity(tests.len());
         for ((test, result), origin) in tests.into_iter().zip(results).zip(origins) {
             branches.push((test, self.coerce(result, ty, Some(origin))?));
@@ -455,7 +455,7 @@ impl Binder<'_> {
             None => {
                 let types: Vec<PgType> = elements.iter().map(Expr::ty).collect();
                 common_type(&types, "ARRAY")
-                    .map_err(|error| error.at(self.mismatch_place(&types, &origins)))?
+                    .map_err(|error| error.at(self.mismatch_position(&types, &origins)))?
             }
         };
         let mut converted = Vec::with_capacity(elements.len());

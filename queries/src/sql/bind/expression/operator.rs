@@ -74,10 +74,10 @@ impl Binder<'_> {
             .map_err(|error| error.at(self.at_binary(name, left_ast)))?;
         let left = self
             .coerce(left, resolved.arguments[0], Some(left_ast))
-            .map_err(|error| self.hint_at_names(error, &right))?;
+            .map_err(|error| self.hint_name_columns(error, &right))?;
         let right = self
             .coerce(right, resolved.arguments[1], Some(right_ast))
-            .map_err(|error| self.hint_at_names(error, &left))?;
+            .map_err(|error| self.hint_name_columns(error, &left))?;
         let extra = resolved.extra.map(|(value, ty)| Expr::Literal(value, ty));
         let arguments = [left, right].into_iter().chain(extra).collect();
         Ok(Expr::Call(Call {
@@ -207,7 +207,7 @@ impl Binder<'_> {
                 return Ok(operands.around(first_decisive(branches, otherwise)));
             }
             let decision = each(self, strict, n, pair.clone())?;
-            let pair = (self.again(&pair.0), self.again(&pair.1));
+            let pair = (self.reuse_operand(&pair.0), self.reuse_operand(&pair.1));
             let input = Box::new(each(self, "=", n, pair)?);
             branches.push((Expr::IsBool { input, value: true, negated: true }, decision));
             self.budget.charge(2)?;

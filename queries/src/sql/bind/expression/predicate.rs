@@ -118,7 +118,7 @@ impl Binder<'_> {
         let mut converted = Vec::with_capacity(items.len());
         for (item, origin) in items.into_iter().zip(list) {
             let item = self.coerce(item, ty, Some(origin));
-            converted.push(item.map_err(|error| self.hint_at_names(error, &input))?);
+            converted.push(item.map_err(|error| self.hint_name_columns(error, &input))?);
         }
         Ok(Expr::InList { input: Box::new(input), items: converted, negated })
     }
@@ -137,7 +137,7 @@ impl Binder<'_> {
         let mut matches = Vec::with_capacity(list.len());
         for item in list {
             let bound = self.bind_expr(item)?;
-            let fields = fields.iter().map(|field| self.again(field)).collect();
+            let fields = fields.iter().map(|field| self.reuse_operand(field)).collect();
             matches.push(self.binary(
                 &BinaryOperator::Eq,
                 Expr::Row(fields),
@@ -164,7 +164,7 @@ impl Binder<'_> {
         let input = operands.share(input);
         for (item, origin) in items.into_iter().zip(list) {
             self.budget.charge(1)?;
-            let input = self.again(&input);
+            let input = self.reuse_operand(&input);
             comparisons.push(self.operator(name, input, input_ast, item, origin)?);
         }
         Ok(operands.around(if negated { Expr::And(comparisons) } else { Expr::Or(comparisons) }))
@@ -188,9 +188,9 @@ impl Binder<'_> {
             (low, high) = (operands.share_unless_small(low), operands.share_unless_small(high));
         }
         let mut between = |low: &Expr, low_ast: &Ast, high: &Expr, high_ast: &Ast| {
-            let (value, bound) = (self.again(&input), self.again(low));
+            let (value, bound) = (self.reuse_operand(&input), self.reuse_operand(low));
             let above = self.binary(&BinaryOperator::GtEq, value, input_ast, bound, low_ast)?;
-            let (value, bound) = (self.again(&input), self.again(high));
+            let (value, bound) = (self.reuse_operand(&input), self.reuse_operand(high));
             let below = self.binary(&BinaryOperator::LtEq, value, input_ast, bound, high_ast)?;
             Ok::<_, SqlError>(Expr::And(vec![above, below]))
         };

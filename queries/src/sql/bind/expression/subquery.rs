@@ -13,7 +13,7 @@ use crate::types::PgType;
 impl Binder<'_> {
     /// Binds the query of a subquery expression. Returns its plan and whether it is correlated.
     pub(crate) fn bind_subplan(&mut self, query: &ast::Query) -> Result<(Plan, bool)> {
-        self.watching_outer(|binder| binder.bind_query(query, true))
+        self.track_correlation(|binder| binder.bind_query(query, true))
     }
 
     /// Binds a subquery whose result type is known in advance, such as `EXISTS`.

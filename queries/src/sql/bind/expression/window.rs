@@ -12,7 +12,7 @@ use crate::plan::{
     Expr, Frame, FrameBound, FrameExclusion, FrameUnit, SortKey, WindowCall, WindowCallee,
 };
 use crate::sql::bind::binder::{Binder, unsupported};
-use crate::sql::bind::query::check_ordered;
+use crate::sql::bind::query::check_comparable;
 use crate::sql::bind::scope::{Clause, SETS, WINDOWS};
 use crate::sql::parse::rewrite::{EXCLUDE, MARK};
 use crate::types::PgType;
@@ -144,9 +144,9 @@ impl Binder<'_> {
         let partition = self.in_clause(Clause::WindowPartition, |binder| {
             let bind = |it| {
                 let bound = binder.bind_expr(it)?;
-                check_ordered(bound.ty(), "equality")
+                check_comparable(bound.ty(), "equality")
                     .map_err(|error| error.at(binder.text.at_expr(it)))?;
-                binder.decided(bound, Some(it))
+                binder.unknown_to_text(bound, Some(it))
             };
             spec.partition_by.iter().map(bind).collect::<Result<Vec<_>>>()
         })?;
@@ -154,7 +154,7 @@ impl Binder<'_> {
             let mut keys = Vec::with_capacity(spec.order_by.len());
             for key in &spec.order_by {
                 let bound = binder.bind_expr(&key.expr)?;
-                let expression = binder.decided(bound, Some(&key.expr))?;
+                let expression = binder.unknown_to_text(bound, Some(&key.expr))?;
                 keys.push(binder.sort_key(expression, key)?);
             }
             Ok(keys)
@@ -288,7 +288,7 @@ impl Binder<'_> {
                 .with_hint("Cast the offset value to an appropriate type.")
                 .at(self.text.at_expr(offset)));
         }
-        let bound = self.as_wanted(bound, wanted, name, offset)?;
+        let bound = self.coerce_argument(bound, wanted, name, offset)?;
         if uses_row(&bound) {
             let message = format!("argument of {name} must not contain variables");
             return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)

@@ -8,7 +8,7 @@ use sqlparser::ast::{self, Cte, SetExpr, SetOperator, SetQuantifier, With};
 
 use super::recursive_term::check_recursive_term;
 use super::search_cycle::{Traversal, split_clauses};
-use super::with_queries::{CteState, WithPlace};
+use super::with_queries::{CteState, WithContext};
 use super::{Tail, Untyped};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{OutputColumn, Plan, PlanNode};
@@ -25,7 +25,7 @@ impl Binder<'_> {
     pub(crate) fn bind_with(
         &mut self,
         with: &With,
-        place_of_with: WithPlace,
+        place_of_with: WithContext,
     ) -> Result<Vec<(usize, Arc<Plan>)>> {
         let mut plans = Vec::with_capacity(with.cte_tables.len());
         let mut names = BTreeSet::new();
@@ -78,15 +78,15 @@ impl Binder<'_> {
         let query = &cte.query;
         let height = self.with.height();
         let own = match &query.with {
-            Some(with) => self.bind_with(with, WithPlace::Nested)?,
+            Some(with) => self.bind_with(with, WithContext::Nested)?,
             None => Vec::new(),
         };
         let ctes: Vec<_> = before.iter().chain(&own).cloned().collect();
-        let statement = self.bind_change(&query.body, &ctes)?;
-        self.with.hide_beyond(height);
+        let statement = self.bind_write(&query.body, &ctes)?;
+        self.with.truncate_scope(height);
         let number = self.with.take_number();
         let state = match statement.columns() {
-            None => CteState::Silent,
+            None => CteState::WithoutReturning,
             Some(columns) => {
                 let name = Arc::from(cte.alias.name.value.as_str());
                 let plan = Plan { node: PlanNode::CteScan { cte: number, name }, columns };
@@ -150,7 +150,7 @@ impl Binder<'_> {
         self.with.show(cte.alias.name.value.clone(), state);
         let extended = tracking.extend_term(cte, step);
         let step_plan = self.bind_body(extended.as_ref().unwrap_or(step), &Tail::default());
-        let reads = self.with.in_sight.pop().map_or(0, |entry| entry.reads);
+        let reads = self.with.in_scope.pop().map_or(0, |entry| entry.reads);
         let step_plan = step_plan?;
         if reads == 0 {
             self.reject_traversal(cte, traversal)?;
@@ -199,7 +199,7 @@ impl Binder<'_> {
         let position = self.text.at_ident(&cte.alias.name);
         self.with.show(name, CteState::Forbidden { why, position });
         let bound = bind(self);
-        self.with.in_sight.pop();
+        self.with.in_scope.pop();
         bound
     }
 
@@ -242,7 +242,7 @@ impl Binder<'_> {
     ) -> Result<Option<(Plan, NamedRelation)>> {
         let at = self.text.at_ident(name);
         let Some(entry) =
-            self.with.in_sight.iter_mut().rev().find(|entry| entry.name == name.value)
+            self.with.in_scope.iter_mut().rev().find(|entry| entry.name == name.value)
         else {
             return Ok(None);
         };
@@ -263,7 +263,7 @@ impl Binder<'_> {
                     .with_hint("Define each WITH query before the queries that read it.")
                     .at(at))
             }
-            CteState::Silent => {
+            CteState::WithoutReturning => {
                 let message =
                     format!("WITH query \"{}\" does not have a RETURNING clause", name.value);
                 Err(SqlError::unsupported(message).at(at))

@@ -14,11 +14,11 @@ use super::null_extension::mark_presence;
 use crate::catalog::{Entry, PUBLIC, View};
 use crate::error::{Result, SqlError, SqlState};
 use crate::instant::Instant;
-use crate::plan::references::lower_plan;
+use crate::plan::references::remove_lateral_level;
 use crate::plan::{JoinKind, OutputColumn, Plan, PlanNode, ScanAccess};
 use crate::relation::Relation;
 use crate::sql::bind::binder::{Binder, VIEW_DEPTH_MAX, ViewContext, syntax, unsupported};
-use crate::sql::bind::meant::relation_hint;
+use crate::sql::bind::hints::relation_hint;
 use crate::sql::bind::parameters::Parameters;
 use crate::sql::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace, TableName};
 use crate::sql::bind::text::StatementText;
@@ -68,7 +68,7 @@ impl Binder<'_> {
     ) -> Result<(FromItem, FromItem, bool)> {
         let (mut right, level) = self.with_level(Level::new(namespace, Clause::Lateral), bind)?;
         if !level.used {
-            lower_plan(&mut right.0);
+            remove_lateral_level(&mut right.0);
         }
         Ok(((plan, level.namespace), right, level.used))
     }
@@ -102,7 +102,7 @@ impl Binder<'_> {
         }
         let crossed = matches!(join.join_operator, JoinOperator::CrossJoin(_));
         if matches!(constraint, JoinConstraint::None) && !crossed {
-            return Err(self.text.syntax_error_behind(join.relation.span().end));
+            return Err(self.text.syntax_error_after(join.relation.span().end));
         }
         let (left, right, lateral) =
             self.beside(left, |binder| binder.bind_factor(&join.relation))?;
@@ -360,7 +360,7 @@ impl Binder<'_> {
         settings.search_path = vec![view.schema.clone(), PUBLIC.to_owned()];
         let mut inner = Binder::new(self.catalog, &settings, self.budget, StatementText::default());
         inner.parameters = Parameters::forbidden();
-        inner.with = self.with.apart();
+        inner.with = self.with.nested_for_view();
         inner.view = ViewContext {
             depth: self.view.depth + 1,
             instant: instant.or(self.view.instant.as_ref()).cloned(),
@@ -368,7 +368,7 @@ impl Binder<'_> {
             privileges: self.view.privileges.enter_view(view),
         };
         let mut plan = inner.bind_query(query, true)?;
-        self.with.go_on_after(&inner.with);
+        self.with.resume_numbering(&inner.with);
         self.last_columns = std::mem::take(&mut inner.last_columns);
         if !view.columns.is_empty() {
             let mut columns = plan.columns.to_vec();

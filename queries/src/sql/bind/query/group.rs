@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, Expr as Ast};
 
-use super::check_ordered;
+use super::check_comparable;
 use super::select::{each_window, set_type};
 use super::target::{Target, check_count};
 use crate::error::{Result, SqlError, SqlState};
@@ -17,8 +17,8 @@ use crate::plan::walk::{descend, visit};
 use crate::plan::{
     AggregateCall, Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, WindowCall,
 };
-use crate::sql::bind::alike::{same, same_set_call};
 use crate::sql::bind::binder::{Binder, unsupported};
+use crate::sql::bind::equality::{same, same_set_call};
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::scope::{AGGREGATES, Clause, Grouping, Namespace, SETS, WINDOWS};
@@ -69,7 +69,7 @@ impl Default for Groups {
 }
 
 /// The inputs for rewriting a query's expressions to refer to the output of its `Aggregate` node.
-pub(crate) struct Regroup<'n> {
+pub(crate) struct GroupRewrite<'n> {
     pub(crate) names: &'n Namespace,
     pub(crate) groups: Groups,
     pub(crate) aggregates: Vec<AggregateCall>,
@@ -224,17 +224,17 @@ impl Binder<'_> {
         let bound = if let Some(place) = target {
             if targets[place].expr.ty() == PgType::Unknown {
                 let undecided = std::mem::replace(&mut targets[place].expr, Expr::Row(Vec::new()));
-                targets[place].expr = self.decided(undecided, None)?;
+                targets[place].expr = self.unknown_to_text(undecided, None)?;
             }
             self.budget.charge(1)?;
-            self.again(&targets[place].expr)
+            self.reuse_operand(&targets[place].expr)
         } else {
             let bound = self.in_clause(Clause::GroupBy, |binder| binder.bind_expr(item))?;
-            self.decided(bound, Some(item))?
+            self.unknown_to_text(bound, Some(item))?
         };
         let at = self.text.at_expr(item);
         check_group_calls(&bound, &self.scopes.level().sets).map_err(|error| error.at(at))?;
-        check_ordered(bound.ty(), "equality").map_err(|error| error.at(at))?;
+        check_comparable(bound.ty(), "equality").map_err(|error| error.at(at))?;
         let target = target.or_else(|| targets.iter().position(|it| same(&it.expr, &bound)));
         let known = match target {
             Some(target) => groups.of_target(target),
@@ -253,7 +253,7 @@ impl Binder<'_> {
 
 /// Evaluates the set-returning calls in `GROUP BY` below the grouping, with a `ProjectSet` that appends their values to
 /// the row. Equal calls elsewhere in the query are redirected to those columns.
-pub(crate) fn spread(
+pub(crate) fn expand_grouped_set_calls(
     plan: Plan,
     groups: &mut Groups,
     targets: &mut [Target],
@@ -346,7 +346,7 @@ fn too_many_sets() -> SqlError {
 /// refer to its output.
 pub(crate) fn aggregated(
     plan: Plan,
-    mut regroup: Regroup<'_>,
+    mut regroup: GroupRewrite<'_>,
     targets: &mut [Target],
     having: Option<&mut Expr>,
     windows: &mut [WindowCall],
@@ -374,7 +374,7 @@ pub(crate) fn aggregated(
     regroup.apply(&uses, |visit| each_window(windows, visit))?;
     let arguments = sets.iter_mut().flat_map(|set| &mut set.arguments);
     regroup.apply(&uses, |visit| arguments.for_each(|argument| descend(argument, 0, visit)))?;
-    let Regroup { groups: Groups { expressions, sets, .. }, aggregates, .. } = regroup;
+    let GroupRewrite { groups: Groups { expressions, sets, .. }, aggregates, .. } = regroup;
     let keys = expressions.iter().map(|expr| OutputColumn::computed("", expr.ty()));
     let values = aggregates.iter().map(|call| OutputColumn::computed(call.function.name, call.ty));
     let number = (sets.len() > 1).then(|| OutputColumn::computed("grouping set", PgType::Int4));
@@ -384,7 +384,7 @@ pub(crate) fn aggregated(
     Ok(Plan { node, columns })
 }
 
-impl Regroup<'_> {
+impl GroupRewrite<'_> {
     /// Adds the used columns that are functionally dependent on a grouped primary key as further keys. The primary key
     /// must be in every grouping set.
     fn add_dependent(&mut self) {

@@ -131,7 +131,7 @@ impl Binder<'_> {
         if tail.with_ties() && order.is_empty() {
             return Err(syntax("WITH TIES cannot be specified without ORDER BY clause"));
         }
-        let place = self.with.take_place();
+        let place = self.with.take_context();
         let Some(with) = with else {
             let plan = self.bind_body(body, &tail)?;
             return self.bind_locks(query, plan);
@@ -139,7 +139,7 @@ impl Binder<'_> {
         let height = self.with.height();
         let ctes = self.bind_with(with, place)?;
         let body = self.bind_body(body, &tail);
-        self.with.hide_beyond(height);
+        self.with.truncate_scope(height);
         let body = self.bind_locks(query, body?)?;
         let columns = Arc::clone(&body.columns);
         Ok(Plan { node: PlanNode::With { ctes, body: Box::new(body) }, columns })
@@ -356,7 +356,7 @@ impl Binder<'_> {
                 }
             }
         };
-        check_ordered(expression.ty(), "ordering")
+        check_comparable(expression.ty(), "ordering")
             .map_err(|error| error.at(self.text.at_expr(&key.expr)))?;
         Ok(SortKey {
             expression,
@@ -388,7 +388,7 @@ impl Binder<'_> {
     fn row_count(&mut self, count: &Ast, clause: Clause) -> Result<Expr> {
         let bound = self.in_clause(clause, |binder| {
             let bound = binder.bind_expr(count)?;
-            binder.as_wanted(bound, PgType::Int8, clause.name(), count)
+            binder.coerce_argument(bound, PgType::Int8, clause.name(), count)
         })?;
         if uses_row(&bound) {
             let message = format!("argument of {} must not contain variables", clause.name());
@@ -435,7 +435,7 @@ fn order_keys(order: Option<&OrderBy>) -> Result<&[OrderByExpr]> {
 }
 
 /// Checks that a type has the operator that `what` names: "ordering" or "equality".
-pub(crate) fn check_ordered(ty: PgType, what: &str) -> Result<()> {
+pub(crate) fn check_comparable(ty: PgType, what: &str) -> Result<()> {
     let base = ty.element().unwrap_or(ty);
     let unordered = matches!(base, PgType::Json | PgType::Void | PgType::AclItem);
     if !unordered || (base == PgType::AclItem && what == "equality") {

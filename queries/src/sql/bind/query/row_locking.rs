@@ -115,7 +115,7 @@ impl RowLocking {
         let mut plan = self.plan.clone();
         for (table, keys) in self.tables.iter().zip(others) {
             if !keys.is_empty() {
-                pass_over(&mut plan, table.first, keys);
+                exclude_keys(&mut plan, table.first, keys);
             }
         }
         plan
@@ -123,16 +123,16 @@ impl RowLocking {
 }
 
 /// Filters out the rows whose `column` is in `keys`, below any `LIMIT` so that they do not count towards it.
-fn pass_over(plan: &mut Plan, column: usize, keys: &[Datum]) {
+fn exclude_keys(plan: &mut Plan, column: usize, keys: &[Datum]) {
     match &mut plan.node {
         PlanNode::Project { input, expressions } => {
             if let Expr::Column(below, _) = expressions[column] {
-                return pass_over(input, below, keys);
+                return exclude_keys(input, below, keys);
             }
         }
         PlanNode::Sort { input, .. }
         | PlanNode::Limit { input, .. }
-        | PlanNode::With { body: input, .. } => return pass_over(input, column, keys),
+        | PlanNode::With { body: input, .. } => return exclude_keys(input, column, keys),
         _ => {}
     }
     let ty = plan.columns[column].ty;
@@ -258,7 +258,7 @@ pub(super) fn append_keys(
             Ok(tables)
         }
         PlanNode::Join { .. } => append_join_keys(plan, items, clause),
-        _ => refuse_combined(plan, clause).map(|()| Vec::new()),
+        _ => reject_combined(plan, clause).map(|()| Vec::new()),
     }
 }
 
@@ -294,7 +294,7 @@ fn append_join_keys(
 }
 
 /// Rejects a view or subquery whose rows combine table rows and so cannot be traced back to them (SQLSTATE 0A000).
-fn refuse_combined(plan: &Plan, clause: &str) -> Result<()> {
+fn reject_combined(plan: &Plan, clause: &str) -> Result<()> {
     let construct = match &plan.node {
         PlanNode::Aggregate { group, .. } if !group.is_empty() => "GROUP BY clause",
         PlanNode::Aggregate { .. } => "aggregate functions",

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, Cte, Expr as Ast, Ident, SelectItem, SetExpr, TableFactor};
 
-use super::check_ordered;
+use super::check_comparable;
 use super::select::filtered;
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode};
@@ -28,7 +28,7 @@ pub(super) struct Traversal<'q> {
 
 /// The bound `SEARCH` and `CYCLE` clauses of one CTE.
 #[derive(Default)]
-pub(super) struct Tracking {
+pub(super) struct BoundTraversal {
     search: Option<Search>,
     cycle: Option<Cycle>,
     /// The added columns: the sequence column of `SEARCH`, then the mark and path columns of `CYCLE`.
@@ -62,7 +62,7 @@ pub(super) fn split_clauses(entries: &[Cte]) -> Vec<(&Cte, Traversal<'_>)> {
     queries
 }
 
-impl Tracking {
+impl BoundTraversal {
     pub(super) fn added_columns(&self) -> usize {
         self.added.len()
     }
@@ -103,8 +103,8 @@ impl Binder<'_> {
         clauses: Traversal<'_>,
         columns: &[OutputColumn],
         fields: &mut Vec<RowFields>,
-    ) -> Result<Tracking> {
-        let mut tracking = Tracking::default();
+    ) -> Result<BoundTraversal> {
+        let mut tracking = BoundTraversal::default();
         if let Some(clause) = clauses.search {
             let at = self.text.at_ident(&clause.alias.name);
             let (keys, mut key_fields, [sequence]) =
@@ -125,7 +125,7 @@ impl Binder<'_> {
                 split_columns(clause, "cycle", columns, fields).map_err(|it| it.at(at))?;
             check_cycle_names(mark, path, columns, &tracking.added).map_err(|it| it.at(at))?;
             for key in &keys {
-                check_ordered(key.ty(), "equality").map_err(|it| it.at(at))?;
+                check_comparable(key.ty(), "equality").map_err(|it| it.at(at))?;
             }
             let [closed, open] = self.bind_marks(clause)?;
             tracking.added.push(OutputColumn::computed(mark, closed.ty()));
@@ -151,12 +151,12 @@ impl Binder<'_> {
         let level = Level::new(Namespace::default(), Clause::Values);
         let (marks, _) = self.with_level(level, |binder| binder.bind_row(origins.clone()))?;
         let (marks, ty) = self.unify(marks, "CYCLE", &origins)?;
-        check_ordered(ty, "equality")?;
+        check_comparable(ty, "equality")?;
         marks.try_into().map_err(|_| malformed())
     }
 
     /// Appends the initial values of the added columns to the non-recursive term.
-    pub(super) fn track_start(&self, tracking: &Tracking, start: Plan) -> Result<Plan> {
+    pub(super) fn track_start(&self, tracking: &BoundTraversal, start: Plan) -> Result<Plan> {
         if tracking.added.is_empty() {
             return Ok(start);
         }
@@ -174,7 +174,7 @@ impl Binder<'_> {
 
     /// Replaces the previous row's values of the added columns by the next ones. A row that closed a cycle has no
     /// successors.
-    pub(super) fn track_step(&mut self, tracking: &Tracking, mut step: Plan) -> Result<Plan> {
+    pub(super) fn track_step(&mut self, tracking: &BoundTraversal, mut step: Plan) -> Result<Plan> {
         if tracking.added.is_empty() {
             return Ok(step);
         }

@@ -10,17 +10,17 @@ use sqlparser::ast::{self, Distinct, Expr as Ast, NamedWindowExpr, OrderByExpr, 
 
 use super::distinct_on::{first_input_rows, first_rows, postpones_sets};
 use super::from::FromItem;
-use super::group::{Groups, Regroup, aggregated, spread};
+use super::group::{GroupRewrite, Groups, aggregated, expand_grouped_set_calls};
 use super::target::{Target, check_count};
-use super::{Limits, Tail, Untyped, check_ordered, group_items, sorted};
+use super::{Limits, Tail, Untyped, check_comparable, group_items, sorted};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::references::{column_at, set_column};
 use crate::plan::walk::{descend, transform, window_expressions_mut};
 use crate::plan::{
     Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetCall, SortKey, WindowCall,
 };
-use crate::sql::bind::alike::same;
 use crate::sql::bind::binder::{Binder, QueryColumns, unsupported};
+use crate::sql::bind::equality::same;
 use crate::sql::bind::expression::call::has_placeholder;
 use crate::sql::bind::expression::strip;
 use crate::sql::bind::expression::window::base_and_exclusion;
@@ -38,11 +38,11 @@ pub(crate) struct SelectClauses {
     pub(crate) groups: Option<Groups>,
     /// The sort keys, which refer to targets by position.
     order: Vec<SortKey>,
-    distinct: Distinction,
+    distinct: DistinctMode,
     limits: Limits,
 }
 
-enum Distinction {
+enum DistinctMode {
     None,
     Rows,
     /// The targets of `DISTINCT ON`.
@@ -123,7 +123,7 @@ impl Binder<'_> {
         let distinct =
             self.bind_distinct_clause(select, &mut targets, visible, &order, tail.order)?;
         let limits = self.bind_limits(tail)?;
-        let compared = matches!(distinct, Distinction::Rows);
+        let compared = matches!(distinct, DistinctMode::Rows);
         self.type_targets(&mut targets, if compared { Untyped::Text } else { tail.untyped })?;
         Ok(SelectClauses { targets, visible, filter, having, groups, order, distinct, limits })
     }
@@ -170,7 +170,7 @@ impl Binder<'_> {
         check_count(targets.len())?;
         if targets[place].expr.ty() == PgType::Unknown {
             let undecided = std::mem::replace(&mut targets[place].expr, Expr::Row(Vec::new()));
-            targets[place].expr = self.decided(undecided, None)?;
+            targets[place].expr = self.unknown_to_text(undecided, None)?;
         }
         Ok(place)
     }
@@ -207,9 +207,9 @@ impl Binder<'_> {
         visible: usize,
         order: &[SortKey],
         order_asts: &[OrderByExpr],
-    ) -> Result<Distinction> {
+    ) -> Result<DistinctMode> {
         let on = match &select.distinct {
-            None | Some(Distinct::All) => return Ok(Distinction::None),
+            None | Some(Distinct::All) => return Ok(DistinctMode::None),
             Some(Distinct::Distinct) => {
                 for (key, ast) in order.iter().zip(order_asts) {
                     if matches!(key.expression, Expr::Column(place, _) if place >= visible) {
@@ -220,10 +220,10 @@ impl Binder<'_> {
                     }
                 }
                 for target in &targets[..visible] {
-                    check_ordered(target.expr.ty(), "equality")
+                    check_comparable(target.expr.ty(), "equality")
                         .map_err(|error| error.at(target.position))?;
                 }
-                return Ok(Distinction::Rows);
+                return Ok(DistinctMode::Rows);
             }
             Some(Distinct::On(on)) => on,
         };
@@ -232,14 +232,14 @@ impl Binder<'_> {
             let place = self.in_clause(Clause::DistinctOn, |binder| {
                 binder.output_target(key, targets, "SELECT DISTINCT ON")
             })?;
-            check_ordered(targets[place].expr.ty(), "equality")
+            check_comparable(targets[place].expr.ty(), "equality")
                 .map_err(|error| error.at(self.text.at_expr(key)))?;
             if !places.contains(&place) {
                 places.push(place);
             }
         }
         self.check_distinct_on(on, &places, order)?;
-        Ok(Distinction::On(places))
+        Ok(DistinctMode::On(places))
     }
 
     /// Checks that the `DISTINCT ON` expressions match the leading `ORDER BY` keys.
@@ -289,8 +289,9 @@ impl Binder<'_> {
             groups.is_some() || having.is_some() || !aggregates.is_empty() || !groupings.is_empty();
         if grouped {
             let mut groups = groups.unwrap_or_default();
-            plan = spread(plan, &mut groups, &mut targets, &mut windows, &mut sets)?;
-            let regroup = Regroup { names: &names, groups, aggregates, uses, groupings };
+            plan =
+                expand_grouped_set_calls(plan, &mut groups, &mut targets, &mut windows, &mut sets)?;
+            let regroup = GroupRewrite { names: &names, groups, aggregates, uses, groupings };
             plan =
                 aggregated(plan, regroup, &mut targets, having.as_mut(), &mut windows, &mut sets)?;
         }
@@ -308,13 +309,13 @@ impl Binder<'_> {
             fields.push(std::mem::take(&mut target.fields));
         }
         plan = match distinct {
-            Distinction::On(on) if postpones_sets(&targets, &on, &order) => {
+            DistinctMode::On(on) if postpones_sets(&targets, &on, &order) => {
                 let picked = first_input_rows(plan, &mut targets, &on, &order);
                 limits.of(projected(picked, targets, columns.clone(), sets), order)
             }
             distinct => {
                 let plan = projected(plan, targets, columns.clone(), sets);
-                arranged(plan, distinct, order, visible, limits)
+                apply_distinct_order_limit(plan, distinct, order, visible, limits)
             }
         };
         self.last_columns = QueryColumns { fields, positions };
@@ -333,20 +334,20 @@ fn first_columns(plan: Plan, visible: &[OutputColumn]) -> Plan {
 }
 
 /// Applies `DISTINCT`, `ORDER BY` and `LIMIT` to a plan that returns the targets.
-fn arranged(
+fn apply_distinct_order_limit(
     mut plan: Plan,
-    distinct: Distinction,
+    distinct: DistinctMode,
     order: Vec<SortKey>,
     visible: usize,
     limits: Limits,
 ) -> Plan {
     match distinct {
-        Distinction::None => {}
-        Distinction::Rows => {
+        DistinctMode::None => {}
+        DistinctMode::Rows => {
             debug_assert!(plan.columns.len() == visible, "SELECT DISTINCT has no hidden targets");
             plan = distinct_rows(plan);
         }
-        Distinction::On(places) => {
+        DistinctMode::On(places) => {
             let (plan, order) = first_rows(plan, &places, order);
             return limits.of(plan, order);
         }

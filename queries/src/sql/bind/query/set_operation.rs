@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
 
-use super::{Tail, check_ordered};
+use super::{Tail, check_comparable};
 use crate::error::{Result, SqlError, SqlState};
 use crate::plan::{Expr, OutputColumn, Plan, PlanNode, SetOperationKind};
 use crate::sql::bind::binder::{Binder, syntax, unsupported};
@@ -47,7 +47,7 @@ impl Binder<'_> {
             }
             if !all {
                 for column in &columns {
-                    check_ordered(column.ty, "equality")?;
+                    check_comparable(column.ty, "equality")?;
                 }
             }
             run.branches.push(right);
@@ -59,7 +59,8 @@ impl Binder<'_> {
 
     /// Binds one branch, and leaves its untyped literals `unknown` until the column types are resolved.
     fn bind_branch(&mut self, branch: &SetExpr) -> Result<Plan> {
-        let (plan, _) = self.watching_outer(|binder| binder.bind_body(branch, &Tail::default()))?;
+        let (plan, _) =
+            self.track_correlation(|binder| binder.bind_body(branch, &Tail::default()))?;
         Ok(plan)
     }
 

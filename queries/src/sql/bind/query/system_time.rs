@@ -22,15 +22,15 @@ impl Binder<'_> {
         let TableVersion::ForSystemTimeAsOf(instant) = version else {
             return Err(unsupported("this version of a table").at(self.text.at_name(name)));
         };
-        let instant = zoned(instant);
+        let instant = with_time_zone(instant);
         let position = self.text.at_expr(&instant).or_else(|| self.text.at_name(name));
         let level = Level::new(Namespace::default(), Clause::SystemTime);
         let bind = |binder: &mut Self| {
             let bound = binder.bind_expr(&instant)?;
-            binder.as_wanted(bound, PgType::TimestampTz, Clause::SystemTime.name(), &instant)
+            binder.coerce_argument(bound, PgType::TimestampTz, Clause::SystemTime.name(), &instant)
         };
         let ((expression, _), outer) = self
-            .watching_outer(|binder| binder.with_level(level, bind))
+            .track_correlation(|binder| binder.with_level(level, bind))
             .map_err(|error| error.at(position))?;
         if outer {
             let message = "argument of FOR SYSTEM_TIME AS OF must not contain variables";
@@ -69,7 +69,7 @@ impl Binder<'_> {
 
 /// Changes `timestamp` literals in the expression to `timestamptz`. PostgreSQL's `timestamp` silently drops a time zone
 /// in the literal, which would select the wrong point in time. Without a zone, both types mean the session's time zone.
-fn zoned(instant: &Ast) -> Ast {
+fn with_time_zone(instant: &Ast) -> Ast {
     let with_zone = |data_type: &DataType| match data_type {
         DataType::Timestamp(precision, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
             Some(DataType::Timestamp(*precision, TimezoneInfo::WithTimeZone))
@@ -78,7 +78,7 @@ fn zoned(instant: &Ast) -> Ast {
     };
     let mut instant = instant.clone();
     match &mut instant {
-        Ast::Nested(inner) => **inner = zoned(inner),
+        Ast::Nested(inner) => **inner = with_time_zone(inner),
         Ast::TypedString(typed) => {
             if let Some(zoned) = with_zone(&typed.data_type) {
                 typed.data_type = zoned;
@@ -89,7 +89,7 @@ fn zoned(instant: &Ast) -> Ast {
                 *data_type = zoned;
             }
         }
-        Ast::BinaryOp { left, .. } => **left = zoned(left),
+        Ast::BinaryOp { left, .. } => **left = with_time_zone(left),
         _ => {}
     }
     instant

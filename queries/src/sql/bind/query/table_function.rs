@@ -19,7 +19,7 @@ use crate::types::functions::{Callee, ResolvedFunction};
 use crate::types::{ArrayValue, Datum, PgType};
 
 /// A bound function call in `FROM`.
-enum Item {
+enum TableCall {
     Set(SetCall),
     /// A function that returns records in one column, such as `unnest`. Each field becomes a column.
     Records(SetCall, Vec<RowField>),
@@ -28,7 +28,7 @@ enum Item {
 }
 
 /// An entry of a column definition list.
-struct Defined {
+struct ColumnDefinition {
     name: String,
     ty: PgType,
     typmod: i32,
@@ -64,7 +64,7 @@ impl Binder<'_> {
             default_name = Some(call.name.to_owned());
             let definition = self.column_definition(alias, ordinality)?;
             items = vec![self.bind_table_call(&call, arguments, &definition)?];
-            if let [Item::Set(SetCall { function, arguments, .. })] = &*items
+            if let [TableCall::Set(SetCall { function, arguments, .. })] = &*items
                 && let Some(relation) = function_relation(function)
             {
                 return self.finish_relation_call(&relation, arguments, ordinality, alias);
@@ -109,12 +109,12 @@ impl Binder<'_> {
         &self,
         alias: Option<&TableAlias>,
         ordinality: bool,
-    ) -> Result<Vec<Defined>> {
+    ) -> Result<Vec<ColumnDefinition>> {
         let columns = alias.map_or(&[][..], |alias| alias.columns.as_slice());
         if columns.iter().all(|column| column.data_type.is_none()) {
             return Ok(Vec::new());
         }
-        let mut defined: Vec<Defined> = Vec::with_capacity(columns.len());
+        let mut defined: Vec<ColumnDefinition> = Vec::with_capacity(columns.len());
         for column in columns {
             let position = self.text.at_ident(&column.name);
             if ordinality {
@@ -131,7 +131,7 @@ impl Binder<'_> {
                 return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message).at(position));
             }
             let (ty, typmod) = self.data_type(data_type)?;
-            defined.push(Defined { name, ty, typmod, position });
+            defined.push(ColumnDefinition { name, ty, typmod, position });
         }
         Ok(defined)
     }
@@ -140,8 +140,8 @@ impl Binder<'_> {
         &mut self,
         name: &CallName<'_>,
         arguments: &[FunctionArg],
-        definition: &[Defined],
-    ) -> Result<Item> {
+        definition: &[ColumnDefinition],
+    ) -> Result<TableCall> {
         if !name.quoted && matches!(name.name, "coalesce" | "greatest" | "least" | "nullif") {
             return Err(unsupported(format!("{} in FROM", name.name.to_ascii_uppercase()))
                 .with_hint("Call it in a subquery.")
@@ -161,15 +161,15 @@ impl Binder<'_> {
         name: &CallName<'_>,
         resolved: &ResolvedFunction,
         arguments: BoundArguments<'_>,
-        definition: &[Defined],
-    ) -> Result<Item> {
+        definition: &[ColumnDefinition],
+    ) -> Result<TableCall> {
         if let (Callee::Set(function), [(_, PgType::Record)]) =
             (resolved.callee, resolved.columns.as_slice())
         {
             let arguments = self.convert_arguments(resolved, arguments)?;
             let fields = record_columns(name, &self.common_fields(&arguments, 0), definition)?;
             let columns = vec![(function.name.to_owned(), PgType::Record)];
-            return Ok(Item::Records(SetCall { function, arguments, columns }, fields));
+            return Ok(TableCall::Records(SetCall { function, arguments, columns }, fields));
         }
         let returns_record = matches!(resolved.callee, Callee::Set(it) if it.columns.is_empty());
         if let (Some(first), false) = (definition.first(), returns_record) {
@@ -188,8 +188,13 @@ impl Binder<'_> {
                 let fields =
                     Some(self.common_fields(&arguments, 0)).filter(RowFields::has_fixed_types);
                 let fields = fields.unwrap_or_default().list().into_iter();
-                let implied: Vec<Defined> = fields
-                    .map(|it| Defined { name: it.name, ty: it.ty, typmod: -1, position: None })
+                let implied: Vec<ColumnDefinition> = fields
+                    .map(|it| ColumnDefinition {
+                        name: it.name,
+                        ty: it.ty,
+                        typmod: -1,
+                        position: None,
+                    })
                     .collect();
                 let definition = if definition.is_empty() { &implied } else { definition };
                 if definition.is_empty() {
@@ -197,17 +202,17 @@ impl Binder<'_> {
                 }
                 arguments.extend(definition_literals(definition));
                 let columns = definition.iter().map(|it| (it.name.clone(), it.ty)).collect();
-                Ok(Item::Set(SetCall { function, arguments, columns }))
+                Ok(TableCall::Set(SetCall { function, arguments, columns }))
             }
             Callee::Set(function) => {
                 let columns: Vec<(String, PgType)> =
                     resolved.columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect();
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                Ok(Item::Set(SetCall { function, arguments, columns }))
+                Ok(TableCall::Set(SetCall { function, arguments, columns }))
             }
             Callee::Scalar(function) => {
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                Ok(Item::Value(Expr::Call(Call {
+                Ok(TableCall::Value(Expr::Call(Call {
                     function,
                     arguments,
                     ty: resolved.result,
@@ -263,7 +268,7 @@ impl Binder<'_> {
 
     fn finish_table_function(
         &mut self,
-        items: Vec<Item>,
+        items: Vec<TableCall>,
         ordinality: bool,
         name: &str,
         alias: Option<&TableAlias>,
@@ -272,8 +277,8 @@ impl Binder<'_> {
         let single = items.len() == 1;
         let scalar = !ordinality
             && match items.as_slice() {
-                [Item::Set(call)] => call.function.columns.len() == 1,
-                [Item::Value(_)] => true,
+                [TableCall::Set(call)] => call.function.columns.len() == 1,
+                [TableCall::Value(_)] => true,
                 _ => false,
             };
         // The columns of the scan, and the columns that the query sees as expressions over them.
@@ -284,14 +289,14 @@ impl Binder<'_> {
         };
         for item in &items {
             match item {
-                Item::Set(call) => named.extend(call.columns.iter().map(|(own, ty)| {
+                TableCall::Set(call) => named.extend(call.columns.iter().map(|(own, ty)| {
                     // The name of an OUT parameter comes first, then the alias, then the function's name.
                     let unnamed = call.function.columns.len() == 1
                         && (own.is_empty() || own == call.function.name);
                     let fallback = if single { &label } else { call.function.name };
                     column(if unnamed { fallback } else { own }, *ty)
                 })),
-                Item::Records(call, fields) => {
+                TableCall::Records(call, fields) => {
                     let record = column(call.function.name, PgType::Record).expr;
                     named.extend(fields.iter().enumerate().map(|(field, it)| NamedColumn {
                         expr: Expr::Field { record: Box::new(record.clone()), field, ty: it.ty },
@@ -299,13 +304,13 @@ impl Binder<'_> {
                         ..NamedColumn::new(it.name.clone(), 0, it.ty)
                     }));
                 }
-                Item::Value(value) => named.push(column(&label, value.ty())),
+                TableCall::Value(value) => named.push(column(&label, value.ty())),
             }
         }
         if ordinality {
             named.push(column("ordinality", PgType::Int8));
         }
-        let has_records = items.iter().any(|item| matches!(item, Item::Records(..)));
+        let has_records = items.iter().any(|item| matches!(item, TableCall::Records(..)));
         let mut plan = Plan::new(table_node(items, ordinality)?, scanned);
         if has_records {
             plan = projected(plan, &mut named);
@@ -345,7 +350,7 @@ fn definition_required(name: &CallName<'_>) -> SqlError {
 fn record_columns(
     name: &CallName<'_>,
     fields: &RowFields,
-    definition: &[Defined],
+    definition: &[ColumnDefinition],
 ) -> Result<Vec<RowField>> {
     let list = fields.list();
     match (fields.has_fixed_types(), definition.is_empty()) {
@@ -373,8 +378,8 @@ fn record_columns(
 }
 
 /// Encodes a column definition list as three array arguments: names, types and type modifiers.
-fn definition_literals(definition: &[Defined]) -> [Expr; 3] {
-    let literal = |ty: PgType, value: &dyn Fn(&Defined) -> Datum| {
+fn definition_literals(definition: &[ColumnDefinition]) -> [Expr; 3] {
+    let literal = |ty: PgType, value: &dyn Fn(&ColumnDefinition) -> Datum| {
         let array = ArrayValue {
             element: ty.element().unwrap_or(ty),
             dimensions: vec![(definition.len(), 1)],
@@ -390,17 +395,17 @@ fn definition_literals(definition: &[Defined]) -> [Expr; 3] {
 }
 
 /// Returns the plan node that evaluates the functions in lockstep.
-fn table_node(items: Vec<Item>, ordinality: bool) -> Result<PlanNode> {
+fn table_node(items: Vec<TableCall>, ordinality: bool) -> Result<PlanNode> {
     let alone = items.len() == 1;
     let mut calls = Vec::with_capacity(items.len());
     for item in items {
         match item {
-            Item::Set(call) | Item::Records(call, _) => calls.push(call),
-            Item::Value(value) if alone => {
+            TableCall::Set(call) | TableCall::Records(call, _) => calls.push(call),
+            TableCall::Value(value) if alone => {
                 let number = ordinality.then(|| Expr::Literal(Datum::Int8(1), PgType::Int8));
                 return Ok(PlanNode::Values(vec![std::iter::once(value).chain(number).collect()]));
             }
-            Item::Value(_) => return Err(unsupported("a function without rows in ROWS FROM")),
+            TableCall::Value(_) => return Err(unsupported("a function without rows in ROWS FROM")),
         }
     }
     Ok(PlanNode::FunctionScan { calls, ordinality })

@@ -11,43 +11,43 @@ use crate::types::functions::row_fields::RowFields;
 #[derive(Debug, Default)]
 pub(crate) struct WithQueries {
     /// The CTEs in scope, innermost last.
-    pub(super) in_sight: Vec<CteEntry>,
+    pub(super) in_scope: Vec<CteEntry>,
     /// The number to assign to the next CTE.
     next_number: usize,
     /// The context of the next `WITH` clause, which determines whether it may modify data.
-    place: WithPlace,
+    place: WithContext,
     /// The data-modifying statements of the top-level `WITH` clause.
     pub(super) writes: Vec<WritingCte>,
 }
 
 impl WithQueries {
     /// Sets the context of the next `WITH` clause.
-    pub(crate) fn expect(&mut self, place: WithPlace) {
+    pub(crate) fn expect(&mut self, place: WithContext) {
         self.place = place;
     }
 
     /// Returns the context of the current clause, and resets it to `Nested` for the clauses inside it.
-    pub(super) fn take_place(&mut self) -> WithPlace {
+    pub(super) fn take_context(&mut self) -> WithContext {
         std::mem::take(&mut self.place)
     }
 
     /// Returns the number of CTEs in scope.
     pub(super) fn height(&self) -> usize {
-        self.in_sight.len()
+        self.in_scope.len()
     }
 
     /// Removes all CTEs after the first `height` from the scope.
-    pub(super) fn hide_beyond(&mut self, height: usize) {
-        self.in_sight.truncate(height);
+    pub(super) fn truncate_scope(&mut self, height: usize) {
+        self.in_scope.truncate(height);
     }
 
     /// Returns the state for a view's query, which sees none of these CTEs but continues their numbering.
-    pub(super) fn apart(&self) -> Self {
+    pub(super) fn nested_for_view(&self) -> Self {
         Self { next_number: self.next_number, ..Self::default() }
     }
 
     /// Continues the numbering after a query that was bound with `apart`.
-    pub(super) fn go_on_after(&mut self, other: &Self) {
+    pub(super) fn resume_numbering(&mut self, other: &Self) {
         self.next_number = other.next_number;
     }
 
@@ -62,13 +62,13 @@ impl WithQueries {
     }
 
     pub(super) fn show(&mut self, name: String, state: CteState) {
-        self.in_sight.push(CteEntry { name, state, reads: 0 });
+        self.in_scope.push(CteEntry { name, state, reads: 0 });
     }
 }
 
 /// The context of a `WITH` clause. Only a top-level clause may contain data-modifying statements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum WithPlace {
+pub(crate) enum WithContext {
     /// At the top level of a query, INSERT, UPDATE or DELETE.
     Top,
     /// Inside another query.
@@ -82,7 +82,7 @@ pub(crate) enum WithPlace {
     Copy,
 }
 
-impl WithPlace {
+impl WithContext {
     /// Fails unless this context allows data-modifying statements.
     pub(super) fn check(self, at: Option<usize>) -> Result<()> {
         let message = match self {
@@ -122,7 +122,7 @@ pub(super) enum CteState {
     /// name.
     Later,
     /// The CTE is a data-modifying statement without `RETURNING`.
-    Silent,
+    WithoutReturning,
     /// The CTE is being bound, in a part where it must not refer to itself.
     Forbidden { why: &'static str, position: Option<usize> },
 }

@@ -94,11 +94,11 @@ impl Binder<'_> {
     ) -> Result<(usize, ast::Ident)> {
         match name.0.as_slice() {
             [ObjectNamePart::Identifier(ident)] => {
-                Ok((self.column_place(schema, ident)?, ident.clone()))
+                Ok((self.column_position(schema, ident)?, ident.clone()))
             }
             [ObjectNamePart::Identifier(first), ..] => {
                 // PostgreSQL interprets `table.column` here as a field of a column named `table`.
-                let place = self.column_place(schema, first);
+                let place = self.column_position(schema, first);
                 Err(place.err().unwrap_or_else(|| {
                     unsupported("a field of a column").at(self.text.at_name(name))
                 }))

@@ -18,14 +18,14 @@ use crate::sql::bound::{ConflictAction, Insert, OnConflict, Returning};
 use crate::types::PgType;
 
 /// The bound source of an INSERT. The fields match those of [`Insert`].
-struct Given {
+struct InsertSource {
     columns: Vec<usize>,
     source: Plan,
     defaulted: Vec<(usize, usize)>,
 }
 
-impl Given {
-    fn by(columns: Vec<usize>, source: Plan) -> Self {
+impl InsertSource {
+    fn new(columns: Vec<usize>, source: Plan) -> Self {
         Self { columns, source, defaulted: Vec::new() }
     }
 }
@@ -49,10 +49,12 @@ impl Binder<'_> {
         let places = if listed.is_empty() {
             (0..schema.columns.len()).collect()
         } else {
-            self.column_places(&schema, &listed)?
+            self.column_positions(&schema, &listed)?
         };
-        let Given { columns, source, defaulted } = match &insert.source {
-            None => Given::by(Vec::new(), Plan::new(PlanNode::Values(vec![vec![]]), Vec::new())),
+        let InsertSource { columns, source, defaulted } = match &insert.source {
+            None => {
+                InsertSource::new(Vec::new(), Plan::new(PlanNode::Values(vec![vec![]]), Vec::new()))
+            }
             Some(query) => self.bind_source(query, &schema, &places, &listed)?,
         };
         let mut named = NamedRelation::of_relation(&table);
@@ -79,7 +81,7 @@ impl Binder<'_> {
         schema: &RelationSchema,
         places: &[usize],
         listed: &[ast::Ident],
-    ) -> Result<Given> {
+    ) -> Result<InsertSource> {
         if let SetExpr::Values(values) = &*query.body
             && query.with.is_none()
             && query.order_by.is_none()
@@ -102,7 +104,7 @@ impl Binder<'_> {
         }
         let places = places[..count].to_vec();
         let plan = self.assign_plan(plan, schema, &places)?;
-        Ok(Given::by(places, plan))
+        Ok(InsertSource::new(places, plan))
     }
 
     /// Binds a `VALUES` source, coercing each value directly to its column's type. Omits a column whose values are all
@@ -113,7 +115,7 @@ impl Binder<'_> {
         schema: &RelationSchema,
         places: &[usize],
         listed: &[ast::Ident],
-    ) -> Result<Given> {
+    ) -> Result<InsertSource> {
         let width = rows.first().map_or(0, |row| row.len());
         if let Some(uneven) = rows.iter().find(|row| row.len() != width) {
             let at = uneven.first().and_then(|it| self.text.at_expr(it));
@@ -161,7 +163,7 @@ impl Binder<'_> {
             })
             .collect();
         let source = Plan::new(PlanNode::Values(bound), output);
-        Ok(Given { columns, source, defaulted })
+        Ok(InsertSource { columns, source, defaulted })
     }
 
     /// Coerces a plan's output to the types of the table columns at `places`, with assignment casts.
@@ -299,7 +301,7 @@ impl Binder<'_> {
         for target in &mut targets {
             if target.expr.ty() == PgType::Unknown {
                 let undecided = std::mem::replace(&mut target.expr, Expr::Row(Vec::new()));
-                target.expr = self.decided(undecided, None)?;
+                target.expr = self.unknown_to_text(undecided, None)?;
             }
         }
         let columns = targets.iter().map(crate::sql::bind::query::target::Target::column).collect();

@@ -1,6 +1,6 @@
 //! Binds the statements that change rows: `INSERT`, `UPDATE` and `DELETE`.
 
 mod assign;
-mod change;
 mod insert;
+mod update_delete;
 pub(crate) mod writable;

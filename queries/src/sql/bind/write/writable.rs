@@ -36,7 +36,7 @@ impl Binder<'_> {
     }
 
     /// Resolves a column name to its position in the table.
-    pub(crate) fn column_place(
+    pub(crate) fn column_position(
         &self,
         schema: &RelationSchema,
         ident: &ast::Ident,
@@ -51,14 +51,14 @@ impl Binder<'_> {
     }
 
     /// Resolves a target column list to positions. Rejects duplicates.
-    pub(crate) fn column_places(
+    pub(crate) fn column_positions(
         &self,
         schema: &RelationSchema,
         idents: &[ast::Ident],
     ) -> Result<Vec<usize>> {
         let mut places = Vec::with_capacity(idents.len());
         for ident in idents {
-            let place = self.column_place(schema, ident)?;
+            let place = self.column_position(schema, ident)?;
             if places.contains(&place) {
                 let message = format!("column \"{}\" specified more than once", ident.value);
                 return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message)

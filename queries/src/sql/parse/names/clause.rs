@@ -2,7 +2,7 @@
 
 use sqlparser::tokenizer::Token;
 
-use super::{Clause, Walk};
+use super::{Clause, NameScanner};
 use crate::error::Result;
 
 /// Whether a word is `JOIN` or one of the keywords that precede it.
@@ -15,7 +15,7 @@ fn is_kind(word: &str) -> bool {
     word != "join" && is_join(word)
 }
 
-impl<'a> Walk<'a> {
+impl<'a> NameScanner<'a> {
     /// Handles a word at which a query, a write or an expression may start.
     pub(super) fn begin(&mut self, word: &'a str) -> Result<()> {
         if self.top().operand && self.clause(word) {
@@ -45,7 +45,7 @@ impl<'a> Walk<'a> {
             }
         };
         let level = self.top();
-        level.go_on(clause);
+        level.enter_clause(clause);
         (level.query, level.changes) = (true, matches!(word, "update" | "delete"));
         Ok(())
     }
@@ -76,14 +76,14 @@ impl<'a> Walk<'a> {
             "for" | "into" if query => Clause::Words,
             _ => return false,
         };
-        self.top().go_on(clause);
+        self.top().enter_clause(clause);
         true
     }
 
     /// Handles a word in a context with only keywords, where it may start a new clause.
     pub(super) fn plain_word(&mut self, word: &str) {
         if word == "set" {
-            self.top().go_on(Clause::Set);
+            self.top().enter_clause(Clause::Set);
         } else {
             self.clause(word);
         }
@@ -116,7 +116,7 @@ impl<'a> Walk<'a> {
             }
             "select" | "values" | "with" | "table" => self.begin(word)?,
             "overriding" => self.at += 2,
-            _ => self.top().go_on(Clause::Words),
+            _ => self.top().enter_clause(Clause::Words),
         }
         Ok(())
     }
@@ -135,26 +135,26 @@ impl<'a> Walk<'a> {
                 self.top().aliased = true;
             }
             "set" if self.top().changes => {
-                self.top().go_on(Clause::Set);
+                self.top().enter_clause(Clause::Set);
                 self.top().changes = false;
             }
-            "on" if self.word(1) != Some("conflict") => self.top().go_on(Clause::On),
+            "on" if self.word(1) != Some("conflict") => self.top().enter_clause(Clause::On),
             // `USING` introduces either the columns of a join or the other tables of a DELETE.
             "using" => {
                 let columns = self.token(1) == Some(&Token::LParen)
                     && !matches!(self.word(2), Some("select" | "values" | "with" | "table"));
                 if !columns {
-                    self.top().go_on(Clause::From);
+                    self.top().enter_clause(Clause::From);
                     self.top().changes = false;
                 }
             }
             "with" if self.word(1) == Some("ordinality") => self.at += 1,
             "for" if self.word(1) == Some("system_time") => {
                 self.at += 3;
-                self.top().go_on(Clause::Instant);
+                self.top().enter_clause(Clause::Instant);
             }
             "tablesample" => self.at += 1,
-            _ if is_join(word) => self.top().go_on(Clause::From),
+            _ if is_join(word) => self.top().enter_clause(Clause::From),
             _ if self.clause(word) || self.top().aliased => {}
             _ => {
                 self.name()?;

@@ -4,15 +4,15 @@ use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::clause::is_join;
-use super::{Clause, Walk, is_string};
+use super::{Clause, NameScanner, is_string};
 use crate::error::Result;
 use crate::sql::parse::keyword::{ends_list, is_bare_label, is_keyword, is_name};
 
-impl<'a> Walk<'a> {
+impl<'a> NameScanner<'a> {
     /// Handles a word in or between expressions.
     pub(super) fn expression_word(&mut self, word: &'a str) -> Result<()> {
         if self.top().operand {
-            return self.word_behind_operand(word);
+            return self.word_after_operand(word);
         }
         let clause = self.top().clause;
         match word {
@@ -32,7 +32,7 @@ impl<'a> Walk<'a> {
                 }
             }
             "rows" | "range" | "groups" if clause == Clause::Window && self.is_opened() => {
-                self.top().go_on(Clause::Words);
+                self.top().enter_clause(Clause::Words);
             }
             // `leading` is a column of `rotabase.shards`. PostgreSQL would require quotes.
             "leading" if !self.is_opened() => self.operand(),
@@ -90,7 +90,7 @@ impl<'a> Walk<'a> {
             _ if field => {}
             _ => {
                 let start = self.at;
-                self.pass_type();
+                self.skip_type();
                 // `timestamp with time zone '..'` is a typed literal, not a column.
                 let is_type = self.at > start + 1 && self.token(0).is_some_and(is_string);
                 if is_type {
@@ -123,7 +123,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Skips a type name, which may have several words, as `double precision` does.
-    pub(super) fn pass_type(&mut self) {
+    pub(super) fn skip_type(&mut self) {
         let first = self.word(0);
         self.at += 1;
         if matches!(
@@ -146,7 +146,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Handles a word after an operand: a column label, an operator or the start of the next clause.
-    fn word_behind_operand(&mut self, word: &'a str) -> Result<()> {
+    fn word_after_operand(&mut self, word: &'a str) -> Result<()> {
         let clause = self.top().clause;
         if clause == Clause::Targets && self.top().cases == 0 {
             if word == "as" {
@@ -169,7 +169,7 @@ impl<'a> Walk<'a> {
             // The type of a cast.
             "as" => {
                 self.at += 1;
-                self.pass_type();
+                self.skip_type();
                 self.at -= 1;
             }
             "is" => {
@@ -196,10 +196,10 @@ impl<'a> Walk<'a> {
             }
             "within" => self.at += usize::from(self.word(1) == Some("group")),
             "rows" | "range" | "groups" if clause == Clause::Window => {
-                self.top().go_on(Clause::Words);
+                self.top().enter_clause(Clause::Words);
             }
             "on" if clause == Clause::On => self.top().operand = false,
-            _ if clause == Clause::On && is_join(word) => self.top().go_on(Clause::From),
+            _ if clause == Clause::On && is_join(word) => self.top().enter_clause(Clause::From),
             // Skip the operator of `ORDER BY .. USING`, or the last field of an interval.
             "using" | "to" if self.token(1) != Some(&Token::LParen) => self.at += 1,
             "similar" => {

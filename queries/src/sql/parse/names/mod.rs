@@ -19,8 +19,13 @@ use crate::error::{Result, SqlError};
 /// Returns the ascending offsets of the keywords that are used as identifiers. Ordinary identifiers need no quoting and
 /// are omitted.
 pub(super) fn names(tokens: &[TokenWithSpan], positions: &Positions) -> Result<Vec<usize>> {
-    let mut walk =
-        Walk { tokens, positions, at: 0, levels: vec![Level::new(Clause::Start)], names: vec![] };
+    let mut walk = NameScanner {
+        tokens,
+        positions,
+        at: 0,
+        levels: vec![Level::new(Clause::Start)],
+        names: vec![],
+    };
     while walk.at < tokens.len() {
         walk.step()?;
     }
@@ -93,13 +98,13 @@ impl Level {
         }
     }
 
-    /// Goes on with another clause.
-    fn go_on(&mut self, clause: Clause) {
+    /// Switches to another clause.
+    fn enter_clause(&mut self, clause: Clause) {
         (self.clause, self.operand, self.aliased) = (clause, false, false);
     }
 }
 
-struct Walk<'a> {
+struct NameScanner<'a> {
     tokens: &'a [TokenWithSpan],
     positions: &'a Positions,
     at: usize,
@@ -108,7 +113,7 @@ struct Walk<'a> {
     names: Vec<usize>,
 }
 
-impl<'a> Walk<'a> {
+impl<'a> NameScanner<'a> {
     fn token(&self, ahead: usize) -> Option<&'a Token> {
         self.tokens.get(self.at + ahead).map(|it| &it.token)
     }
@@ -162,11 +167,11 @@ impl<'a> Walk<'a> {
             }
             Token::DoubleColon => {
                 self.at += 1;
-                self.pass_type();
+                self.skip_type();
                 self.top().operand = true;
                 return Ok(());
             }
-            Token::Eq if self.top().clause == Clause::Set => self.top().go_on(Clause::Value),
+            Token::Eq if self.top().clause == Clause::Set => self.top().enter_clause(Clause::Value),
             Token::Mul if !self.top().operand => self.top().operand = true,
             token => {
                 let value =

@@ -126,7 +126,7 @@ impl Binder<'_> {
 
     /// Adds a hint about the name columns if `error` is an invalid UUID literal that was compared with the id column
     /// `other`.
-    pub(super) fn hint_at_names(&self, error: SqlError, other: &Expr) -> SqlError {
+    pub(super) fn hint_name_columns(&self, error: SqlError, other: &Expr) -> SqlError {
         if error.state != SqlState::INVALID_TEXT_REPRESENTATION || other.ty() != PgType::Uuid {
             return error;
         }

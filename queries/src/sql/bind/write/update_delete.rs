@@ -20,7 +20,7 @@ use crate::sql::bound::{Delete, Update};
 use crate::types::PgType;
 
 /// The target table, joined with the relations of `FROM` or `USING`.
-struct Victims {
+struct TargetRows {
     plan: Plan,
     names: Namespace,
     /// Whether other relations are joined, so that a target row may appear several times.
@@ -53,17 +53,17 @@ impl Binder<'_> {
                 return Err(syntax("syntax error at or near \"FROM\""));
             }
         };
-        let (table, victims) = self.bind_victims(table, from, "update")?;
+        let (table, victims) = self.bind_target_rows(table, from, "update")?;
         let schema = Arc::clone(table.schema());
-        let Victims { plan, names, joined } = victims;
+        let TargetRows { plan, names, joined } = victims;
         let level = Level::new(names, Clause::UpdateSet);
         let ((assigned, defaulted, predicate), level) = self.with_level(level, |binder| {
             let (assigned, defaulted) = binder.bind_all_assigned(assignments, &schema)?;
             Ok((assigned, defaulted, binder.bind_condition(selection.as_ref())?))
         })?;
         let (columns, values) = assigned.into_iter().unzip();
-        let (plan, expected_version) = self.conditioned(plan, predicate, &schema)?;
-        let plan = once(plan, &schema, joined);
+        let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
+        let plan = deduplicate_targets(plan, &schema, joined);
         let plan = with_values(plan, values);
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
         Ok(Update {
@@ -99,14 +99,14 @@ impl Binder<'_> {
         }
         let [table] = from.as_slice() else { return Err(syntax("syntax error at or near \",\"")) };
         let (table, victims) =
-            self.bind_victims(table, using.as_deref().unwrap_or_default(), "delete from")?;
+            self.bind_target_rows(table, using.as_deref().unwrap_or_default(), "delete from")?;
         let schema = Arc::clone(table.schema());
-        let Victims { plan, names, joined } = victims;
+        let TargetRows { plan, names, joined } = victims;
         let level = Level::new(names, Clause::Where);
         let (predicate, level) =
             self.with_level(level, |binder| binder.bind_condition(selection.as_ref()))?;
-        let (plan, expected_version) = self.conditioned(plan, predicate, &schema)?;
-        let source = once(plan, &schema, joined);
+        let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
+        let source = deduplicate_targets(plan, &schema, joined);
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
         Ok(Delete { table, source, expected_version, returning, parameters: Vec::new() })
     }
@@ -117,12 +117,12 @@ impl Binder<'_> {
     }
 
     /// Binds the target table and joins it with the relations in `others`.
-    fn bind_victims(
+    fn bind_target_rows(
         &mut self,
         table: &TableWithJoins,
         others: &[TableWithJoins],
         verb: &str,
-    ) -> Result<(Arc<dyn Relation>, Victims)> {
+    ) -> Result<(Arc<dyn Relation>, TargetRows)> {
         let (
             TableFactor::Table {
                 name,
@@ -151,12 +151,12 @@ impl Binder<'_> {
         }
         let names = Namespace::of(victim);
         if others.is_empty() {
-            return Ok((relation, Victims { plan, names, joined: false }));
+            return Ok((relation, TargetRows { plan, names, joined: false }));
         }
         let other = self.bind_from(others)?;
         let constraint = ast::JoinConstraint::None;
         let (plan, names) = self.join((plan, names), other, JoinKind::Inner, false, &constraint)?;
-        Ok((relation, Victims { plan, names, joined: true }))
+        Ok((relation, TargetRows { plan, names, joined: true }))
     }
 
     /// Applies the `WHERE` condition to `plan`, and extracts the expected version from a `version = ..` conjunct.
@@ -164,7 +164,7 @@ impl Binder<'_> {
     /// The aggregate checks that version when it handles the command. If the condition identifies one row by a unique
     /// key, the conjunct is dropped from the filter, because the projection may lag behind the version that the client
     /// has seen.
-    fn conditioned(
+    fn apply_condition(
         &mut self,
         plan: Plan,
         predicate: Option<Expr>,
@@ -185,7 +185,7 @@ impl Binder<'_> {
         });
         let mut expected = None;
         if let Some((n, value)) = found {
-            if names_one_row(&conjuncts, schema) {
+            if identifies_one_row(&conjuncts, schema) {
                 conjuncts.remove(n);
             }
             expected = Some(self.coerce(value, PgType::Int8, None)?);
@@ -220,14 +220,14 @@ fn equal_to(conjunct: &Expr, column: usize) -> Option<&Expr> {
 }
 
 /// Whether conjuncts give a value to each column of a unique index.
-fn names_one_row(conjuncts: &[Expr], schema: &RelationSchema) -> bool {
+fn identifies_one_row(conjuncts: &[Expr], schema: &RelationSchema) -> bool {
     let given =
         |column: &usize| conjuncts.iter().any(|conjunct| equal_to(conjunct, *column).is_some());
     schema.indexes.iter().filter(|index| index.unique).any(|index| index.columns.iter().all(given))
 }
 
 /// Removes duplicate target rows after a join. As in PostgreSQL, only the first match of each row is used.
-fn once(plan: Plan, schema: &RelationSchema, joined: bool) -> Plan {
+fn deduplicate_targets(plan: Plan, schema: &RelationSchema, joined: bool) -> Plan {
     let Some(key) = schema.indexes.iter().find(|index| index.primary).filter(|_| joined) else {
         return plan;
     };
