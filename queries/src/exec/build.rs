@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::builder::Builder;
-use super::columnar::by_columns;
+use super::columnar::columnar_operator;
 use super::environment::Statement;
 use super::explain::Analysis;
 use super::operators::{
@@ -22,12 +22,12 @@ pub(crate) fn builder<'b>(
 }
 
 fn operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
-    let by_rows = by_rows(builder, plan)?;
-    by_columns(builder, plan, by_rows)
+    let row_operator = row_operator(builder, plan)?;
+    columnar_operator(builder, plan, row_operator)
 }
 
 /// Builds the row-based operator for a plan node.
-fn by_rows(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
+fn row_operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
     let width = plan.columns.len();
     match &plan.node {
         PlanNode::Scan { relation, columns, access, filter, .. } => {

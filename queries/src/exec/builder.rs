@@ -10,7 +10,7 @@ use crate::exec::explain::{Analysis, Counters};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, subquery, too_complex};
 use crate::exec::key::Direction;
 use crate::exec::nesting::NESTING_MAX;
-use crate::exec::operators::{BoxOperator, Shared, cte, measure};
+use crate::exec::operators::{BoxOperator, SharedOperator, cte, measure};
 use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size};
 
 /// The most plan nodes that one statement compiles for columnar execution. Each operator that may run by columns compiles
@@ -28,7 +28,7 @@ pub(crate) struct Builder<'b> {
     ctes: Vec<VisibleCte>,
     /// Operators that both a row-based and a columnar parent read, keyed by the plan node's address, which is stable
     /// during the build.
-    shared: BTreeMap<usize, Shared>,
+    shared: BTreeMap<usize, SharedOperator>,
     /// The number of outer rows in scope for the plan being built.
     level: usize,
     depth: usize,
@@ -98,19 +98,19 @@ impl<'b> Builder<'b> {
     /// Builds a plan's operator and registers it, so that the row-based and the columnar version of its parent can
     /// share it.
     pub(crate) fn share(&mut self, plan: &Plan) -> Result<BoxOperator> {
-        let operator = Shared::new(self.operator(plan)?);
+        let operator = SharedOperator::new(self.operator(plan)?);
         self.shared.insert(std::ptr::from_ref(plan).addr(), operator.clone());
         Ok(Box::new(operator))
     }
 
     /// Returns the operator that [`Builder::share`] registered for `plan`, if any.
-    pub(crate) fn shared(&self, plan: &Plan) -> Option<Shared> {
+    pub(crate) fn shared(&self, plan: &Plan) -> Option<SharedOperator> {
         self.shared.get(&std::ptr::from_ref(plan).addr()).cloned()
     }
 
     /// Builds the operator of a plan that has one more outer row in scope: a subquery, or the right side of a lateral
     /// join.
-    pub(crate) fn operator_inside(&mut self, plan: &Plan) -> Result<BoxOperator> {
+    pub(crate) fn correlated_operator(&mut self, plan: &Plan) -> Result<BoxOperator> {
         self.level += 1;
         let operator = self.operator(plan);
         self.level -= 1;
@@ -143,13 +143,13 @@ impl<'b> Builder<'b> {
         Ok((expressions, keys.iter().map(Direction::of).collect()))
     }
 
-    /// Makes a common table expression visible until [`Builder::hide_cte`].
-    pub(crate) fn show_cte(&mut self, number: usize, source: cte::CteSource) {
+    /// Makes a common table expression visible until [`Builder::pop_cte`].
+    pub(crate) fn push_cte(&mut self, number: usize, source: cte::CteSource) {
         self.ctes.push(VisibleCte { number, level: self.level, source });
     }
 
     /// Removes the most recently added CTE from scope.
-    pub(crate) fn hide_cte(&mut self) {
+    pub(crate) fn pop_cte(&mut self) {
         self.ctes.pop();
     }
 
@@ -163,7 +163,7 @@ impl<'b> Builder<'b> {
     }
 
     /// Returns whether `plan` reads the working table of an enclosing recursive CTE.
-    fn reads_round(&self, plan: &Plan) -> bool {
+    fn reads_working_table(&self, plan: &Plan) -> bool {
         let read = references::ctes_read(plan);
         self.ctes.iter().any(|cte| cte.source.changes() && read.contains(&cte.number))
     }
@@ -176,7 +176,7 @@ impl Host for Builder<'_> {
 
     fn subquery(&mut self, it: &Subquery, depth: usize) -> Result<SubqueryValue> {
         let before = std::mem::replace(&mut self.depth, depth);
-        let operator = self.operator_inside(&it.plan)?;
+        let operator = self.correlated_operator(&it.plan)?;
         let kind = match &it.kind {
             SubqueryKind::Scalar => subquery::Kind::Scalar,
             SubqueryKind::Exists => subquery::Kind::Exists,
@@ -191,7 +191,7 @@ impl Host for Builder<'_> {
         let dependencies = subquery::Dependencies {
             references: references::outer_references(&it.plan).into_iter().collect(),
             repeatable: references::is_repeatable_plan(&it.plan),
-            recursive: self.reads_round(&it.plan),
+            recursive: self.reads_working_table(&it.plan),
         };
         Ok(SubqueryValue::new(kind, operator, dependencies, &self.statement))
     }

@@ -1,7 +1,7 @@
 //! The read predicates of a SERIALIZABLE transaction. A predicate describes the rows that a scan searched for,
 //! including rows that did not exist.
 //!
-//! At commit, [`super::judge`] checks concurrent changes against these predicates.
+//! At commit, [`super::conflicts`] checks concurrent changes against these predicates.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub struct Condition {
     pub(super) filter: Option<Expr>,
     /// Whether the filter reads a version column, which changes with any event of the row's aggregate.
     pub(super) looks_at_version: bool,
-    /// The index ranges that were scanned. `None` stands for the whole relation.
+    /// The index ranges that were scanned. `None` represents the whole relation.
     pub(super) accesses: Mutex<Option<Vec<Access>>>,
     /// The statement's context with an empty snapshot, because keeping the real snapshot would pin old rows.
     pub(super) context: ExecContext,
@@ -53,7 +53,7 @@ impl Condition {
             ..context.clone()
         };
         let mut conjuncts = filter.cloned().map(walk::conjuncts).unwrap_or_default();
-        conjuncts.retain(holds_alone);
+        conjuncts.retain(is_self_contained);
         let filter = walk::conjunction(conjuncts);
         let version = tracked.shared_version();
         let looks_at_version = filter.as_ref().is_some_and(|filter| {
@@ -90,7 +90,7 @@ impl Condition {
 
 /// Returns whether a predicate can be re-evaluated later from the row alone: it is repeatable and has no subqueries or
 /// outer references.
-fn holds_alone(condition: &Expr) -> bool {
+fn is_self_contained(condition: &Expr) -> bool {
     let mut alone = references::is_repeatable(condition) && !references::has_subquery(condition);
     walk::visit(condition, 0, &mut |expr, _| alone &= !matches!(expr, Expr::Outer { .. }));
     alone

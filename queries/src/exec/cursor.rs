@@ -56,7 +56,7 @@ impl Cursor {
             return Ok(None);
         }
         self.statement.context.eval.cancel.check()?;
-        let result = self.root.next(Env::new(&self.statement).wanting(rows));
+        let result = self.root.next(Env::new(&self.statement).with_row_hint(rows));
         self.finished = !matches!(result, Ok(Some(_)));
         result
     }

@@ -145,7 +145,7 @@ impl DirectPlan {
     /// Returns `false` with an empty batch if the plan bailed out, for example on a long range. The caller must then
     /// open a cursor.
     pub fn run(&self, context: ExecContext, batch: &mut Batch) -> Result<(bool, ExecContext)> {
-        let mut statement = Statement::of_one(context);
+        let mut statement = Statement::unshared(context);
         statement.large_values = LargeValues::brief();
         let done = match self.run_in(&Env::new(&statement), batch) {
             Err(_) if statement.large_values.is_outgrown() => {
@@ -176,9 +176,9 @@ impl DirectPlan {
                     } else {
                         row.clear();
                         eval_all(literal, &[], env, &mut row)?;
-                        self.give(&row, batch, env)?;
+                        self.emit_row(&row, batch, env)?;
                     }
-                    if rows.len() > 1 && !self.has_room(batch, &mut room) {
+                    if rows.len() > 1 && !self.charge_last_row(batch, &mut room) {
                         return Ok(false);
                     }
                 }
@@ -193,7 +193,7 @@ impl DirectPlan {
                 };
                 let count = [Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX))];
                 if offset == 0 {
-                    self.give(&count, batch, env)?;
+                    self.emit_row(&count, batch, env)?;
                 }
                 Ok(true)
             }
@@ -248,7 +248,7 @@ impl DirectPlan {
         }
         match filter {
             Some(filter) if filter.test(&row, env)? != Some(true) => Ok(()),
-            _ => self.give(&row, batch, env),
+            _ => self.emit_row(&row, batch, env),
         }
     }
 
@@ -283,8 +283,8 @@ impl DirectPlan {
                         skip -= 1;
                         continue;
                     }
-                    self.give(row, batch, env)?;
-                    if !self.has_room(batch, &mut room) {
+                    self.emit_row(row, batch, env)?;
+                    if !self.charge_last_row(batch, &mut room) {
                         return Ok(false);
                     }
                     if limit == Some(batch.rows) {
@@ -306,7 +306,7 @@ impl DirectPlan {
 
     /// Subtracts the heap size of the last row from the remaining capacity, `room`. If none remains, clears the batch
     /// and returns `false`, so that a cursor can stream the rows instead.
-    fn has_room(&self, batch: &mut Batch, room: &mut usize) -> bool {
+    fn charge_last_row(&self, batch: &mut Batch, room: &mut usize) -> bool {
         let last = &batch.values[batch.values.len() - self.width..];
         *room = room.saturating_sub(last.iter().map(heap_bytes).sum());
         if *room == 0 {
@@ -317,7 +317,7 @@ impl DirectPlan {
     }
 
     /// Applies the projections to `row` and appends the result to `batch`.
-    fn give(&self, row: &[Datum], batch: &mut Batch, env: &Env<'_>) -> Result<()> {
+    fn emit_row(&self, row: &[Datum], batch: &mut Batch, env: &Env<'_>) -> Result<()> {
         match &*self.projections {
             [] if self.width > 0 => batch.values.extend_from_slice(&row[..self.width]),
             [] => {}

@@ -28,11 +28,11 @@ pub(crate) struct Statement {
 impl Statement {
     /// Creates the shared state for a new statement.
     pub(crate) fn new(context: ExecContext) -> Arc<Self> {
-        Arc::new(Self::of_one(context))
+        Arc::new(Self::unshared(context))
     }
 
     /// Creates the state without an `Arc`, for execution without an operator tree.
-    pub(crate) fn of_one(context: ExecContext) -> Self {
+    pub(crate) fn unshared(context: ExecContext) -> Self {
         let (budget, disk) = (OnceLock::new(), OnceLock::new());
         Self {
             context,
@@ -45,7 +45,7 @@ impl Statement {
 
     /// Returns whether the transaction tracks the individual rows and keys that it reads, as opposed to predicates or
     /// nothing.
-    pub(crate) fn notes_rows(&self) -> bool {
+    pub(crate) fn tracks_rows(&self) -> bool {
         self.context.reads.as_ref().is_some_and(|reads| !reads.keeps_conditions())
     }
 
@@ -96,12 +96,12 @@ impl<'a> Env<'a> {
     }
 
     /// Returns a copy with the row hint set to `rows`.
-    pub(crate) fn wanting(self, rows: usize) -> Self {
+    pub(crate) fn with_row_hint(self, rows: usize) -> Self {
         Self { rows: rows.clamp(1, BATCH_ROWS), ..self }
     }
 
     /// Returns a copy that requests full batches, for operators that always consume their whole input.
-    pub(crate) fn wanting_all(self) -> Self {
+    pub(crate) fn with_full_batches(self) -> Self {
         Self { rows: BATCH_ROWS, ..self }
     }
 

@@ -31,7 +31,7 @@ impl Evaluator {
     ) -> Result<Self> {
         let statement = Statement::new(context.clone());
         let mut builder = builder(&statement, None);
-        crate::exec::operators::cte::show(&mut builder, ctes)?;
+        crate::exec::operators::cte::bring_into_scope(&mut builder, ctes)?;
         let expressions = builder.expressions(expressions)?;
         Ok(Self { statement, expressions })
     }

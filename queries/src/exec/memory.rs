@@ -122,7 +122,7 @@ impl Reservation {
 
     /// Like [`Reservation::try_grow`], but limits this reservation to half of the memory that other reservations leave
     /// free. Operators that can spill use it to leave memory for the operators that consume their rows.
-    pub(crate) fn try_share(&mut self, bytes: usize) -> bool {
+    pub(crate) fn try_grow_spillable(&mut self, bytes: usize) -> bool {
         let others = self.budget.used.load(Ordering::Relaxed).saturating_sub(self.bytes);
         let left = self.budget.max.saturating_sub(others);
         self.bytes.saturating_add(bytes) <= left / 2 && self.try_grow(bytes)

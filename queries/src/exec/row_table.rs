@@ -85,7 +85,7 @@ impl RowTable {
             return Ok(Some((number, false)));
         }
         let bytes = bytes_of(row) + ENTRY_BYTES;
-        if !self.memory.try_share(bytes) {
+        if !self.memory.try_grow_spillable(bytes) {
             if self.len() > 0 {
                 return Ok(None);
             }

@@ -25,14 +25,14 @@ pub(crate) enum Tracked {
     /// The relation `changes`, in either schema.
     Changes,
     /// Any other relation, such as the event history or one derived from several tables. Every change may affect it.
-    Happened,
+    Other,
 }
 
 /// The columns of `rotations` that are derived from legs.
 const ROTATION_FROM_LEGS: std::ops::RangeInclusive<usize> = 2..=4;
 
 /// The columns of `airplane_rotations` that are derived from legs.
-const FLOWN_FROM_LEGS: std::ops::RangeInclusive<usize> = 3..=4;
+const ASSIGNMENT_FROM_LEGS: std::ops::RangeInclusive<usize> = 3..=4;
 
 /// The column `airplanes.rotation_id`. It is derived from legs, because the times of the airplane's rotations determine
 /// its value.
@@ -57,7 +57,7 @@ impl Tracked {
             "schedule_violations" => Self::ScheduleViolations,
             "changes" => Self::Changes,
             // The default is the safe one, so that a new relation cannot escape SERIALIZABLE.
-            _ => Self::Happened,
+            _ => Self::Other,
         })
     }
 
@@ -76,7 +76,7 @@ impl Tracked {
             Self::GroundTimeViolations => &[1, 2, 3],
             Self::DesignatorViolations => &[5],
             Self::ScheduleViolations => &[2, 3],
-            Self::Changes | Self::Happened => &[],
+            Self::Changes | Self::Other => &[],
         }
     }
 
@@ -102,11 +102,11 @@ impl Tracked {
     }
 
     /// Returns whether a column is derived from rows of `legs`.
-    pub(crate) fn follows_from_legs(self, column: usize) -> bool {
+    pub(crate) fn is_derived_from_legs(self, column: usize) -> bool {
         match self {
             Self::Rotations => ROTATION_FROM_LEGS.contains(&column),
             Self::Airplanes => column == AIRPLANE_ROTATION,
-            Self::AirplaneRotations => FLOWN_FROM_LEGS.contains(&column),
+            Self::AirplaneRotations => ASSIGNMENT_FROM_LEGS.contains(&column),
             _ => false,
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::may_repeat_in_key;
 use crate::optimize::join_order::LOOKUP_ROWS;
-use crate::optimize::{estimate, index_choice, row_place};
+use crate::optimize::{ctid, estimate, index_choice};
 use crate::plan::{
     AggregateCall, Expr, JoinKind, OutputColumn, Plan, PlanNode, ScanAccess, SortKey, references,
     walk,
@@ -36,8 +36,8 @@ fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
         PlanNode::Sort { .. } => drop_sort(plan, false),
         PlanNode::Limit { input, ties: None, .. } => drop_sort(input, true),
         PlanNode::Aggregate { .. } => {
-            take_count(plan);
-            take_extreme(plan);
+            use_maintained_count(plan);
+            use_index_for_min_max(plan);
         }
         _ => {}
     }
@@ -48,7 +48,7 @@ fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
 fn aggregates_inputs(node: &PlanNode, is_aggregated: bool) -> bool {
     match node {
         PlanNode::Aggregate { group, aggregates, .. } => match &**aggregates {
-            // `take_extreme` may reduce a single `min` or `max` to reading one row.
+            // `use_index_for_min_max` may reduce a single `min` or `max` to reading one row.
             [call] if group.is_empty() => !matches!(call.function.name, "min" | "max"),
             _ => true,
         },
@@ -78,13 +78,13 @@ fn choose_index(
         return;
     }
     let Some(condition) = filter.take() else { return };
-    let conditions = row_place::by_keys(walk::conjuncts(condition), budget);
+    let conditions = ctid::by_keys(walk::conjuncts(condition), budget);
     match index_choice::choose(relation.schema(), columns, &conditions, budget) {
-        Some(choice) if is_worth_it(relation, columns, &choice.access) => {
+        Some(choice) if beats_full_scan(relation, columns, &choice.access) => {
             *access = choice.access;
             let is_broad = is_aggregated
                 && conditions.iter().all(|it| may_repeat_in_key(it, budget))
-                && note_broad(relation, columns, access);
+                && mark_broad(relation, columns, access);
             *filter = walk::conjunction(if is_broad { conditions } else { choice.rest });
         }
         _ => *filter = walk::conjunction(conditions),
@@ -93,7 +93,7 @@ fn choose_index(
 
 /// Returns whether an index access beats a full scan. A range of a secondary index can cover most of the table, and
 /// fetching one row through it costs as much as scanning hundreds from cached columns.
-fn is_worth_it(relation: &dyn Relation, columns: &[usize], access: &ScanAccess) -> bool {
+fn beats_full_scan(relation: &dyn Relation, columns: &[usize], access: &ScanAccess) -> bool {
     let ScanAccess::Index { index, .. } = access else { return true };
     let primary = relation.schema().indexes.get(*index).is_some_and(|index| index.primary);
     primary || !index_choice::is_range(access) || !relation.keeps_columns(columns)
@@ -101,7 +101,7 @@ fn is_worth_it(relation: &dyn Relation, columns: &[usize], access: &ScanAccess) 
 
 /// Marks an index access as broad if it may match most rows of a relation with cached columns, and returns whether it
 /// did. The executor then chooses between the index and a columnar scan by the actual number of matches.
-fn note_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAccess) -> bool {
+fn mark_broad(relation: &dyn Relation, columns: &[usize], access: &mut ScanAccess) -> bool {
     let (index, equal, noted) = match access {
         ScanAccess::Index { index, prefix, broad, .. } => (*index, prefix.len(), broad),
         ScanAccess::IndexAny { index, broad, .. } => (*index, 1, broad),
@@ -343,7 +343,7 @@ fn direction(schema: &RelationSchema, index: usize, prefix: usize, keys: &[Key])
 }
 
 /// Replaces `count(*)` over a whole relation with its maintained row count.
-fn take_count(plan: &mut Plan) {
+fn use_maintained_count(plan: &mut Plan) {
     let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = &mut plan.node else {
         return;
     };
@@ -395,7 +395,7 @@ fn take_count(plan: &mut Plan) {
 }
 
 /// Makes `min` or `max` of an indexed column read a single row in index order.
-fn take_extreme(plan: &mut Plan) {
+fn use_index_for_min_max(plan: &mut Plan) {
     let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = &mut plan.node else {
         return;
     };

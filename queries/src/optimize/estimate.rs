@@ -7,13 +7,13 @@ use crate::relation::{Relation, RelationSchema};
 use crate::types::Datum;
 
 /// The assumed row count of CTEs, functions and other inputs of unknown size.
-const UNKNOWN: f64 = 100.0;
+const UNKNOWN_ROWS: f64 = 100.0;
 /// The selectivity of an equality on an unindexed column.
-const EQUALITY: f64 = 0.1;
+const EQUALITY_SELECTIVITY: f64 = 0.1;
 /// The selectivity of any other predicate.
-const CONDITION: f64 = 0.33;
+const DEFAULT_SELECTIVITY: f64 = 0.33;
 /// The selectivity of an equality on a non-unique index key.
-const SHARED_KEY: f64 = 0.001;
+const NON_UNIQUE_KEY_SELECTIVITY: f64 = 0.001;
 
 /// Estimates the number of rows that a plan returns.
 pub(crate) fn rows(plan: &Plan) -> f64 {
@@ -56,7 +56,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
         }
         PlanNode::Aggregate { .. } => 1.0,
         PlanNode::Limit { input, limit, .. } => match limit {
-            Some(limit) => rows(input).min(literal(limit).unwrap_or(UNKNOWN)),
+            Some(limit) => rows(input).min(literal(limit).unwrap_or(UNKNOWN_ROWS)),
             None => rows(input),
         },
         PlanNode::Distinct { input, .. } => rows(input) * 0.5,
@@ -65,7 +65,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
             SetOperationKind::Intersect | SetOperationKind::Except => rows(left) * 0.5,
         },
         PlanNode::With { body, .. } => rows(body),
-        PlanNode::CteScan { .. } | PlanNode::FunctionScan { .. } => UNKNOWN,
+        PlanNode::CteScan { .. } | PlanNode::FunctionScan { .. } => UNKNOWN_ROWS,
         PlanNode::RecursiveUnion { start, .. } => rows(start) * 10.0,
     };
     estimate.max(1.0)
@@ -73,7 +73,7 @@ pub(crate) fn rows(plan: &Plan) -> f64 {
 
 /// Returns the selectivity of a column's lower and upper bounds.
 fn bounded([has_lower, has_upper]: [bool; 2]) -> f64 {
-    CONDITION.powi(i32::from(has_lower) + i32::from(has_upper))
+    DEFAULT_SELECTIVITY.powi(i32::from(has_lower) + i32::from(has_upper))
 }
 
 /// Returns the value of an integer literal, looking through casts.
@@ -92,7 +92,7 @@ pub(super) fn join(left: f64, right: f64, kind: JoinKind, on: Option<&Expr>, lat
     match kind {
         JoinKind::Semi | JoinKind::Anti => left * 0.5,
         _ if equal => left.max(right),
-        _ if on.is_some() => left * right * CONDITION,
+        _ if on.is_some() => left * right * DEFAULT_SELECTIVITY,
         _ if lateral => left * right.min(10.0),
         _ => left * right,
     }
@@ -148,7 +148,7 @@ pub(super) fn keyed(relation: &dyn Relation, index: usize, prefix: usize) -> f64
     match prefix {
         0 => all,
         _ if index.unique && prefix >= index.columns.len() => 1.0,
-        _ => (all * SHARED_KEY).clamp(1.0, all),
+        _ => (all * NON_UNIQUE_KEY_SELECTIVITY).clamp(1.0, all),
     }
 }
 
@@ -163,7 +163,7 @@ fn filtered(rows: f64, condition: &Expr, scan: Option<(&dyn Relation, &[usize])>
         }
     }
     conjuncts.iter().fold(rows, |rows, conjunct| {
-        rows * if is_equality(conjunct) { EQUALITY } else { CONDITION }
+        rows * if is_equality(conjunct) { EQUALITY_SELECTIVITY } else { DEFAULT_SELECTIVITY }
     })
 }
 

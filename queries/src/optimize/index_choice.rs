@@ -15,9 +15,9 @@ pub(super) struct Choice {
 }
 
 /// An indexable constraint on one column: a comparison with a value, or membership in an array.
-enum Said {
+enum Constraint {
     Compared(Comparison, Expr),
-    Among(Expr),
+    AnyOf(Expr),
 }
 
 /// Returns the best index access for `conditions`, whose column references are positions in `read`. Returns `None` if
@@ -28,18 +28,18 @@ pub(super) fn choose(
     conditions: &[Expr],
     budget: &PlanningBudget,
 ) -> Option<Choice> {
-    let mut said: Vec<Option<(usize, Said)>> =
-        conditions.iter().map(|condition| of_column(condition, schema, read)).collect();
+    let mut constraints: Vec<Option<(usize, Constraint)>> =
+        conditions.iter().map(|condition| column_constraint(condition, schema, read)).collect();
     // Append the key lists implied by `OR`s. They are numbered after the conditions, so using one leaves its `OR` in
     // the residual filter.
-    said.extend(conditions.iter().map(|condition| {
+    constraints.extend(conditions.iter().map(|condition| {
         one_of_keys(condition, schema, read).filter(|_| may_repeat_in_key(condition, budget))
     }));
     let candidates = schema
         .indexes
         .iter()
         .enumerate()
-        .filter_map(|(place, index)| candidate(place, index, schema, &said));
+        .filter_map(|(place, index)| candidate(place, index, schema, &constraints));
     let (_, access, used) = candidates.max_by_key(|(score, ..)| *score)?;
     let rest = conditions.iter().enumerate().filter(|(place, _)| !used.contains(place));
     Some(Choice { access, rest: rest.map(|(_, condition)| condition.clone()).collect() })
@@ -52,9 +52,9 @@ pub(super) fn range(
     conditions: &[Expr],
     index: usize,
 ) -> Option<Choice> {
-    let said: Vec<Option<(usize, Said)>> =
-        conditions.iter().map(|condition| of_column(condition, schema, read)).collect();
-    let (_, access, used) = candidate(index, schema.indexes.get(index)?, schema, &said)?;
+    let constraints: Vec<Option<(usize, Constraint)>> =
+        conditions.iter().map(|condition| column_constraint(condition, schema, read)).collect();
+    let (_, access, used) = candidate(index, schema.indexes.get(index)?, schema, &constraints)?;
     if !is_range(&access) {
         return None;
     }
@@ -79,13 +79,13 @@ fn candidate(
     place: usize,
     index: &Index,
     schema: &RelationSchema,
-    said: &[Option<(usize, Said)>],
+    constraints: &[Option<(usize, Constraint)>],
 ) -> Option<Candidate> {
     let mut used = Vec::new();
     let mut prefix = Vec::new();
     for column in &index.columns {
-        let equal = said.iter().enumerate().find_map(|(number, said)| match said {
-            Some((of, Said::Compared(Comparison::Equal, value))) if of == column => {
+        let equal = constraints.iter().enumerate().find_map(|(number, it)| match it {
+            Some((of, Constraint::Compared(Comparison::Equal, value))) if of == column => {
                 Some((number, value))
             }
             _ => None,
@@ -99,11 +99,11 @@ fn candidate(
         return None;
     }
     if prefix.is_empty()
-        && let Some((bounds, access, used)) = among_keys(place, index, schema, said)
+        && let Some((bounds, access, used)) = among_keys(place, index, schema, constraints)
     {
         return Some(((2, bounds, order), access, used));
     }
-    let [lower, upper] = bounds(index, prefix.len(), said, &mut used);
+    let [lower, upper] = bounds(index, prefix.len(), constraints, &mut used);
     let decided = prefix.len() + usize::from(lower.is_some() || upper.is_some());
     if used.is_empty() || !holds_all_rows(index, schema, decided) {
         return None;
@@ -134,17 +134,19 @@ fn among_keys(
     place: usize,
     index: &Index,
     schema: &RelationSchema,
-    said: &[Option<(usize, Said)>],
+    constraints: &[Option<(usize, Constraint)>],
 ) -> Option<(usize, ScanAccess, Vec<usize>)> {
-    let (number, keys) = said.iter().enumerate().find_map(|(number, said)| match said {
-        Some((of, Said::Among(keys))) if Some(of) == index.columns.first() => Some((number, keys)),
+    let (number, keys) = constraints.iter().enumerate().find_map(|(number, it)| match it {
+        Some((of, Constraint::AnyOf(keys))) if Some(of) == index.columns.first() => {
+            Some((number, keys))
+        }
         _ => None,
     })?;
     if !holds_all_rows(index, schema, 1) {
         return None;
     }
     let mut used = vec![number];
-    let [lower, upper] = bounds(index, 1, said, &mut used);
+    let [lower, upper] = bounds(index, 1, constraints, &mut used);
     let access = ScanAccess::IndexAny {
         index: place,
         keys: Box::new(keys.clone()),
@@ -160,12 +162,12 @@ fn among_keys(
 fn bounds(
     index: &Index,
     column: usize,
-    said: &[Option<(usize, Said)>],
+    constraints: &[Option<(usize, Constraint)>],
     used: &mut Vec<usize>,
 ) -> [Option<(Expr, bool)>; 2] {
     let (mut lower, mut upper) = (None, None);
-    for (number, said) in said.iter().enumerate() {
-        let Some((of, Said::Compared(comparison, value))) = said else { continue };
+    for (number, constraint) in constraints.iter().enumerate() {
+        let Some((of, Constraint::Compared(comparison, value))) = constraint else { continue };
         if Some(of) != index.columns.get(column) || !index.ordered {
             continue;
         }
@@ -193,7 +195,11 @@ pub(super) fn holds_all_rows(index: &Index, schema: &RelationSchema, first: usiz
 }
 
 /// Extracts the column and constraint of a predicate that compares a column with a row-independent value.
-fn of_column(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Option<(usize, Said)> {
+fn column_constraint(
+    condition: &Expr,
+    schema: &RelationSchema,
+    read: &[usize],
+) -> Option<(usize, Constraint)> {
     let column = |expr: &Expr| match expr {
         Expr::Column(column, _) => read.get(*column).copied(),
         _ => None,
@@ -208,20 +214,20 @@ fn of_column(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Optio
                 (None, Some(column)) => (column, comparison.commuted(), left),
                 (None, None) => return None,
             };
-            Some((column, Said::Compared(comparison, key(value, ty(column)?)?)))
+            Some((column, Constraint::Compared(comparison, key(value, ty(column)?)?)))
         }
         Expr::Quantified { left, operator, array, all: false }
             if comparison(operator) == Some(Comparison::Equal) =>
         {
             let column = column(left)?;
             let same = array.ty().element() == ty(column);
-            (same && is_fixed(array)).then(|| (column, Said::Among((**array).clone())))
+            (same && is_fixed(array)).then(|| (column, Constraint::AnyOf((**array).clone())))
         }
         Expr::InList { input, items, negated: false } => {
             let column = column(input)?;
             let ty = ty(column)?;
             let elements = items.iter().map(|item| key(item, ty)).collect::<Option<Vec<_>>>()?;
-            Some((column, Said::Among(Expr::Array { elements, ty: ty.array()? })))
+            Some((column, Constraint::AnyOf(Expr::Array { elements, ty: ty.array()? })))
         }
         _ => None,
     }
@@ -229,7 +235,11 @@ fn of_column(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Optio
 
 /// Derives a list of primary or foreign key values from an `OR` whose branches all restrict that key to specific
 /// values.
-fn one_of_keys(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Option<(usize, Said)> {
+fn one_of_keys(
+    condition: &Expr,
+    schema: &RelationSchema,
+    read: &[usize],
+) -> Option<(usize, Constraint)> {
     let Expr::Or(branches) = condition else { return None };
     let keys = schema.indexes.iter().filter(|index| index.primary).map(|index| &index.columns);
     let keys = keys.chain(schema.foreign_keys.iter().map(|key| &key.columns));
@@ -237,26 +247,26 @@ fn one_of_keys(condition: &Expr, schema: &RelationSchema, read: &[usize]) -> Opt
         .find_map(|column| {
             let mut elements = Vec::new();
             for branch in branches {
-                elements.extend(named_in(branch, column, schema, read)?);
+                elements.extend(allowed_values(branch, column, schema, read)?);
             }
             let ty = schema.columns.get(column)?.ty.array()?;
-            Some((column, Said::Among(Expr::Array { elements, ty })))
+            Some((column, Constraint::AnyOf(Expr::Array { elements, ty })))
         })
 }
 
 /// Returns the values that a predicate restricts `column` to, if it does.
-fn named_in(
+fn allowed_values(
     condition: &Expr,
     column: usize,
     schema: &RelationSchema,
     read: &[usize],
 ) -> Option<Vec<Expr>> {
     if let Expr::And(conjuncts) = condition {
-        return conjuncts.iter().find_map(|it| named_in(it, column, schema, read));
+        return conjuncts.iter().find_map(|it| allowed_values(it, column, schema, read));
     }
-    match of_column(condition, schema, read)? {
-        (of, Said::Compared(Comparison::Equal, value)) if of == column => Some(vec![value]),
-        (of, Said::Among(Expr::Array { elements, .. })) if of == column => Some(elements),
+    match column_constraint(condition, schema, read)? {
+        (of, Constraint::Compared(Comparison::Equal, value)) if of == column => Some(vec![value]),
+        (of, Constraint::AnyOf(Expr::Array { elements, .. })) if of == column => Some(elements),
         _ => None,
     }
 }
@@ -269,7 +279,7 @@ fn key(value: &Expr, ty: PgType) -> Option<Expr> {
     if value.ty() == ty || (is_text(value.ty()) && is_text(ty)) {
         return Some(value.clone());
     }
-    // Integer literals are int4 whatever the column is.
+    // Integer literals are int4 regardless of the column type.
     let Expr::Literal(literal, _) = value else { return None };
     let number = match literal {
         Datum::Int2(number) => i64::from(*number),

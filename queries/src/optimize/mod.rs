@@ -17,6 +17,7 @@
 
 mod access;
 mod copying;
+mod ctid;
 pub(crate) mod estimate;
 mod grouping;
 mod index_choice;
@@ -25,7 +26,6 @@ mod nulls;
 mod prune;
 mod pushdown;
 mod relations;
-mod row_place;
 mod unnest;
 
 pub use relations::relations;

@@ -112,7 +112,7 @@ fn pulled_up(
         on.push(condition);
     }
     for (place, (left, operator)) in outputs.unwrap_or_default().into_iter().enumerate() {
-        if !estimate_equality(operator) {
+        if !is_equality_operator(operator) {
             return None;
         }
         let mut right = picked.get(place)?.clone();
@@ -127,7 +127,7 @@ fn pulled_up(
     Some((plan, walk::conjunction(on)))
 }
 
-fn estimate_equality(function: &'static crate::types::functions::ScalarFunction) -> bool {
+fn is_equality_operator(function: &'static crate::types::functions::ScalarFunction) -> bool {
     use crate::exec::expression::comparison::{Comparison, comparison};
     comparison(function) == Some(Comparison::Equal)
 }

@@ -9,7 +9,7 @@ use crate::projection::rows::Result;
 use crate::relation;
 use crate::types::{Datum, Interval, PgType};
 
-/// What happens if a statement omits a column.
+/// The behaviour when a statement omits a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Missing {
     /// The statement fails, because the column is required.
@@ -169,7 +169,7 @@ pub fn interval(ground_time: MinimumGroundTime) -> Datum {
     Datum::Interval(Interval { months, days, microseconds })
 }
 
-/// Converts a stored code to a SQL value. An empty code stands for null.
+/// Converts a stored code to a SQL value. An empty code represents null.
 pub(super) fn optional_text(text: &str) -> Datum {
     if text.is_empty() { Datum::Null } else { Datum::text(text) }
 }

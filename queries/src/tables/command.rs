@@ -179,7 +179,7 @@ pub fn update(
     new: &[Datum],
     expected: Option<Version>,
 ) -> Result<RowChange> {
-    refuse_others(target, old, new)?;
+    reject_immutable_changes(target, old, new)?;
     let mut change = match target {
         Target::Airports => airports::update(old, new)?,
         Target::Airplanes => airplanes::update(old, new)?,
@@ -196,7 +196,7 @@ pub fn update(
 
 /// Rejects an UPDATE that changes a key or maintained column. Assigning the current value is allowed, because ORMs
 /// write every column.
-fn refuse_others(target: Target, old: &[Datum], new: &[Datum]) -> Result<()> {
+fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Result<()> {
     for (place, name) in target.columns().iter().enumerate() {
         let written = target.column(place).written;
         if written == Written::Always || compare::any(&old[place], &new[place]).is_eq() {

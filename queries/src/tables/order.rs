@@ -20,7 +20,7 @@ pub type Place = (usize, usize);
 
 /// A command that adds, reschedules or removes a leg in one rotation.
 #[derive(Clone, Copy, Debug)]
-struct Step {
+struct LegCommand {
     place: Place,
     /// The leg's slot in the rotation before the command, or `None` if it is added.
     old: Option<BlockTime>,
@@ -30,9 +30,9 @@ struct Step {
 
 /// An operation on the leg with the given index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Move {
+enum LegMove {
     /// Moves the leg directly to its new slot.
-    There(usize),
+    Direct(usize),
     /// Removes the leg from the rotation temporarily.
     Out(usize),
     /// Adds a temporarily removed leg back in its new slot.
@@ -46,12 +46,12 @@ pub fn arrange(rows: &mut [&mut CommandRequests]) -> Option<Vec<Place>> {
         return None;
     }
     let mut others = Vec::new();
-    let mut rotations: BTreeMap<RotationId, Vec<Step>> = BTreeMap::new();
+    let mut rotations: BTreeMap<RotationId, Vec<LegCommand>> = BTreeMap::new();
     for (row, requests) in rows.iter().enumerate() {
         for (at, request) in requests.iter().enumerate() {
             match (request.id, times(&request.command)) {
                 (AggregateId::Rotation(rotation), Some((old, new))) => {
-                    let step = Step { place: (row, at), old, new };
+                    let step = LegCommand { place: (row, at), old, new };
                     rotations.entry(rotation).or_default().push(step);
                 }
                 _ => others.push((row, at)),
@@ -59,26 +59,26 @@ pub fn arrange(rows: &mut [&mut CommandRequests]) -> Option<Vec<Place>> {
         }
     }
     let blocked: Vec<Vec<(usize, usize)>> = rotations.values().map(|it| blocked(it)).collect();
-    let in_order = |(steps, blocked): (&Vec<Step>, &Vec<(usize, usize)>)| {
+    let in_order = |(steps, blocked): (&Vec<LegCommand>, &Vec<(usize, usize)>)| {
         blocked.iter().all(|(leg, by)| steps[*by].place < steps[*leg].place)
     };
     if rotations.values().zip(&blocked).all(in_order) {
         return None;
     }
-    let left = |step: &&Step| step.new.is_none();
+    let left = |step: &&LegCommand| step.new.is_none();
     let mut order: Vec<Place> =
         rotations.values().flatten().filter(left).map(|step| step.place).collect();
     order.append(&mut others);
     for (steps, blocked) in rotations.values().zip(blocked) {
         for moved in moves(steps, &blocked) {
             order.push(match moved {
-                Move::There(leg) => steps[leg].place,
-                Move::Out(leg) => {
+                LegMove::Direct(leg) => steps[leg].place,
+                LegMove::Out(leg) => {
                     let (row, at) = steps[leg].place;
-                    take_out(rows[row]);
+                    split_into_remove_and_add(rows[row]);
                     (row, at)
                 }
-                Move::Back(leg) => (steps[leg].place.0, steps[leg].place.1 + 1),
+                LegMove::Back(leg) => (steps[leg].place.0, steps[leg].place.1 + 1),
             });
         }
     }
@@ -104,7 +104,7 @@ fn times(command: &Command) -> Option<(Option<BlockTime>, Option<BlockTime>)> {
 }
 
 /// Splits a row's reschedule command into a removal and an addition, as for a move between rotations.
-fn take_out(requests: &mut CommandRequests) {
+fn split_into_remove_and_add(requests: &mut CommandRequests) {
     let Some(first) = requests.first_mut() else { return };
     let Command::RescheduleLeg { leg, expected } = &mut first.command else { return };
     if let Some(expected) = expected {
@@ -118,8 +118,8 @@ fn take_out(requests: &mut CommandRequests) {
 
 /// Returns the dependencies as (blocked, blocker) pairs of indexes, in time order. The new slot of the first overlaps
 /// the old slot of the second.
-fn blocked(steps: &[Step]) -> Vec<(usize, usize)> {
-    let in_order = |time: fn(&Step) -> Option<BlockTime>| {
+fn blocked(steps: &[LegCommand]) -> Vec<(usize, usize)> {
+    let in_order = |time: fn(&LegCommand) -> Option<BlockTime>| {
         let timed = steps.iter().enumerate();
         let mut all: Vec<_> =
             timed.filter_map(|(step, it)| time(it).map(|block| (block, step))).collect();
@@ -139,37 +139,37 @@ fn blocked(steps: &[Step]) -> Vec<(usize, usize)> {
 }
 
 /// Returns whether any two of the new slots overlap.
-fn overlap(steps: &[Step]) -> bool {
+fn overlap(steps: &[LegCommand]) -> bool {
     let mut new: Vec<BlockTime> = steps.iter().filter_map(|step| step.new).collect();
     new.sort_unstable_by_key(|block| block.departure());
     new.windows(2).any(|pair| pair[0].overlaps(pair[1]))
 }
 
 /// Orders the moves of the legs that end up in the rotation. Permanent removals are assumed to have happened already.
-fn moves(steps: &[Step], blocked: &[(usize, usize)]) -> Vec<Move> {
+fn moves(steps: &[LegCommand], blocked: &[(usize, usize)]) -> Vec<LegMove> {
     let stays = |step: &usize| steps[*step].new.is_some();
     let all = (0..steps.len()).filter(stays);
     if overlap(steps) {
         // The statement will be refused. Remove all legs first, so that the refusal reports their new times.
-        let stood = all.clone().filter(|step| steps[*step].old.is_some()).map(Move::Out);
+        let stood = all.clone().filter(|step| steps[*step].old.is_some()).map(LegMove::Out);
         let back = |step: usize| match steps[step].old {
-            Some(_) => Move::Back(step),
-            None => Move::There(step),
+            Some(_) => LegMove::Back(step),
+            None => LegMove::Direct(step),
         };
         return stood.chain(all.map(back)).collect();
     }
-    let mut jam = Jam::new(steps.len());
+    let mut graph = MoveGraph::new(steps.len());
     for (leg, by) in blocked.iter().filter(|(_, by)| stays(by)) {
-        jam.legs[*leg].waits_for.push(*by);
-        jam.legs[*leg].in_its_way += 1;
-        jam.legs[*by].holds_up.push(*leg);
+        graph.legs[*leg].waits_for.push(*by);
+        graph.legs[*leg].in_its_way += 1;
+        graph.legs[*by].holds_up.push(*leg);
     }
-    jam.dissolve(all)
+    graph.order_moves(all)
 }
 
 /// A leg in the dependency graph, waiting for its new slot to become free.
 #[derive(Clone, Debug, Default)]
-struct Waiting {
+struct WaitingLeg {
     /// The legs that initially occupied its new slot.
     waits_for: SmallVec<[usize; 2]>,
     /// The number of those legs that have not left yet.
@@ -185,19 +185,19 @@ struct Waiting {
 }
 
 /// The dependency graph of the leg moves in one rotation.
-struct Jam {
-    legs: Vec<Waiting>,
+struct MoveGraph {
+    legs: Vec<WaitingLeg>,
     free: VecDeque<usize>,
-    moves: Vec<Move>,
+    moves: Vec<LegMove>,
 }
 
-impl Jam {
+impl MoveGraph {
     fn new(legs: usize) -> Self {
-        Self { legs: vec![Waiting::default(); legs], free: VecDeque::new(), moves: Vec::new() }
+        Self { legs: vec![WaitingLeg::default(); legs], free: VecDeque::new(), moves: Vec::new() }
     }
 
     /// Orders the moves of all legs topologically, breaking cycles as needed.
-    fn dissolve(mut self, all: impl Iterator<Item = usize>) -> Vec<Move> {
+    fn order_moves(mut self, all: impl Iterator<Item = usize>) -> Vec<LegMove> {
         let all: Vec<usize> = all.collect();
         self.free.extend(all.iter().filter(|leg| self.legs[**leg].in_its_way == 0));
         // The path of the cycle search. Each leg waits for the next.
@@ -213,7 +213,7 @@ impl Jam {
                 queue.push(next);
                 self.legs[next].is_queued = true;
             }
-            self.break_circle(&mut queue);
+            self.break_cycle(&mut queue);
         }
     }
 
@@ -222,9 +222,9 @@ impl Jam {
         while let Some(leg) = self.free.pop_front() {
             self.legs[leg].is_there = true;
             if self.legs[leg].has_left {
-                self.moves.push(Move::Back(leg));
+                self.moves.push(LegMove::Back(leg));
             } else {
-                self.moves.push(Move::There(leg));
+                self.moves.push(LegMove::Direct(leg));
                 self.leave(leg);
             }
         }
@@ -243,7 +243,7 @@ impl Jam {
     }
 
     /// Extends the path along the dependencies until it finds a cycle, and temporarily removes one leg of that cycle.
-    fn break_circle(&mut self, queue: &mut Vec<usize>) {
+    fn break_cycle(&mut self, queue: &mut Vec<usize>) {
         while let Some(last) = queue.last().copied() {
             let waits_for = self.legs[last].waits_for.iter().copied();
             let next = waits_for.into_iter().find(|leg| !self.legs[*leg].has_left);
@@ -255,7 +255,7 @@ impl Jam {
                         break;
                     }
                 }
-                self.moves.push(Move::Out(next));
+                self.moves.push(LegMove::Out(next));
                 return self.leave(next);
             }
             self.legs[next].is_queued = true;

@@ -20,11 +20,11 @@ use crate::plan::{AggregateCall, Expr, Plan};
 use super::computed::Expressions;
 use super::filter::Filter;
 use super::flow::{
-    Chunk, Flow, FlowColumn, Pieces, Source, Stage, numbered, numbers, readers_for, unwanted,
-    wanted,
+    Chunk, Flow, FlowColumn, Pieces, Source, Stage, numbered, numbers, placeholder_column,
+    readers_for, wanted,
 };
-use super::groups::{Groups, KeyShape, Seen};
-use super::states::{Plain, States};
+use super::groups::{FirstRow, Groups, KeyShape};
+use super::states::{ColumnarAggregate, States};
 use crate::column::index;
 
 /// The number of groups at which a reader flushes its hash table into partitions, so that the table stays in the CPU
@@ -36,24 +36,24 @@ const PARTS: u32 = 64;
 
 struct Aggregation {
     input: Box<dyn Stage>,
-    work: Work,
+    work: AggregationSpec,
     columns: Vec<FlowColumn>,
     wanted: Vec<bool>,
 }
 
 /// The group key and aggregate calls of an aggregation.
 #[derive(Clone)]
-struct Work {
+struct AggregationSpec {
     shape: KeyShape,
     /// Whether there is no `GROUP BY`, so that all rows form one group, which exists even for empty input.
     total: bool,
-    calls: Vec<Plain>,
+    calls: Vec<ColumnarAggregate>,
     /// The group count at which a reader flushes into partitions, or `None` if an aggregate does not support that.
     groups_max: Option<usize>,
 }
 
 /// Groups with their aggregate states, for one reader, one partition or the whole input.
-struct Partial<const K: usize> {
+struct PartialAggregate<const K: usize> {
     groups: Groups<K>,
     total: bool,
     states: Vec<States>,
@@ -61,15 +61,15 @@ struct Partial<const K: usize> {
 }
 
 /// One reader's result: its current hash table and the partitions that it has flushed.
-struct Gathered<const K: usize> {
-    partial: Partial<K>,
-    parts: Vec<Partial<K>>,
+struct ReaderGroups<const K: usize> {
+    partial: PartialAggregate<K>,
+    parts: Vec<PartialAggregate<K>>,
     memory: Reservation,
 }
 
 /// A source that returns the finished groups, one row each.
 struct AggregateSource<const K: usize> {
-    parts: Vec<Partial<K>>,
+    parts: Vec<PartialAggregate<K>>,
     /// The partition and number of each group, in output order.
     order: Vec<(u32, u32)>,
     columns: Vec<FlowColumn>,
@@ -90,7 +90,8 @@ pub(super) fn stage(
     let keys = group.iter().map(|expression| computed.column(expression, &input.columns));
     let Some(keys) = keys.collect::<Option<Vec<_>>>() else { return Ok(None) };
     let Some(shape) = KeyShape::of(&keys) else { return Ok(None) };
-    let calls = aggregates.iter().map(|call| Plain::of(call, &input.columns, &mut computed));
+    let calls =
+        aggregates.iter().map(|call| ColumnarAggregate::of(call, &input.columns, &mut computed));
     let Some(mut calls) = calls.collect::<Option<Vec<_>>>() else { return Ok(None) };
     let mut input = input.computed(builder, computed)?;
     for (call, of) in calls.iter_mut().zip(aggregates) {
@@ -99,23 +100,24 @@ pub(super) fn stage(
         let Some(filter) = filter else { return Ok(None) };
         call.set_filter(filter);
     }
-    let looked_at = shape.columns().chain(calls.iter().flat_map(Plain::columns));
+    let looked_at = shape.columns().chain(calls.iter().flat_map(ColumnarAggregate::columns));
     input.stage.narrow(&wanted(looked_at, input.columns.len()));
     let keys = keys.iter().map(|(_, column)| match column.kind {
         // Dictionary keys are decoded into individual values on output.
         ColumnKind::Dictionary => FlowColumn { kind: ColumnKind::Any, ..*column },
         _ => *column,
     });
-    let columns: Vec<FlowColumn> = keys.chain(calls.iter().map(Plain::result)).collect();
-    let groups_max = calls.iter().all(Plain::can_be_cut).then_some(GROUPS_MAX);
-    let work = Work { shape, total: group.is_empty(), calls, groups_max };
+    let columns: Vec<FlowColumn> =
+        keys.chain(calls.iter().map(ColumnarAggregate::result)).collect();
+    let groups_max = calls.iter().all(ColumnarAggregate::is_partitionable).then_some(GROUPS_MAX);
+    let work = AggregationSpec { shape, total: group.is_empty(), calls, groups_max };
     let (wanted, input) = (vec![true; columns.len()], input.stage);
     let stage = Aggregation { input, work, columns: columns.clone(), wanted };
     Ok(Some(Flow { columns, stage: Box::new(stage) }))
 }
 
-impl<const K: usize> Partial<K> {
-    fn new(work: &Work) -> Self {
+impl<const K: usize> PartialAggregate<K> {
+    fn new(work: &AggregationSpec) -> Self {
         let total = work.total;
         let mut states: Vec<States> = work.calls.iter().map(|it| States::new(it.clone())).collect();
         if total {
@@ -161,7 +163,7 @@ impl<const K: usize> Partial<K> {
     }
 
     /// Appends each group to the partition that its key hashes to.
-    fn lay_aside(&self, parts: &mut [Self]) {
+    fn flush_to_partitions(&self, parts: &mut [Self]) {
         let mut numbers = vec![Vec::new(); parts.len()];
         let count = u32::try_from(self.groups.len()).expect("group numbers fit in u32");
         for number in 0..count {
@@ -175,53 +177,53 @@ impl<const K: usize> Partial<K> {
         }
     }
 
-    fn seen(&self, number: u32) -> Seen {
+    fn seen(&self, number: u32) -> FirstRow {
         if self.total { (0, 0) } else { self.groups.seen(number) }
     }
 }
 
-impl<const K: usize> Gathered<K> {
+impl<const K: usize> ReaderGroups<K> {
     /// Aggregates chunks on one reader thread until none remain. Returns `None` if the groups do not fit in memory.
-    fn read(work: &Work, pieces: &Pieces<'_>, env: &Env<'_>) -> Result<Option<Self>> {
+    fn read(work: &AggregationSpec, pieces: &Pieces<'_>, env: &Env<'_>) -> Result<Option<Self>> {
         let memory = env.statement.reservation();
-        let mut gathered = Self { partial: Partial::new(work), parts: Vec::new(), memory };
+        let mut gathered = Self { partial: PartialAggregate::new(work), parts: Vec::new(), memory };
         let (mut aside, mut held) = (0, 0);
         while let Some(chunk) = pieces.next(env)? {
             gathered.partial.add(&chunk, env)?;
             let bytes = aside + gathered.partial.bytes();
-            if !gathered.memory.try_share(bytes.saturating_sub(held)) {
+            if !gathered.memory.try_grow_spillable(bytes.saturating_sub(held)) {
                 pieces.stop();
                 return Ok(None);
             }
             held = held.max(bytes);
             if work.groups_max.is_some_and(|groups| gathered.partial.len() >= groups) {
-                gathered.lay_aside(work);
-                aside = gathered.parts.iter().map(Partial::bytes).sum();
+                gathered.flush_to_partitions(work);
+                aside = gathered.parts.iter().map(PartialAggregate::bytes).sum();
             }
         }
         Ok(Some(gathered))
     }
 
-    fn lay_aside(&mut self, work: &Work) {
+    fn flush_to_partitions(&mut self, work: &AggregationSpec) {
         if self.parts.is_empty() {
-            self.parts.extend((0..PARTS).map(|_| Partial::new(work)));
+            self.parts.extend((0..PARTS).map(|_| PartialAggregate::new(work)));
         }
-        self.partial.lay_aside(&mut self.parts);
+        self.partial.flush_to_partitions(&mut self.parts);
         self.partial.groups.clear();
         self.partial.states.iter_mut().for_each(States::clear);
     }
 }
 
 /// Merges the results of all readers into partitions with disjoint groups.
-fn put_together<const K: usize>(
-    work: &Work,
+fn merge_readers<const K: usize>(
+    work: &AggregationSpec,
     rows: u64,
-    gathered: &mut [Gathered<K>],
-) -> Result<Vec<Partial<K>>> {
+    gathered: &mut [ReaderGroups<K>],
+) -> Result<Vec<PartialAggregate<K>>> {
     if gathered.iter().all(|it| it.parts.is_empty()) {
         let mut partials = gathered.iter_mut().map(|it| {
             // Take the reader's groups and leave an empty table.
-            std::mem::replace(&mut it.partial, Partial::new(work))
+            std::mem::replace(&mut it.partial, PartialAggregate::new(work))
         });
         let Some(mut all) = partials.next() else {
             return Err(SqlError::internal("nobody has read the rows"));
@@ -230,13 +232,13 @@ fn put_together<const K: usize>(
         return Ok(vec![all]);
     }
     for reader in &mut *gathered {
-        reader.lay_aside(work);
+        reader.flush_to_partitions(work);
     }
     let gathered = &*gathered;
     let part = |part: u32| {
         let of_part = || gathered.iter().map(|it| &it.parts[index(part)]);
-        let mut whole = Partial::new(work);
-        whole.groups.reserve(of_part().map(Partial::len).sum());
+        let mut whole = PartialAggregate::new(work);
+        whole.groups.reserve(of_part().map(PartialAggregate::len).sum());
         of_part().try_for_each(|of_reader| whole.merge(of_reader))?;
         Ok(whole)
     };
@@ -254,11 +256,12 @@ impl Aggregation {
         env: &Env<'_>,
     ) -> Result<Option<Arc<dyn Source>>> {
         let (work, pieces) = (&self.work, Pieces::of(source));
-        let read = || Gathered::<K>::read(work, &pieces, env);
-        let gathered: Option<Vec<Gathered<K>>> = pieces.read_by_all(read)?.into_iter().collect();
+        let read = || ReaderGroups::<K>::read(work, &pieces, env);
+        let gathered: Option<Vec<ReaderGroups<K>>> =
+            pieces.run_on_readers(read)?.into_iter().collect();
         let Some(mut gathered) = gathered else { return Ok(None) };
-        let parts = put_together(work, source.rows(), &mut gathered)?;
-        let mut order = Vec::with_capacity(parts.iter().map(Partial::len).sum());
+        let parts = merge_readers(work, source.rows(), &mut gathered)?;
+        let mut order = Vec::with_capacity(parts.iter().map(PartialAggregate::len).sum());
         for (part, groups) in (0..).zip(&parts) {
             let count = u32::try_from(groups.len()).expect("group numbers fit in u32");
             order.extend((0..count).map(|number| (part, number)));
@@ -296,7 +299,7 @@ impl<const K: usize> AggregateSource<K> {
     fn column(&self, column: usize, groups: &[(u32, u32)]) -> Result<Arc<Column>> {
         let kind = self.columns[column].kind;
         if !self.wanted[column] {
-            return Ok(unwanted(kind));
+            return Ok(placeholder_column(kind));
         }
         let keys = self.columns.len() - self.parts.first().map_or(0, |part| part.states.len());
         let mut values = Column::with_capacity(kind, groups.len());

@@ -11,8 +11,8 @@ use crate::exec::expression::Compiled;
 use crate::plan::{Expr, references};
 use crate::types::Datum;
 
-use super::filter::is_own;
-use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, unwanted, wanted};
+use super::filter::is_row_local;
+use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, placeholder_column, wanted};
 use super::scan;
 use crate::column::index;
 
@@ -35,7 +35,7 @@ impl Expressions {
         if let Expr::Column(column, _) = expression {
             return Some((*column, *columns.get(*column)?));
         }
-        if !is_own(expression) {
+        if !is_row_local(expression) {
             return None;
         }
         let column = FlowColumn { kind: scan::fixed(expression.ty())?, nullable: true };
@@ -143,7 +143,7 @@ impl Source for ComputedSource {
         for (computation, wanted) in self.computations.iter().zip(&self.wanted[self.width..]) {
             computed.push(match wanted {
                 true => computation.column(&chunk, &mut values, env)?,
-                false => unwanted(computation.column.kind),
+                false => placeholder_column(computation.column.kind),
             });
         }
         chunk.columns.append(&mut computed);

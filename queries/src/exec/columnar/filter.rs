@@ -55,7 +55,7 @@ impl Filter {
     ) -> Result<Option<Self>> {
         let mut conditions = Vec::new();
         let Some(condition) = condition else { return Ok(Some(Self { conditions, width })) };
-        if !is_own(condition) {
+        if !is_row_local(condition) {
             return Ok(None);
         }
         for condition in walk::conjuncts(condition.clone()) {
@@ -166,7 +166,7 @@ impl Source for FilteredSource {
 
 /// Returns whether an expression depends only on its row and the statement, so that any thread can evaluate it at any
 /// time.
-pub(super) fn is_own(expr: &Expr) -> bool {
+pub(super) fn is_row_local(expr: &Expr) -> bool {
     let mut own = references::is_repeatable(expr);
     walk::visit(expr, 0, &mut |expr, _| {
         own &= !matches!(expr, Expr::Outer { .. } | Expr::Subquery(_));

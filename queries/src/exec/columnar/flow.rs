@@ -161,7 +161,7 @@ impl Flow {
 }
 
 /// Returns an empty placeholder for an unused column.
-pub(super) fn unwanted(kind: ColumnKind) -> Arc<Column> {
+pub(super) fn placeholder_column(kind: ColumnKind) -> Arc<Column> {
     Arc::new(Column::with_capacity(kind, 0))
 }
 
@@ -296,7 +296,7 @@ impl<'s> Pieces<'s> {
 
     /// Runs `work` on every reader thread and collects the results. For a small source, runs it once on the calling
     /// thread.
-    pub(super) fn read_by_all<T: Send>(
+    pub(super) fn run_on_readers<T: Send>(
         &self,
         work: impl Fn() -> Result<T> + Sync,
     ) -> Result<Vec<T>> {

@@ -177,14 +177,14 @@ pub(super) struct Groups<const K: usize> {
     keys: Vec<[u64; K]>,
     /// The first row of each group. Groups are output in this order, regardless of how chunks were distributed among
     /// threads.
-    first: Vec<Seen>,
+    first: Vec<FirstRow>,
     rows: Vec<[u64; K]>,
     /// For each key column, its dictionary if it is dictionary-encoded.
     dictionaries: Vec<Option<Arc<Vec<Datum>>>>,
 }
 
 /// The chunk position and row number at which a group first appeared.
-pub(super) type Seen = (u64, u32);
+pub(super) type FirstRow = (u64, u32);
 
 impl<const K: usize> Groups<K> {
     /// Creates an empty table.
@@ -215,7 +215,7 @@ impl<const K: usize> Groups<K> {
 
     /// Returns the approximate memory usage in bytes.
     pub(super) fn bytes(&self) -> usize {
-        self.len() * (ENTRY_BYTES + size_of::<[u64; K]>() + size_of::<Seen>())
+        self.len() * (ENTRY_BYTES + size_of::<[u64; K]>() + size_of::<FirstRow>())
     }
 
     /// Fills `numbers` with the group number of each of `rows`, creating groups as needed.
@@ -311,7 +311,7 @@ impl<const K: usize> Groups<K> {
     }
 
     /// Returns the position of a group's first row.
-    pub(super) fn seen(&self, number: u32) -> Seen {
+    pub(super) fn seen(&self, number: u32) -> FirstRow {
         self.first[index(number)]
     }
 
@@ -329,7 +329,7 @@ impl<const K: usize> Groups<K> {
     }
 
     #[inline]
-    fn number(&mut self, key: &[u64; K], first: Seen) -> Result<u32> {
+    fn number(&mut self, key: &[u64; K], first: FirstRow) -> Result<u32> {
         let hash = hash(key);
         if let Some(number) = self.known(key, hash) {
             return Ok(number);

@@ -14,23 +14,23 @@ use crate::exec::environment::{Env, Statement};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::memory::Reservation;
 use crate::exec::operators::join::JoinCondition;
-use crate::exec::operators::{Operator as _, Shared};
+use crate::exec::operators::{Operator as _, SharedOperator};
 use crate::exec::row_table::RowTable;
 use crate::plan::{Expr, JoinKind, Plan, references, walk};
 use crate::types::size::bytes_of;
 use crate::types::{Datum, PgType};
 
-use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, unwanted, wanted};
+use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, placeholder_column, wanted};
 use super::groups::{Groups, KeyShape};
 use crate::column::index;
 
 /// The maximum number of right rows per key, which bounds the factor by which a chunk can grow.
-const PARTNERS_MAX: usize = 16;
+const MATCHES_PER_KEY_MAX: usize = 16;
 
 struct Join {
     left: Box<dyn Stage>,
     left_width: usize,
-    right: Shared,
+    right: SharedOperator,
     right_keys: Vec<Compiled>,
     kind: JoinKind,
     keys: Keys,
@@ -149,22 +149,22 @@ impl Keys {
 }
 
 /// The right side of a join while it is being loaded.
-struct Gathering {
+struct BuildSide {
     keys: Vec<Column>,
-    columns: Vec<Gathered>,
+    columns: Vec<BuildColumn>,
     rows: usize,
     memory: Reservation,
 }
 
 /// A right column while it is being loaded.
-struct Gathered {
+struct BuildColumn {
     column: Column,
     /// For a dictionary-encoded column, the distinct values with their dictionary indexes.
     places: Option<RowTable>,
     wanted: bool,
 }
 
-impl Gathered {
+impl BuildColumn {
     fn new(of: FlowColumn, wanted: bool, statement: &Statement) -> Self {
         let places = (of.kind == ColumnKind::Dictionary).then(|| RowTable::new(1, statement));
         Self { column: Column::with_capacity(of.kind, 0), places, wanted }
@@ -197,7 +197,7 @@ impl Gathered {
     }
 }
 
-impl Gathering {
+impl BuildSide {
     /// Adds a right row, skipping it if its key cannot match. Returns `false` if it does not fit in memory.
     fn push(&mut self, keys: &[Datum], row: &[Datum]) -> Result<bool> {
         /// The estimated overhead per row in bytes, for its key and hash table entry.
@@ -207,7 +207,7 @@ impl Gathering {
         {
             return Ok(true);
         }
-        if !self.memory.try_share(bytes_of(row) + ROW_BYTES) {
+        if !self.memory.try_grow_spillable(bytes_of(row) + ROW_BYTES) {
             return Ok(false);
         }
         for (column, key) in self.keys.iter_mut().zip(keys) {
@@ -234,11 +234,11 @@ fn fits(column: &Column, value: &Datum) -> bool {
 
 impl Join {
     /// Loads the right side. Returns `None` if it does not fit in memory.
-    fn gather(&mut self, env: &Env<'_>) -> Result<Option<Gathering>> {
+    fn gather(&mut self, env: &Env<'_>) -> Result<Option<BuildSide>> {
         let right = self.wanted.iter().skip(self.left_width);
         let columns = self.columns.iter().zip(right);
-        let columns = columns.map(|(of, wanted)| Gathered::new(*of, *wanted, env.statement));
-        let mut gathering = Gathering {
+        let columns = columns.map(|(of, wanted)| BuildColumn::new(*of, *wanted, env.statement));
+        let mut gathering = BuildSide {
             keys: self.keys.kinds.iter().map(|kind| Column::with_capacity(*kind, 0)).collect(),
             columns: columns.collect(),
             rows: 0,
@@ -246,7 +246,7 @@ impl Join {
         };
         self.right.rewind();
         let mut keys = Vec::with_capacity(self.right_keys.len());
-        while let Some(batch) = self.right.next(env.wanting_all())? {
+        while let Some(batch) = self.right.next(env.with_full_batches())? {
             env.check()?;
             for row in batch.iter() {
                 keys.clear();
@@ -265,7 +265,7 @@ impl Join {
         env: &Env<'_>,
     ) -> Result<Option<Arc<dyn Source>>> {
         let Some(gathering) = self.gather(env)? else { return Ok(None) };
-        let Gathering { keys, columns, rows, memory } = gathering;
+        let BuildSide { keys, columns, rows, memory } = gathering;
         let mut groups = Groups::<K>::new(self.keys.right.clone());
         let keys: Vec<Arc<Column>> = keys.into_iter().map(Arc::new).collect();
         let rows: Vec<u32> = (0..u32::try_from(rows).unwrap_or(NO_ROW)).collect();
@@ -280,7 +280,7 @@ impl Join {
             partners[index(*group)] += 1;
         }
         let most = partners.into_iter().max().unwrap_or(0);
-        if most > PARTNERS_MAX && !matches!(self.kind, JoinKind::Semi | JoinKind::Anti) {
+        if most > MATCHES_PER_KEY_MAX && !matches!(self.kind, JoinKind::Semi | JoinKind::Anti) {
             return Ok(None);
         }
         Ok(Some(Arc::new(JoinSource {
@@ -292,7 +292,7 @@ impl Join {
             first,
             next,
             unique: most <= 1,
-            columns: columns.into_iter().map(Gathered::finish).collect(),
+            columns: columns.into_iter().map(BuildColumn::finish).collect(),
             wanted: self.wanted.clone(),
             memory,
         })))
@@ -339,7 +339,7 @@ impl<const K: usize> JoinSource<K> {
         if self.wanted[self.left_width + column] {
             Arc::new(of.select_or_null(rows))
         } else {
-            unwanted(of.kind)
+            placeholder_column(of.kind)
         }
     }
 
@@ -377,7 +377,11 @@ impl<const K: usize> JoinSource<K> {
         }
         chunk.columns.truncate(self.left_width);
         for (column, wanted) in chunk.columns.iter_mut().zip(&self.wanted) {
-            *column = if *wanted { Arc::new(column.select(&left)) } else { unwanted(column.kind) };
+            *column = if *wanted {
+                Arc::new(column.select(&left))
+            } else {
+                placeholder_column(column.kind)
+            };
         }
         for column in 0..self.columns.len() {
             chunk.columns.push(self.right(column, &right));

@@ -1,6 +1,6 @@
 //! Columnar execution, for relations that keep cached columns ([`crate::column`]).
 //!
-//! The entry point is [`by_columns`]. It receives each plan node with its row-based operator, and wraps that operator
+//! The entry point is [`columnar_operator`]. It receives each plan node with its row-based operator, and wraps that operator
 //! if the node can run on columns. The subplan then becomes a pipeline, called a [`flow`], whose stages pass chunks of
 //! columns to each other. The thread that reads a chunk also processes it. The stages are:
 //!
@@ -30,4 +30,4 @@ mod states;
 mod top;
 mod window;
 
-pub(crate) use rows::by_columns;
+pub(crate) use rows::columnar_operator;

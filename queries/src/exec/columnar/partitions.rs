@@ -71,11 +71,11 @@ impl Order {
     ) -> Result<Option<Ordered>> {
         let pool = readers_for(u64::try_from(rows).unwrap_or(u64::MAX));
         // Each row needs a partition number and a row number.
-        if !memory.try_share(rows * 2 * size_of::<u32>()) {
+        if !memory.try_grow_spillable(rows * 2 * size_of::<u32>()) {
             return Ok(None);
         }
         // Each key is held twice: as encoded, and in the array being sorted.
-        let mut holds = |entry: usize| memory.try_share(rows * 2 * entry);
+        let mut holds = |entry: usize| memory.try_grow_spillable(rows * 2 * entry);
         if let Some(shape) = &self.shape {
             let partitions = match shape.words() {
                 0 | 1 => Partitions::find::<1>(shape, columns, rows)?,
@@ -118,7 +118,7 @@ impl Order {
         let mut next = starts.clone();
         let rows = partitions.numbers.len();
         let mut entries: Vec<Entry<W>> = vec![([0; W], 0); rows];
-        let made = made::<W>(&self.order, columns, rows, pool);
+        let made = encode_keys::<W>(&self.order, columns, rows, pool);
         for (entry, number) in made.into_iter().flatten().zip(&partitions.numbers) {
             let next = &mut next[index(ranks[index(*number)])];
             entries[index(*next)] = entry;
@@ -130,7 +130,7 @@ impl Order {
 
     fn sort_all(&self, columns: &[Arc<Column>], rows: usize, pool: Option<&ThreadPool>) -> Ordered {
         let keys: Vec<KeyColumn> = self.partition.iter().chain(&self.order).copied().collect();
-        let made = made::<KEY_WORDS_MAX>(&keys, columns, rows, pool);
+        let made = encode_keys::<KEY_WORDS_MAX>(&keys, columns, rows, pool);
         let mut entries: Vec<_> = made.into_iter().flatten().collect();
         match pool {
             None => entries.sort_unstable(),
@@ -210,7 +210,7 @@ impl Partitions {
 }
 
 /// Encodes the keys of all rows, in batches that may run in parallel.
-fn made<const W: usize>(
+fn encode_keys<const W: usize>(
     keys: &[KeyColumn],
     columns: &[Arc<Column>],
     rows: usize,

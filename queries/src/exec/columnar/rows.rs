@@ -23,7 +23,7 @@ use crate::column::index;
 const AHEAD_MAX: usize = 8;
 
 /// Converts the output of a flow to batches of rows.
-struct ColumnRows {
+struct FlowRows {
     flow: Flow,
     statement: Arc<Statement>,
     open: Option<OpenFlow>,
@@ -43,16 +43,16 @@ struct OpenFlow {
 }
 
 /// An operator that runs a plan on columns if possible, and otherwise uses the row-based operator.
-struct ByColumns {
-    rows: ColumnRows,
+struct ColumnarOperator {
+    rows: FlowRows,
     otherwise: BoxOperator,
     /// Whether the row-based operator is faster when only a few rows are requested, as for an unfiltered scan.
     few_by_rows: bool,
-    state: RunBy,
+    state: ExecutionMode,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RunBy {
+enum ExecutionMode {
     Start,
     Columns,
     Rows,
@@ -60,7 +60,7 @@ enum RunBy {
 
 /// Wraps a plan node's row-based operator in a columnar one if the node supports it, and otherwise returns it
 /// unchanged. Either way, the parent operator receives rows.
-pub(crate) fn by_columns(
+pub(crate) fn columnar_operator(
     builder: &mut Builder<'_>,
     plan: &Plan,
     by_rows: BoxOperator,
@@ -73,23 +73,28 @@ pub(crate) fn by_columns(
         _ => return Ok(by_rows),
     };
     let Some(flow) = Flow::of(builder, plan)? else { return Ok(by_rows) };
-    let rows = ColumnRows::new(flow, builder.statement());
-    Ok(Box::new(ByColumns { rows, otherwise: by_rows, few_by_rows, state: RunBy::Start }))
+    let rows = FlowRows::new(flow, builder.statement());
+    Ok(Box::new(ColumnarOperator {
+        rows,
+        otherwise: by_rows,
+        few_by_rows,
+        state: ExecutionMode::Start,
+    }))
 }
 
-impl Operator for ByColumns {
+impl Operator for ColumnarOperator {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        if self.state == RunBy::Start {
+        if self.state == ExecutionMode::Start {
             let few = self.few_by_rows && env.rows < BATCH_ROWS;
             let columns = !few && self.rows.open(&env)?;
-            self.state = if columns { RunBy::Columns } else { RunBy::Rows };
+            self.state = if columns { ExecutionMode::Columns } else { ExecutionMode::Rows };
             if !columns {
                 // The failed attempt may have consumed inputs that both operators share.
                 self.otherwise.rewind();
             }
         }
         match self.state {
-            RunBy::Columns => self.rows.next(&env),
+            ExecutionMode::Columns => self.rows.next(&env),
             _ => self.otherwise.next(env),
         }
     }
@@ -97,7 +102,7 @@ impl Operator for ByColumns {
     fn rewind(&mut self) {
         self.rows.rewind();
         self.otherwise.rewind();
-        self.state = RunBy::Start;
+        self.state = ExecutionMode::Start;
     }
 
     fn bound(&mut self, rows: usize) {
@@ -105,7 +110,7 @@ impl Operator for ByColumns {
     }
 }
 
-impl ColumnRows {
+impl FlowRows {
     fn new(flow: Flow, statement: &Arc<Statement>) -> Self {
         Self { flow, statement: Arc::clone(statement), open: None }
     }

@@ -17,11 +17,11 @@ use super::flow::{Chunk, Flow, FlowColumn, Source, Stage};
 
 /// A columnar scan replaces an index scan that matches more than one in this many rows. Columns would also win at lower
 /// selectivity, but the cache may have to be built first.
-const ROWS_PER_FOUND: u64 = 100;
+const INDEX_SELECTIVITY_DIVISOR: u64 = 100;
 
 /// Some cached columns of a relation, to be read in full.
 #[derive(Debug)]
-pub(super) struct Whole {
+pub(super) struct CachedColumns {
     relation: Arc<dyn Relation>,
     columns: Vec<usize>,
     /// The index access that the optimiser chose. It takes precedence unless it matches many rows.
@@ -29,7 +29,7 @@ pub(super) struct Whole {
 }
 
 /// A scan node that can be executed on its relation's cached columns.
-pub(super) struct Scanned<'p> {
+pub(super) struct ColumnarScan<'p> {
     pub(super) relation: &'p Arc<dyn Relation>,
     /// The numbers of the relation's columns to read.
     pub(super) of: &'p [usize],
@@ -38,7 +38,7 @@ pub(super) struct Scanned<'p> {
     pub(super) columns: Vec<FlowColumn>,
 }
 
-impl<'p> Scanned<'p> {
+impl<'p> ColumnarScan<'p> {
     /// Returns `None` unless `plan` is a scan that can use cached columns.
     pub(super) fn of(plan: &'p Plan) -> Option<Self> {
         let PlanNode::Scan { relation, columns, access, filter, .. } = &plan.node else {
@@ -47,7 +47,7 @@ impl<'p> Scanned<'p> {
         if !access.may_be_whole() {
             return None;
         }
-        Whole::of(relation, columns)?;
+        CachedColumns::of(relation, columns)?;
         let schema = relation.schema();
         let column = |column: &usize| {
             let column = schema.columns.get(*column)?;
@@ -59,7 +59,7 @@ impl<'p> Scanned<'p> {
 
     /// Compiles the scan into a flow. Returns `None` if its filter depends on more than the current row.
     pub(super) fn flow(self, builder: &mut Builder<'_>) -> Result<Option<Flow>> {
-        let Some(mut whole) = Whole::of(self.relation, self.of) else { return Ok(None) };
+        let Some(mut whole) = CachedColumns::of(self.relation, self.of) else { return Ok(None) };
         if !matches!(self.access, ScanAccess::Full) {
             let compile = &mut |expr: &Expr| builder.expression(expr);
             whole.index =
@@ -90,7 +90,7 @@ pub(super) fn fixed(ty: PgType) -> Option<ColumnKind> {
     })
 }
 
-impl Whole {
+impl CachedColumns {
     /// Returns `None` unless the relation caches all of `columns`. If `columns` is empty, column 0 is read to count the
     /// rows.
     pub(super) fn of(relation: &Arc<dyn Relation>, columns: &[usize]) -> Option<Self> {
@@ -107,7 +107,7 @@ impl Whole {
             return Ok(None);
         }
         if let Some(index) = &self.index
-            && !index.finds_more(self.relation.estimate() / ROWS_PER_FOUND, env)?
+            && !index.finds_more(self.relation.estimate() / INDEX_SELECTIVITY_DIVISOR, env)?
         {
             return Ok(None);
         }
@@ -117,14 +117,14 @@ impl Whole {
 
 /// Compiles a scan node into a flow, if it can use cached columns.
 pub(super) fn stage(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
-    match Scanned::of(plan) {
+    match ColumnarScan::of(plan) {
         Some(scan) => scan.flow(builder),
         None => Ok(None),
     }
 }
 
 struct Scan {
-    whole: Whole,
+    whole: CachedColumns,
     filter: Arc<Filter>,
 }
 

@@ -21,15 +21,15 @@ use crate::column::index;
 
 /// An aggregate call that can be computed directly on columns.
 #[derive(Clone, Debug)]
-pub(super) struct Plain {
-    kind: Kind,
+pub(super) struct ColumnarAggregate {
+    kind: AggregateOp,
     column: Option<usize>,
     /// The call's `FILTER` clause.
     filter: Option<Arc<Filter>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum AggregateOp {
     Count,
     /// `count(DISTINCT ..)`.
     CountDistinct,
@@ -42,7 +42,7 @@ enum Kind {
 /// The states of one aggregate call, indexed by group number.
 #[derive(Debug)]
 pub(super) struct States {
-    plain: Plain,
+    plain: ColumnarAggregate,
     /// The number of values aggregated in each group.
     counts: Vec<i64>,
     /// The running sum, minimum or maximum of each group. It is meaningless if the group's count is 0.
@@ -52,7 +52,7 @@ pub(super) struct States {
     places: HashTable<u32>,
 }
 
-impl Plain {
+impl ColumnarAggregate {
     /// Compiles an aggregate call, adding its argument to `computed` if needed. Returns `None` if it requires row-based
     /// execution. The caller must [set](Self::set_filter) the `FILTER` clause separately.
     pub(super) fn of(
@@ -74,11 +74,11 @@ impl Plain {
         }
         let (column, kind) = argument.map(|(column, of)| (column, of.kind)).unzip();
         let kind = match (kind_of(call.function, kind)?, call.distinct) {
-            (Kind::Count, true) if kind.is_some_and(|kind| kind != ColumnKind::Any) => {
-                Kind::CountDistinct
+            (AggregateOp::Count, true) if kind.is_some_and(|kind| kind != ColumnKind::Any) => {
+                AggregateOp::CountDistinct
             }
             // DISTINCT does not affect `min` and `max`.
-            (kind @ (Kind::Min(_) | Kind::Max(_)), _) | (kind, false) => kind,
+            (kind @ (AggregateOp::Min(_) | AggregateOp::Max(_)), _) | (kind, false) => kind,
             (_, true) => return None,
         };
         Some(Self { kind, column, filter: None })
@@ -98,33 +98,35 @@ impl Plain {
     /// Returns the type of the result column.
     pub(super) fn result(&self) -> FlowColumn {
         let (kind, nullable) = match self.kind {
-            Kind::Count | Kind::CountDistinct => (ColumnKind::Int8, false),
-            Kind::Min(kind) | Kind::Max(kind) => (kind, true),
-            Kind::Sum => (ColumnKind::Int8, true),
-            Kind::Average => (ColumnKind::Any, true),
+            AggregateOp::Count | AggregateOp::CountDistinct => (ColumnKind::Int8, false),
+            AggregateOp::Min(kind) | AggregateOp::Max(kind) => (kind, true),
+            AggregateOp::Sum => (ColumnKind::Int8, true),
+            AggregateOp::Average => (ColumnKind::Any, true),
         };
         FlowColumn { kind, nullable }
     }
 
     /// Returns whether the states can be split by group into hash partitions.
-    pub(super) fn can_be_cut(&self) -> bool {
-        self.kind != Kind::CountDistinct
+    pub(super) fn is_partitionable(&self) -> bool {
+        self.kind != AggregateOp::CountDistinct
     }
 }
 
 /// Returns the columnar implementation of `function` for an argument of this kind, if there is one.
-fn kind_of(function: &AggregateFunction, column: Option<ColumnKind>) -> Option<Kind> {
+fn kind_of(function: &AggregateFunction, column: Option<ColumnKind>) -> Option<AggregateOp> {
     let ordered = |column: ColumnKind| {
         use ColumnKind::{Any, Dictionary, Uuid};
         (!matches!(column, Uuid | Dictionary | Any)).then_some(column)
     };
     match (function.name, column) {
-        ("count", _) => Some(Kind::Count),
-        ("min", Some(column)) => ordered(column).map(Kind::Min),
-        ("max", Some(column)) => ordered(column).map(Kind::Max),
-        ("sum", Some(ColumnKind::Int4)) if function.result == PgType::Int8 => Some(Kind::Sum),
+        ("count", _) => Some(AggregateOp::Count),
+        ("min", Some(column)) => ordered(column).map(AggregateOp::Min),
+        ("max", Some(column)) => ordered(column).map(AggregateOp::Max),
+        ("sum", Some(ColumnKind::Int4)) if function.result == PgType::Int8 => {
+            Some(AggregateOp::Sum)
+        }
         ("avg", Some(ColumnKind::Int4)) if function.result == PgType::Numeric => {
-            Some(Kind::Average)
+            Some(AggregateOp::Average)
         }
         _ => None,
     }
@@ -132,7 +134,7 @@ fn kind_of(function: &AggregateFunction, column: Option<ColumnKind>) -> Option<K
 
 impl States {
     /// Creates the states of an aggregate, with no groups yet.
-    pub(super) fn new(plain: Plain) -> Self {
+    pub(super) fn new(plain: ColumnarAggregate) -> Self {
         let (counts, values, seen) = (Vec::new(), Vec::new(), Vec::new());
         Self { plain, counts, values, seen, places: HashTable::new() }
     }
@@ -147,7 +149,7 @@ impl States {
     /// Extends the states to `groups` groups.
     pub(super) fn grow(&mut self, groups: usize) {
         self.counts.resize(groups, 0);
-        if !matches!(self.plain.kind, Kind::Count | Kind::CountDistinct) {
+        if !matches!(self.plain.kind, AggregateOp::Count | AggregateOp::CountDistinct) {
             self.values.resize(groups, 0);
         }
     }
@@ -186,11 +188,11 @@ impl States {
         match column {
             None => self.count(rows, groups, |_| true),
             Some(column) => match self.plain.kind {
-                Kind::Count => match &column.nulls {
+                AggregateOp::Count => match &column.nulls {
                     None => self.count(rows, groups, |_| true),
                     Some(nulls) => self.count(rows, groups, |row| !nulls[row]),
                 },
-                Kind::CountDistinct => self.count_distinct(column, rows, groups),
+                AggregateOp::CountDistinct => self.count_distinct(column, rows, groups),
                 kind => self.take(kind, column, rows, groups),
             },
         }
@@ -223,11 +225,11 @@ impl States {
                 Values::Code(values) => u128::from(values[row]),
                 Values::Placed(places, _) => u128::from(places[row]),
             };
-            self.see(groups.map_or(0, |groups| groups[at]), value);
+            self.add_distinct(groups.map_or(0, |groups| groups[at]), value);
         }
     }
 
-    fn see(&mut self, group: u32, value: u128) {
+    fn add_distinct(&mut self, group: u32, value: u128) {
         let (seen, entry) = (&mut self.seen, (group, value));
         let hash = |entry: &(u32, u128)| FxBuildHasher.hash_one(entry);
         if self.places.find(hash(&entry), |at| seen[index(*at)] == entry).is_some() {
@@ -240,7 +242,7 @@ impl States {
         self.counts[index(group)] += 1;
     }
 
-    fn take(&mut self, kind: Kind, column: &Column, rows: &[u32], groups: Option<&[u32]>) {
+    fn take(&mut self, kind: AggregateOp, column: &Column, rows: &[u32], groups: Option<&[u32]>) {
         match &column.values {
             Values::Int4(values) => {
                 self.take_each(kind, column, rows, groups, |row| i64::from(values[row]));
@@ -249,7 +251,7 @@ impl States {
             Values::Code(values) => {
                 self.take_each(kind, column, rows, groups, |row| i64::from(values[row]));
             }
-            // `Plain::of` rejects these columns.
+            // `ColumnarAggregate::of` rejects these columns.
             Values::Uuid(_) | Values::Placed(..) => {}
         }
     }
@@ -257,7 +259,7 @@ impl States {
     #[inline]
     fn take_each(
         &mut self,
-        kind: Kind,
+        kind: AggregateOp,
         column: &Column,
         rows: &[u32],
         groups: Option<&[u32]>,
@@ -274,30 +276,30 @@ impl States {
 
     /// Combines a partial result over `count` values into a group's state.
     #[inline]
-    fn fold(&mut self, kind: Kind, group: usize, value: i64, count: i64) {
+    fn fold(&mut self, kind: AggregateOp, group: usize, value: i64, count: i64) {
         let state = &mut self.values[group];
         let first = self.counts[group] == 0;
         match kind {
-            Kind::Min(_) => *state = if first { value } else { value.min(*state) },
-            Kind::Max(_) => *state = if first { value } else { value.max(*state) },
+            AggregateOp::Min(_) => *state = if first { value } else { value.min(*state) },
+            AggregateOp::Max(_) => *state = if first { value } else { value.max(*state) },
             // The sum of 2^31 32-bit values fits in 64 bits.
-            Kind::Sum | Kind::Average => *state = state.wrapping_add(value),
-            Kind::Count | Kind::CountDistinct => {}
+            AggregateOp::Sum | AggregateOp::Average => *state = state.wrapping_add(value),
+            AggregateOp::Count | AggregateOp::CountDistinct => {}
         }
         self.counts[group] += count;
     }
 
     /// Merges the states of `other`. `groups` maps its group numbers to those of `self`.
     pub(super) fn merge(&mut self, other: &Self, groups: &[u32]) {
-        if self.plain.kind == Kind::CountDistinct {
+        if self.plain.kind == AggregateOp::CountDistinct {
             for (group, value) in &other.seen {
-                self.see(groups[index(*group)], *value);
+                self.add_distinct(groups[index(*group)], *value);
             }
             return;
         }
         for (at, group) in groups.iter().enumerate() {
             let (count, group) = (other.counts[at], index(*group));
-            if self.plain.kind == Kind::Count {
+            if self.plain.kind == AggregateOp::Count {
                 self.counts[group] += count;
             } else if count > 0 {
                 self.fold(self.plain.kind, group, other.values[at], count);
@@ -317,7 +319,7 @@ impl States {
     pub(super) fn value(&self, group: u32) -> Result<Datum> {
         let group = index(group);
         let count = self.counts[group];
-        if matches!(self.plain.kind, Kind::Count | Kind::CountDistinct) {
+        if matches!(self.plain.kind, AggregateOp::Count | AggregateOp::CountDistinct) {
             return Ok(Datum::Int8(count));
         }
         if count == 0 {
@@ -326,7 +328,7 @@ impl States {
         let value = self.values[group];
         let narrow = || i32::try_from(value).unwrap_or_default();
         Ok(match self.plain.kind {
-            Kind::Min(kind) | Kind::Max(kind) => match kind {
+            AggregateOp::Min(kind) | AggregateOp::Max(kind) => match kind {
                 ColumnKind::Int4 => Datum::Int4(narrow()),
                 ColumnKind::Date => Datum::Date(narrow()),
                 ColumnKind::Code => code_text(u32::try_from(value).unwrap_or_default()),
@@ -336,8 +338,10 @@ impl States {
                     return Err(SqlError::internal("there is no order of these"));
                 }
             },
-            Kind::Sum | Kind::Count | Kind::CountDistinct => Datum::Int8(value),
-            Kind::Average => Datum::from(Numeric::from(value).div(&Numeric::from(count))?),
+            AggregateOp::Sum | AggregateOp::Count | AggregateOp::CountDistinct => {
+                Datum::Int8(value)
+            }
+            AggregateOp::Average => Datum::from(Numeric::from(value).div(&Numeric::from(count))?),
         })
     }
 }

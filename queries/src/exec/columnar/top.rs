@@ -16,7 +16,7 @@ use crate::plan::{Expr, Plan, SortKey, references};
 use super::filter::Filter;
 use super::flow::{FlowColumn, Pieces};
 use super::keys::{self, KEY_BYTES_MAX, KEY_WORDS_MAX, KeyColumn};
-use super::scan::{ScanSource, Scanned, Whole};
+use super::scan::{CachedColumns, ColumnarScan, ScanSource};
 use crate::column::index;
 
 /// The largest limit for columnar top-N. Each result row is fetched individually, so larger limits use the row-based
@@ -28,11 +28,11 @@ type Candidate = ([u64; KEY_WORDS_MAX], u128);
 
 struct ColumnTop {
     /// The columns needed for sorting and filtering.
-    narrow: Whole,
+    narrow: CachedColumns,
     filter: Arc<Filter>,
     keys: Vec<KeyColumn>,
     /// All output columns.
-    wide: Whole,
+    wide: CachedColumns,
     /// The `EXPLAIN ANALYZE` counters of the scan that this operator replaces.
     counters: Option<Arc<Counters>>,
     /// The row-based sort to fall back to.
@@ -57,7 +57,7 @@ pub(crate) fn build(
     order: &[SortKey],
     otherwise: BoxOperator,
 ) -> Result<BoxOperator> {
-    let Some(scan) = Scanned::of(input) else { return Ok(otherwise) };
+    let Some(scan) = ColumnarScan::of(input) else { return Ok(otherwise) };
     let mut needed = BTreeSet::new();
     for expression in order.iter().map(|key| &key.expression).chain(scan.filter) {
         references::collect_columns(expression, &mut needed);
@@ -82,7 +82,8 @@ pub(crate) fn build(
     let Some(filter) = Filter::compile(builder, filter.as_ref(), narrow.len())? else {
         return Ok(otherwise);
     };
-    let (narrow, wide) = (Whole::of(scan.relation, &narrow), Whole::of(scan.relation, scan.of));
+    let (narrow, wide) =
+        (CachedColumns::of(scan.relation, &narrow), CachedColumns::of(scan.relation, scan.of));
     let (Some(narrow), Some(wide)) = (narrow, wide) else { return Ok(otherwise) };
     Ok(Box::new(ColumnTop {
         narrow,
@@ -117,7 +118,7 @@ impl Search<'_> {
                 }
                 best.push(candidate);
                 if best.len() >= self.count * 2 + TOP_ROWS_MAX {
-                    worst = Some(cut(&mut best, self.count));
+                    worst = Some(keep_best(&mut best, self.count));
                 }
             }
         }
@@ -126,7 +127,7 @@ impl Search<'_> {
 }
 
 /// Keeps the `count` best candidates and returns the worst of them. Requires `0 < count < best.len()`.
-fn cut(best: &mut Vec<Candidate>, count: usize) -> Candidate {
+fn keep_best(best: &mut Vec<Candidate>, count: usize) -> Candidate {
     let (_, last, _) = best.select_nth_unstable(count - 1);
     let last = *last;
     best.truncate(count);
@@ -143,7 +144,7 @@ impl ColumnTop {
         let start = clock.now_microseconds();
         let narrow = ScanSource::new(narrow, &self.filter);
         let search = Search { pieces: Pieces::of(&narrow), keys: &self.keys, count };
-        let parts = search.pieces.read_by_all(|| search.read(env))?;
+        let parts = search.pieces.run_on_readers(|| search.read(env))?;
         let (mut best, mut seen) = (Vec::new(), 0);
         for (mut candidates, looked_at) in parts {
             best.append(&mut candidates);

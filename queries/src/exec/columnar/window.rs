@@ -15,7 +15,7 @@ use crate::plan::{Expr, Plan, WindowCall, WindowCallee};
 use crate::types::functions::WindowKind;
 
 use super::flow::{
-    Chunk, Flow, FlowColumn, Pieces, Source, Stage, numbered, numbers, unwanted, wanted,
+    Chunk, Flow, FlowColumn, Pieces, Source, Stage, numbered, numbers, placeholder_column, wanted,
 };
 use super::keys::KeyColumn;
 use super::partitions::{Order, Ordered};
@@ -43,14 +43,14 @@ struct Window {
 }
 
 struct WindowSource {
-    gathered: Gathered,
+    gathered: MaterialisedColumns,
     ordered: Ordered,
     calls: Vec<Neighbour>,
     wanted: Vec<bool>,
 }
 
 /// The materialised columns of all input rows.
-struct Gathered {
+struct MaterialisedColumns {
     columns: Vec<Arc<Column>>,
     rows: usize,
     #[expect(dead_code, reason = "gives the memory back when it is dropped")]
@@ -136,7 +136,7 @@ impl Stage for Window {
     fn open(&mut self, _: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
         // Request ordered input, so that rows with equal keys keep their input order.
         let Some(input) = self.input.open(true, env)? else { return Ok(None) };
-        let gathered = Gathered::read(&*input, &self.columns, &self.needed(), env)?;
+        let gathered = MaterialisedColumns::read(&*input, &self.columns, &self.needed(), env)?;
         let Some(gathered) = gathered else { return Ok(None) };
         if u32::try_from(gathered.rows).is_err() {
             return Ok(None);
@@ -150,7 +150,7 @@ impl Stage for Window {
     }
 }
 
-impl Gathered {
+impl MaterialisedColumns {
     /// Materialises all rows of a source in order. Returns `None` if they do not fit in memory.
     fn read(
         source: &dyn Source,
@@ -162,7 +162,7 @@ impl Gathered {
         let read = || Self::read_pieces(&pieces, needed, env);
         let mut parts = Vec::new();
         let mut memory = Vec::new();
-        for part in pieces.read_by_all(read)? {
+        for part in pieces.run_on_readers(read)? {
             let Some((mut part, share)) = part else { return Ok(None) };
             parts.append(&mut part);
             memory.push(share);
@@ -171,12 +171,13 @@ impl Gathered {
         let rows = parts.iter().map(|chunk| chunk.rows.len()).sum();
         let mut column = |(place, column): (usize, &FlowColumn)| {
             if !needed[place] {
-                return unwanted(column.kind);
+                return placeholder_column(column.kind);
             }
             let mut values = Column::with_capacity(column.kind, rows);
             for chunk in &mut parts {
                 // Free the chunks' copies as we go, so that only one column at a time is held twice.
-                let part = std::mem::replace(&mut chunk.columns[place], unwanted(column.kind));
+                let part =
+                    std::mem::replace(&mut chunk.columns[place], placeholder_column(column.kind));
                 values.append(&part);
             }
             Arc::new(values)
@@ -206,7 +207,7 @@ impl Gathered {
                 bytes += column.bytes();
             }
             // Reserve extra for concatenation, which copies one column at a time while the chunks are still held.
-            if !memory.try_share(bytes + bytes / 2) {
+            if !memory.try_grow_spillable(bytes + bytes / 2) {
                 pieces.stop();
                 return Ok(None);
             }
@@ -269,16 +270,16 @@ impl Source for WindowSource {
         for (column, wanted) in of.iter().zip(&self.wanted) {
             columns.push(match wanted {
                 true => Arc::new(column.select(rows)),
-                false => unwanted(column.kind),
+                false => placeholder_column(column.kind),
             });
         }
         let (mut before, mut after) = (None, None);
         for (call, wanted) in self.calls.iter().zip(&self.wanted[of.len()..]) {
             columns.push(match call {
                 Neighbour::Number if *wanted => Arc::new(self.numbers(places.clone())),
-                Neighbour::Number => unwanted(ColumnKind::Int8),
+                Neighbour::Number => placeholder_column(ColumnKind::Int8),
                 Neighbour::Before(column) | Neighbour::After(column) if !*wanted => {
-                    unwanted(of[*column].kind)
+                    placeholder_column(of[*column].kind)
                 }
                 Neighbour::Before(column) => {
                     let rows = before.get_or_insert_with(|| self.neighbours(places.clone(), false));

@@ -29,7 +29,7 @@ const PAGE_BYTES: f64 = 8192.0;
 /// The assumed width of a variable-length value, in bytes.
 const VARYING_WIDTH: u32 = 32;
 /// The assumed number of iterations of a recursive union.
-const FUNCTION: f64 = 10.0;
+const RECURSION_ROUNDS: f64 = 10.0;
 
 impl Estimate {
     /// Estimates a node from the estimates of its inputs, given in input order.
@@ -115,7 +115,7 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
         PlanNode::CteScan { .. } => (0.0, rows * 2.0 * ROW),
         PlanNode::RecursiveUnion { .. } => {
             let step = inputs.get(1).copied().unwrap_or(none);
-            (first.startup, first.total + FUNCTION * step.total + rows * ROW)
+            (first.startup, first.total + RECURSION_ROUNDS * step.total + rows * ROW)
         }
         PlanNode::FunctionScan { .. } => (0.0, rows * ROW),
     }

@@ -4,13 +4,13 @@ use std::fmt::Write;
 
 use super::analysis::milliseconds;
 use super::document::Value;
-use super::node::Said;
-use super::tree::{Actual, Described};
+use super::node::PropertyValue;
+use super::tree::{Actual, ExplainNode};
 use super::{ExplainOptions, Summary};
 
 /// Returns the lines of the text format.
 pub(super) fn text(
-    root: &Described,
+    root: &ExplainNode,
     options: &ExplainOptions,
     summary: Option<Summary>,
 ) -> Vec<String> {
@@ -26,7 +26,7 @@ pub(super) fn text(
 }
 
 fn node_text(
-    node: &Described,
+    node: &ExplainNode,
     options: &ExplainOptions,
     indent: usize,
     root: bool,
@@ -52,8 +52,8 @@ fn node_text(
     let inner = indent + arrow.len() + 2;
     for (name, said) in node.properties() {
         let value = match said {
-            Said::Text(value) => value,
-            Said::List(values) => values.join(", "),
+            PropertyValue::Text(value) => value,
+            PropertyValue::List(values) => values.join(", "),
         };
         lines.push(format!("{:inner$}{name}: {value}", ""));
     }
@@ -77,7 +77,7 @@ impl Actual {
 
 /// Builds the document that is serialised as JSON, XML or YAML.
 pub(super) fn document(
-    root: &Described,
+    root: &ExplainNode,
     options: &ExplainOptions,
     summary: Option<Summary>,
 ) -> Value {
@@ -99,7 +99,7 @@ fn number(value: f64, places: usize) -> Value {
 }
 
 fn node_value(
-    node: &Described,
+    node: &ExplainNode,
     relationship: Option<&'static str>,
     options: &ExplainOptions,
 ) -> Value {
@@ -139,9 +139,11 @@ fn node_value(
     }
     object.extend(node.properties().map(|(name, said)| {
         let value = match said {
-            Said::Text(value) if name == "Rows Removed by Filter" => Value::Plain(value),
-            Said::Text(value) => Value::String(value),
-            Said::List(values) => Value::Array(values.into_iter().map(Value::String).collect()),
+            PropertyValue::Text(value) if name == "Rows Removed by Filter" => Value::Plain(value),
+            PropertyValue::Text(value) => Value::String(value),
+            PropertyValue::List(values) => {
+                Value::Array(values.into_iter().map(Value::String).collect())
+            }
         };
         (name, value)
     }));
@@ -152,7 +154,7 @@ fn node_value(
 }
 
 /// Returns the children of a node, each with its `Parent Relationship`.
-fn children(node: &Described, options: &ExplainOptions) -> Vec<Value> {
+fn children(node: &ExplainNode, options: &ExplainOptions) -> Vec<Value> {
     let last_input = node.children.iter().rposition(|child| child.label.is_none());
     let children = node.children.iter().enumerate().map(|(place, child)| {
         let relationship = match &child.label {

@@ -24,7 +24,7 @@ use crate::plan::Plan;
 use crate::relation::RelationSchema;
 
 pub(crate) use analysis::{Analysis, Counters};
-use tree::Described;
+use tree::ExplainNode;
 
 /// The options of an `EXPLAIN` statement.
 #[derive(Clone, Debug, Default)]
@@ -123,7 +123,7 @@ fn lines(
     options: &ExplainOptions,
     run: Option<(&Analysis, i64)>,
 ) -> Vec<String> {
-    let described = Described::new(plan, Some(context), run, options);
+    let described = ExplainNode::new(plan, Some(context), run, options);
     let (planning, execution) = (options.planning_microseconds, run.map(|run| run.1));
     let summary = options.summary.then_some(Summary { planning, execution });
     match options.format {
@@ -135,5 +135,5 @@ fn lines(
 /// Returns the output of `EXPLAIN (COSTS off)` for a plan.
 pub fn text(plan: &Plan, verbose: bool) -> Vec<String> {
     let options = ExplainOptions { verbose, ..ExplainOptions::default() };
-    format::text(&Described::new(plan, None, None, &options), &options, None)
+    format::text(&ExplainNode::new(plan, None, None, &options), &options, None)
 }

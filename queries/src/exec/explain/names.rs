@@ -74,7 +74,7 @@ fn own_name(plan: &Plan) -> Option<String> {
 
 /// The context for naming a node's columns: relation aliases, outer columns and parameter values.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Around<'a> {
+pub(super) struct NameContext<'a> {
     pub(super) aliases: &'a Aliases,
     /// The column names of the outer rows, outermost first.
     pub(super) outer: &'a [Vec<String>],
@@ -86,17 +86,17 @@ pub(super) struct Around<'a> {
 #[derive(Debug)]
 pub(super) struct Names<'a> {
     columns: Vec<String>,
-    around: Around<'a>,
+    around: NameContext<'a>,
 }
 
 impl<'a> Names<'a> {
     /// Returns the names for expressions that have no input row.
-    pub(super) fn none(around: Around<'a>) -> Self {
+    pub(super) fn none(around: NameContext<'a>) -> Self {
         Self { columns: Vec::new(), around }
     }
 
     /// Returns the names of a node's output columns as its parent shows them, with computed columns in parentheses.
-    pub(super) fn of(plan: &Plan, around: Around<'a>) -> Self {
+    pub(super) fn of(plan: &Plan, around: NameContext<'a>) -> Self {
         if let PlanNode::Filter { input, .. } = &plan.node {
             return Self::of(input, around);
         }
@@ -110,7 +110,7 @@ impl<'a> Names<'a> {
     }
 
     /// Returns the names of a node's output columns as the node itself shows them.
-    pub(super) fn computed(plan: &Plan, around: Around<'a>) -> Self {
+    pub(super) fn computed(plan: &Plan, around: NameContext<'a>) -> Self {
         let all = |items: &[Expr], names: &Names<'_>| -> Vec<String> {
             items.iter().map(|item| expression(item, names)).collect()
         };
@@ -165,12 +165,12 @@ impl<'a> Names<'a> {
 
     /// Returns the names for the input of a projection. PostgreSQL merges a projection into an aggregate or window
     /// node, so their columns get no parentheses.
-    fn beneath(plan: &Plan, around: Around<'a>) -> Self {
-        if is_one_with_list(plan) { Self::computed(plan, around) } else { Self::of(plan, around) }
+    fn beneath(plan: &Plan, around: NameContext<'a>) -> Self {
+        if absorbs_projection(plan) { Self::computed(plan, around) } else { Self::of(plan, around) }
     }
 
     /// Returns the names of the columns that a scan reads, which its filter refers to.
-    pub(super) fn read(plan: &Plan, around: Around<'a>) -> Self {
+    pub(super) fn read(plan: &Plan, around: NameContext<'a>) -> Self {
         let PlanNode::Scan { relation, columns, .. } = &plan.node else {
             return Self::none(around);
         };
@@ -181,7 +181,7 @@ impl<'a> Names<'a> {
     }
 
     /// Returns the names of the input row that a node's own expressions refer to.
-    pub(super) fn input_of(plan: &Plan, around: Around<'a>) -> Self {
+    pub(super) fn input_of(plan: &Plan, around: NameContext<'a>) -> Self {
         let mut names = Self::read(plan, around);
         if !matches!(plan.node, PlanNode::With { .. }) {
             walk::inputs(&plan.node, &mut |input, _| {
@@ -227,9 +227,9 @@ impl<'a> Names<'a> {
 }
 
 /// Returns whether `plan` computes columns and PostgreSQL would merge a projection above it into the same node.
-fn is_one_with_list(plan: &Plan) -> bool {
+fn absorbs_projection(plan: &Plan) -> bool {
     match &plan.node {
-        PlanNode::Filter { input, .. } => is_one_with_list(input),
+        PlanNode::Filter { input, .. } => absorbs_projection(input),
         node => matches!(node, PlanNode::Aggregate { .. } | PlanNode::Window { .. }),
     }
 }
@@ -243,7 +243,7 @@ fn is_plain(plan: &Plan, column: usize) -> bool {
     match &plan.node {
         PlanNode::Filter { input, .. } => is_plain(input, column),
         PlanNode::Project { input, expressions } => match expressions.get(column) {
-            Some(Expr::Column(below, _)) if is_one_with_list(input) => is_plain(input, *below),
+            Some(Expr::Column(below, _)) if absorbs_projection(input) => is_plain(input, *below),
             expr => plain(expr),
         },
         PlanNode::Aggregate { group, .. } => plain(group.get(column)),

@@ -1,25 +1,25 @@
 //! Describes individual plan nodes with PostgreSQL's node titles and properties.
 
 use super::expression::{expression, set_call, sort_keys};
-use super::names::{Around, Names};
+use super::names::{NameContext, Names};
 use crate::catalog::names::{qualified, quote};
 use crate::exec::operators::join::JoinCondition;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetOperationKind, walk};
 use crate::relation::{Relation, RelationSchema};
 
 /// A named property of a node, such as `Filter` or `Sort Key`.
-pub(super) type Property = (&'static str, Said);
+pub(super) type Property = (&'static str, PropertyValue);
 
 /// The value of a [`Property`].
 #[derive(Clone, Debug)]
-pub(super) enum Said {
+pub(super) enum PropertyValue {
     Text(String),
     List(Vec<String>),
 }
 
 /// The title, attributes and properties that `EXPLAIN` shows for a node.
 #[derive(Debug)]
-pub(super) struct Shape {
+pub(super) struct NodeDescription {
     /// The title in the text format, such as `Hash Left Join` or `Index Scan using legs_pkey on legs`.
     pub(super) title: String,
     /// The `Node Type` in the structured formats, such as `Hash Join` or `Index Scan`.
@@ -33,7 +33,7 @@ pub(super) struct Shape {
     pub(super) appends: bool,
 }
 
-impl Shape {
+impl NodeDescription {
     /// Creates a node that has only a title.
     pub(super) fn plain(title: &str) -> Self {
         Self::titled(title.to_owned(), title)
@@ -64,19 +64,19 @@ impl Shape {
         self
     }
 
-    fn saying(mut self, property: &'static str, value: String) -> Self {
-        self.properties.push((property, Said::Text(value)));
+    fn with_property(mut self, property: &'static str, value: String) -> Self {
+        self.properties.push((property, PropertyValue::Text(value)));
         self
     }
 
-    fn listing(mut self, property: &'static str, values: Vec<String>) -> Self {
-        self.properties.push((property, Said::List(values)));
+    fn with_list(mut self, property: &'static str, values: Vec<String>) -> Self {
+        self.properties.push((property, PropertyValue::List(values)));
         self
     }
 }
 
 /// Describes one plan node, without its children.
-pub(super) fn node(plan: &Plan, around: Around<'_>) -> Shape {
+pub(super) fn node(plan: &Plan, around: NameContext<'_>) -> NodeDescription {
     match &plan.node {
         PlanNode::Scan { relation, access, filter, .. } => {
             let column = |name: &str| around.aliases.column(plan, name);
@@ -87,87 +87,91 @@ pub(super) fn node(plan: &Plan, around: Around<'_>) -> Shape {
             }
             shape = shape.with("Alias", alias);
             let names = Names::read(plan, around);
-            if let Some(filter) = filter.as_ref().and_then(|it| unsaid(it, &shape, &names)) {
-                shape = shape.saying("Filter", expression(&filter, &names));
+            if let Some(filter) =
+                filter.as_ref().and_then(|it| without_index_condition(it, &shape, &names))
+            {
+                shape = shape.with_property("Filter", expression(&filter, &names));
             }
             shape
         }
-        PlanNode::Values(rows) if rows.len() == 1 => Shape::plain("Result"),
+        PlanNode::Values(rows) if rows.len() == 1 => NodeDescription::plain("Result"),
         PlanNode::Values(_) => {
-            Shape::titled("Values Scan on \"*VALUES*\"".to_owned(), "Values Scan")
+            NodeDescription::titled("Values Scan on \"*VALUES*\"".to_owned(), "Values Scan")
                 .with("Alias", "*VALUES*")
         }
-        PlanNode::ProjectSet { .. } => Shape::plain("ProjectSet"),
+        PlanNode::ProjectSet { .. } => NodeDescription::plain("ProjectSet"),
         PlanNode::Join { left, right, kind, on, lateral } => {
             join(left, right, *kind, on.as_ref(), *lateral, around)
         }
         PlanNode::Aggregate { input, group, grouping_sets, .. } => {
             aggregate(&Names::of(input, around), group, grouping_sets)
         }
-        PlanNode::Window { .. } => Shape::plain("WindowAgg"),
-        PlanNode::Sort { input, keys } => {
-            Shape::plain("Sort").listing("Sort Key", sort_keys(keys, &Names::of(input, around)))
-        }
-        PlanNode::Limit { .. } => Shape::plain("Limit"),
+        PlanNode::Window { .. } => NodeDescription::plain("WindowAgg"),
+        PlanNode::Sort { input, keys } => NodeDescription::plain("Sort")
+            .with_list("Sort Key", sort_keys(keys, &Names::of(input, around))),
+        PlanNode::Limit { .. } => NodeDescription::plain("Limit"),
         PlanNode::Distinct { input, on: None } => hashed(Names::of(input, around).columns()),
-        PlanNode::Distinct { .. } => Shape::plain("Unique"),
+        PlanNode::Distinct { .. } => NodeDescription::plain("Unique"),
         PlanNode::SetOperation { kind: SetOperationKind::Union, all: true, .. } => {
-            Shape { appends: true, ..Shape::plain("Append") }
+            NodeDescription { appends: true, ..NodeDescription::plain("Append") }
         }
         PlanNode::SetOperation { kind: SetOperationKind::Union, left, .. } => {
-            Shape { appends: true, ..hashed(Names::of(left, around).columns()) }
+            NodeDescription { appends: true, ..hashed(Names::of(left, around).columns()) }
         }
         PlanNode::SetOperation { kind, all, .. } => {
             let kind = if *kind == SetOperationKind::Except { "Except" } else { "Intersect" };
             let command = format!("{kind}{}", if *all { " All" } else { "" });
-            let shape = Shape::titled(format!("HashSetOp {command}"), "SetOp");
-            Shape { appends: true, ..shape }.with("Strategy", "Hashed").with("Command", &command)
+            let shape = NodeDescription::titled(format!("HashSetOp {command}"), "SetOp");
+            NodeDescription { appends: true, ..shape }
+                .with("Strategy", "Hashed")
+                .with("Command", &command)
         }
         PlanNode::Project { .. } | PlanNode::Filter { .. } | PlanNode::With { .. } => {
-            Shape::plain("Result")
+            NodeDescription::plain("Result")
         }
         PlanNode::CteScan { name, .. } => {
             let (title, alias) = (format!("CTE Scan on {}", quote(name)), around.aliases.get(plan));
             let title = if alias == &**name { title } else { format!("{title} {}", quote(alias)) };
-            Shape::titled(title, "CTE Scan").with("CTE Name", name).with("Alias", alias)
+            NodeDescription::titled(title, "CTE Scan").with("CTE Name", name).with("Alias", alias)
         }
         PlanNode::RecursiveUnion { .. } => {
-            Shape { appends: true, ..Shape::plain("Recursive Union") }
+            NodeDescription { appends: true, ..NodeDescription::plain("Recursive Union") }
         }
         PlanNode::FunctionScan { calls, .. } => {
             let names: Vec<&str> = calls.iter().map(|call| call.function.name).collect();
             let names = names.join(", ");
-            let shape = Shape::titled(format!("Function Scan on {names}"), "Function Scan");
+            let shape =
+                NodeDescription::titled(format!("Function Scan on {names}"), "Function Scan");
             let shape = shape.with("Function Name", &names);
             if !around.aliases.verbose {
                 return shape;
             }
             let none = Names::none(around);
             let calls: Vec<String> = calls.iter().map(|call| set_call(call, &none)).collect();
-            shape.saying("Function Call", calls.join(", "))
+            shape.with_property("Function Call", calls.join(", "))
         }
     }
 }
 
-fn hashed(keys: &[String]) -> Shape {
-    Shape { node_type: "Aggregate".to_owned(), ..Shape::plain("HashAggregate") }
+fn hashed(keys: &[String]) -> NodeDescription {
+    NodeDescription { node_type: "Aggregate".to_owned(), ..NodeDescription::plain("HashAggregate") }
         .with("Strategy", "Hashed")
-        .listing("Group Key", keys.to_vec())
+        .with_list("Group Key", keys.to_vec())
 }
 
 fn scan(
     relation: &dyn Relation,
     access: &ScanAccess,
     column: &dyn Fn(&str) -> String,
-    around: Around<'_>,
-) -> Shape {
+    around: NameContext<'_>,
+) -> NodeDescription {
     let schema = relation.schema();
     let table = table_name(schema, around.aliases.verbose);
     let no_row = &Names::none(around);
     let shape = match access {
-        ScanAccess::Full => Shape::titled(format!("Seq Scan on {table}"), "Seq Scan"),
+        ScanAccess::Full => NodeDescription::titled(format!("Seq Scan on {table}"), "Seq Scan"),
         // PostgreSQL has no such node. It returns a maintained row count without reading rows.
-        ScanAccess::Count => Shape::titled(format!("Row Count of {table}"), "Row Count"),
+        ScanAccess::Count => NodeDescription::titled(format!("Row Count of {table}"), "Row Count"),
         ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
             let names = |place: usize| column(index_column(schema, *index, place));
             let bounds = [lower.as_ref(), upper.as_ref()];
@@ -185,7 +189,7 @@ fn scan(
     };
     let may_be_whole = !matches!(access, ScanAccess::Full) && access.may_be_whole();
     let shape = if may_be_whole {
-        shape.saying("Or Seq Scan", "if the index finds many rows".to_owned())
+        shape.with_property("Or Seq Scan", "if the index finds many rows".to_owned())
     } else {
         shape
     };
@@ -194,9 +198,13 @@ fn scan(
 }
 
 /// Returns the part of a filter that the node's `Index Cond` does not already show.
-fn unsaid(filter: &Expr, shape: &Shape, names: &Names<'_>) -> Option<Expr> {
+fn without_index_condition(
+    filter: &Expr,
+    shape: &NodeDescription,
+    names: &Names<'_>,
+) -> Option<Expr> {
     let condition = shape.properties.iter().find_map(|(name, said)| match said {
-        Said::Text(said) if *name == INDEX_CONDITION => Some(said),
+        PropertyValue::Text(said) if *name == INDEX_CONDITION => Some(said),
         _ => None,
     });
     let mut conjuncts = walk::conjuncts(filter.clone());
@@ -209,10 +217,15 @@ fn table_name(schema: &RelationSchema, verbose: bool) -> String {
     if verbose { qualified(schema.schema, schema.name) } else { quote(schema.name) }
 }
 
-fn index_scan(schema: &RelationSchema, index: usize, backward: bool, table: &str) -> Shape {
+fn index_scan(
+    schema: &RelationSchema,
+    index: usize,
+    backward: bool,
+    table: &str,
+) -> NodeDescription {
     let name = schema.indexes.get(index).map_or("?", |index| index.name);
     let (word, direction) = if backward { (" Backward", "Backward") } else { ("", "Forward") };
-    Shape::titled(format!("Index Scan{word} using {name} on {table}"), "Index Scan")
+    NodeDescription::titled(format!("Index Scan{word} using {name} on {table}"), "Index Scan")
         .with("Scan Direction", direction)
         .with("Index Name", name)
 }
@@ -224,11 +237,11 @@ fn index_column(schema: &RelationSchema, index: usize, place: usize) -> &'static
 
 const INDEX_CONDITION: &str = "Index Cond";
 
-fn with_conditions(shape: Shape, conditions: &[String]) -> Shape {
+fn with_conditions(shape: NodeDescription, conditions: &[String]) -> NodeDescription {
     match conditions {
         [] => shape,
-        [condition] => shape.saying(INDEX_CONDITION, condition.clone()),
-        several => shape.saying(INDEX_CONDITION, format!("({})", several.join(" AND "))),
+        [condition] => shape.with_property(INDEX_CONDITION, condition.clone()),
+        several => shape.with_property(INDEX_CONDITION, format!("({})", several.join(" AND "))),
     }
 }
 
@@ -254,8 +267,8 @@ fn join(
     kind: JoinKind,
     on: Option<&Expr>,
     lateral: bool,
-    around: Around<'_>,
-) -> Shape {
+    around: NameContext<'_>,
+) -> NodeDescription {
     let (left_names, right_names) = (Names::of(left, around), Names::of(right, around));
     let names = Names::of(left, around).and(Names::of(right, around));
     let condition = JoinCondition::split(on, left.columns.len());
@@ -263,10 +276,10 @@ fn join(
     let join_type = kind.to_string();
     if lateral || condition.left_keys.is_empty() {
         let word = if word.is_empty() { word } else { format!("{word} Join") };
-        let shape = Shape::titled(format!("Nested Loop{word}"), "Nested Loop");
-        let shape = Shape { joins: true, ..shape.with("Join Type", &join_type) };
+        let shape = NodeDescription::titled(format!("Nested Loop{word}"), "Nested Loop");
+        let shape = NodeDescription { joins: true, ..shape.with("Join Type", &join_type) };
         return match on {
-            Some(on) => shape.saying("Join Filter", expression(on, &names)),
+            Some(on) => shape.with_property("Join Filter", expression(on, &names)),
             None => shape,
         };
     }
@@ -277,18 +290,18 @@ fn join(
         })
         .collect();
     let keys = if keys.len() > 1 { format!("({})", keys.join(" AND ")) } else { keys.concat() };
-    let shape = Shape::titled(format!("Hash{word} Join"), "Hash Join");
-    let shape = Shape { joins: true, ..shape.with("Join Type", &join_type) };
-    let shape = shape.saying("Hash Cond", keys);
+    let shape = NodeDescription::titled(format!("Hash{word} Join"), "Hash Join");
+    let shape = NodeDescription { joins: true, ..shape.with("Join Type", &join_type) };
+    let shape = shape.with_property("Hash Cond", keys);
     match walk::conjunction(condition.residual) {
-        Some(residual) => shape.saying("Join Filter", expression(&residual, &names)),
+        Some(residual) => shape.with_property("Join Filter", expression(&residual, &names)),
         None => shape,
     }
 }
 
-fn aggregate(names: &Names<'_>, group: &[Expr], grouping_sets: &[Vec<usize>]) -> Shape {
+fn aggregate(names: &Names<'_>, group: &[Expr], grouping_sets: &[Vec<usize>]) -> NodeDescription {
     if group.is_empty() {
-        return Shape::plain("Aggregate").with("Strategy", "Plain");
+        return NodeDescription::plain("Aggregate").with("Strategy", "Plain");
     }
     let keys = |set: &[usize]| -> Vec<String> {
         let keys = set.iter().filter_map(|place| group.get(*place));
@@ -300,12 +313,13 @@ fn aggregate(names: &Names<'_>, group: &[Expr], grouping_sets: &[Vec<usize>]) ->
     } else {
         ("HashAggregate", "Hashed")
     };
-    let mut shape = Shape { node_type: "Aggregate".to_owned(), ..Shape::plain(title) }
-        .with("Strategy", strategy);
+    let mut shape =
+        NodeDescription { node_type: "Aggregate".to_owned(), ..NodeDescription::plain(title) }
+            .with("Strategy", strategy);
     shape.properties.extend(grouping_sets.iter().map(|set| {
         let name =
             if grouping_sets.len() > 1 && !set.is_empty() { "Hash Key" } else { "Group Key" };
-        (name, Said::List(keys(set)))
+        (name, PropertyValue::List(keys(set)))
     }));
     shape
 }

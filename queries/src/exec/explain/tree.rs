@@ -7,8 +7,8 @@ use super::ExplainOptions;
 use super::analysis::{Analysis, Counters, milliseconds};
 use super::cost::Estimate;
 use super::expression::expression;
-use super::names::{Aliases, Around, Names};
-use super::node::{Property, Said, Shape, node};
+use super::names::{Aliases, NameContext, Names};
+use super::node::{NodeDescription, Property, PropertyValue, node};
 use crate::exec::ExecContext;
 use crate::plan::{Plan, PlanNode, Subquery, SubqueryKind, references, walk};
 use crate::relation::Relation;
@@ -17,8 +17,8 @@ use crate::types::{Datum, PgType, text};
 
 /// A node of the `EXPLAIN` output, with its children.
 #[derive(Debug)]
-pub(super) struct Described {
-    pub(super) shape: Shape,
+pub(super) struct ExplainNode {
+    pub(super) shape: NodeDescription,
     /// The heading of a child that is not a regular input, such as `SubPlan 1` or `CTE x`.
     pub(super) label: Option<String>,
     /// The output expressions, with `VERBOSE`.
@@ -29,7 +29,7 @@ pub(super) struct Described {
     pub(super) actual: Option<Actual>,
     /// The rows per loop that a merged filter removed.
     removed: Option<u64>,
-    pub(super) children: Vec<Described>,
+    pub(super) children: Vec<ExplainNode>,
 }
 
 /// The runtime statistics of a node.
@@ -53,7 +53,7 @@ struct Describer<'a> {
     outer: Vec<Vec<String>>,
 }
 
-impl Described {
+impl ExplainNode {
     /// Describes a plan.
     pub(super) fn new(
         plan: &Plan,
@@ -68,7 +68,7 @@ impl Described {
         let rows = describer.describe(plan);
         let Some((command, table)) = &options.command else { return rows };
         Self {
-            shape: Shape::command(command, table, options.verbose),
+            shape: NodeDescription::command(command, table, options.verbose),
             label: None,
             output: None,
             estimate: Estimate { rows: 0.0, width: 0, ..rows.estimate },
@@ -84,7 +84,7 @@ impl Described {
     /// A placeholder for a subtree that was skipped because the statement was cancelled.
     fn cancelled() -> Self {
         Self {
-            shape: Shape::plain("Cancelled"),
+            shape: NodeDescription::plain("Cancelled"),
             label: None,
             output: None,
             estimate: Estimate { startup: 0.0, total: 0.0, rows: 0.0, width: 0 },
@@ -97,9 +97,10 @@ impl Described {
     /// Returns the node's properties in display order.
     pub(super) fn properties(&self) -> impl Iterator<Item = Property> {
         let output = self.output.iter().filter(|output| !output.is_empty());
-        let output = output.map(|output| ("Output", Said::List(output.clone())));
+        let output = output.map(|output| ("Output", PropertyValue::List(output.clone())));
         let removed = self.removed.iter();
-        let removed = removed.map(|rows| ("Rows Removed by Filter", Said::Text(rows.to_string())));
+        let removed =
+            removed.map(|rows| ("Rows Removed by Filter", PropertyValue::Text(rows.to_string())));
         output.chain(self.shape.properties.iter().cloned()).chain(removed)
     }
 }
@@ -115,9 +116,9 @@ impl Actual {
 }
 
 impl Describer<'_> {
-    fn describe(&mut self, plan: &Plan) -> Described {
+    fn describe(&mut self, plan: &Plan) -> ExplainNode {
         if self.is_cancelled() {
-            return Described::cancelled();
+            return ExplainNode::cancelled();
         }
         let mut described = match &plan.node {
             PlanNode::With { ctes, body } => self.with(plan, ctes, body),
@@ -126,7 +127,7 @@ impl Describer<'_> {
                 let mut described = self.over(plan, input);
                 // A node's own filter shows its computed columns without parentheses.
                 let names = Names::computed(input, self.around());
-                let filter = Said::Text(expression(predicate, &names));
+                let filter = PropertyValue::Text(expression(predicate, &names));
                 described.shape.properties.push(("Filter", filter));
                 described
             }
@@ -142,7 +143,8 @@ impl Describer<'_> {
         walk::expressions(&plan.node, &mut |expr| {
             walk::visit_subqueries(expr, &mut |subquery| {
                 let child = self.subquery(subquery, &row);
-                let first = |it: &Described| it.label.as_ref().is_none_or(|it| it.starts_with('S'));
+                let first =
+                    |it: &ExplainNode| it.label.as_ref().is_none_or(|it| it.starts_with('S'));
                 let place = match &child.label {
                     // An `InitPlan` runs once and is listed before the inputs.
                     Some(label) if label.starts_with("InitPlan") => {
@@ -158,7 +160,7 @@ impl Describer<'_> {
     }
 
     /// Describes a plan node that appears as a separate node in the output.
-    fn own(&mut self, plan: &Plan) -> Described {
+    fn own(&mut self, plan: &Plan) -> ExplainNode {
         let mut children = Vec::new();
         let lateral_row = match &plan.node {
             PlanNode::Join { left, lateral: true, .. } => {
@@ -178,14 +180,14 @@ impl Describer<'_> {
         if let PlanNode::Scan { relation, .. } = &plan.node
             && let Some(instant) = self.as_of(&**relation)
         {
-            shape.properties.insert(0, ("As Of", Said::Text(instant)));
+            shape.properties.insert(0, ("As Of", PropertyValue::Text(instant)));
         }
         if shape.node_type == "Hash Join"
             && let Some(hashed) = children.pop()
         {
             children.push(hash(hashed));
         }
-        Described {
+        ExplainNode {
             shape,
             label: None,
             output: None,
@@ -197,7 +199,7 @@ impl Describer<'_> {
     }
 
     /// Describes the input of a filter or projection, with the estimate and statistics of that filter or projection.
-    fn over(&mut self, plan: &Plan, input: &Plan) -> Described {
+    fn over(&mut self, plan: &Plan, input: &Plan) -> ExplainNode {
         let mut described = self.describe(input);
         described.estimate = Estimate::of(plan, &[described.estimate]);
         if let Some(actual) = self.actual(plan) {
@@ -216,8 +218,8 @@ impl Describer<'_> {
         plan: &Plan,
         ctes: &[(usize, std::sync::Arc<Plan>)],
         body: &Plan,
-    ) -> Described {
-        let mut children: Vec<Described> = Vec::new();
+    ) -> ExplainNode {
+        let mut children: Vec<ExplainNode> = Vec::new();
         for (number, cte) in ctes {
             let mut child = self.describe(cte);
             let name = references::cte_name(plan, *number).unwrap_or_default();
@@ -233,7 +235,7 @@ impl Describer<'_> {
         described
     }
 
-    fn subquery(&mut self, subquery: &Subquery, row: &[String]) -> Described {
+    fn subquery(&mut self, subquery: &Subquery, row: &[String]) -> ExplainNode {
         self.subplans += 1;
         let number = self.subplans;
         let correlated = !references::outer_references(&subquery.plan).is_empty();
@@ -253,9 +255,9 @@ impl Describer<'_> {
         self.context.is_some_and(|context| context.eval.cancel.check().is_err())
     }
 
-    fn around(&self) -> Around<'_> {
+    fn around(&self) -> NameContext<'_> {
         let parameters = self.context.map_or(&[][..], |context| &context.parameters);
-        Around { aliases: self.aliases, outer: &self.outer, parameters }
+        NameContext { aliases: self.aliases, outer: &self.outer, parameters }
     }
 
     fn actual(&self, plan: &Plan) -> Option<Actual> {
@@ -287,9 +289,9 @@ impl Describer<'_> {
 }
 
 /// Wraps the right input of a hash join in a `Hash` node.
-fn hash(input: Described) -> Described {
-    Described {
-        shape: Shape::plain("Hash"),
+fn hash(input: ExplainNode) -> ExplainNode {
+    ExplainNode {
+        shape: NodeDescription::plain("Hash"),
         label: None,
         output: input.output.clone(),
         estimate: Estimate { startup: input.estimate.total, ..input.estimate },

@@ -189,7 +189,7 @@ impl Compiled {
         }
     }
 
-    /// Evaluates a boolean expression over a row. `None` stands for SQL null.
+    /// Evaluates a boolean expression over a row. `None` represents SQL null.
     pub(crate) fn test(&self, row: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
         match self {
             Self::Compare(it) => it.test(row, env),
@@ -313,7 +313,7 @@ impl CompiledQuantified {
     }
 }
 
-/// Applies a comparison operator to two values. `None` stands for SQL null.
+/// Applies a comparison operator to two values. `None` represents SQL null.
 pub(crate) fn apply_operator(
     operator: &'static ScalarFunction,
     comparison: Option<Comparison>,

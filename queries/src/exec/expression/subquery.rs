@@ -32,7 +32,7 @@ pub(crate) struct SubqueryValue {
     repeatable: bool,
     /// Whether the subquery reads the working table of a recursive CTE.
     recursive: bool,
-    state: Mutex<Running>,
+    state: Mutex<SubqueryState>,
 }
 
 /// How the subquery's rows are turned into a value.
@@ -50,17 +50,17 @@ pub(crate) struct QuantifiedRows {
     all: bool,
 }
 
-struct Running {
+struct SubqueryState {
     operator: BoxOperator,
-    constant: Option<Answer>,
+    constant: Option<SubqueryResult>,
     memo: RowTable,
-    answers: Vec<Answer>,
+    answers: Vec<SubqueryResult>,
     answers_memory: Reservation,
     round: u64,
 }
 
 #[derive(Clone)]
-enum Answer {
+enum SubqueryResult {
     Value(Datum),
     Rows(Arc<RowSet>),
 }
@@ -88,7 +88,7 @@ impl SubqueryValue {
         statement: &Statement,
     ) -> Self {
         let Dependencies { references, repeatable, recursive } = dependencies;
-        let state = Running {
+        let state = SubqueryState {
             operator,
             constant: None,
             memo: RowTable::new(references.len(), statement),
@@ -102,20 +102,22 @@ impl SubqueryValue {
     /// Evaluates the subquery with `row` as its outer row.
     pub(super) fn eval(&self, row: &[Datum], env: &Env<'_>) -> Result<Datum> {
         match (&self.kind, self.answer(row, env)?) {
-            (Kind::Quantified(quantified), Answer::Rows(rows)) => {
+            (Kind::Quantified(quantified), SubqueryResult::Rows(rows)) => {
                 Ok(quantified.test(&rows, row, env)?.map_or(Datum::Null, Datum::Bool))
             }
-            (_, Answer::Value(value)) => Ok(value),
-            (_, Answer::Rows(_)) => Err(SqlError::internal("rows where a value was expected")),
+            (_, SubqueryResult::Value(value)) => Ok(value),
+            (_, SubqueryResult::Rows(_)) => {
+                Err(SqlError::internal("rows where a value was expected"))
+            }
         }
     }
 
-    fn answer(&self, row: &[Datum], env: &Env<'_>) -> Result<Answer> {
+    fn answer(&self, row: &[Datum], env: &Env<'_>) -> Result<SubqueryResult> {
         let outer = Outer { row, parent: env.outers };
         let inside = env.inside(&outer);
         let state = &mut *self.state.lock();
         if self.recursive {
-            state.forget_after_round(env.statement.round.load(Ordering::Relaxed));
+            state.invalidate_for_round(env.statement.round.load(Ordering::Relaxed));
         }
         if self.references.is_empty() {
             if let Some(answer) = &state.constant {
@@ -136,20 +138,20 @@ impl SubqueryValue {
             return Ok(state.answers[number].clone());
         }
         let answer = self.run(state, &inside)?;
-        state.remember(&key, &answer);
+        state.cache_result(&key, &answer);
         Ok(answer)
     }
 
-    fn run(&self, state: &mut Running, env: &Env<'_>) -> Result<Answer> {
+    fn run(&self, state: &mut SubqueryState, env: &Env<'_>) -> Result<SubqueryResult> {
         env.check()?;
         let operator = &mut state.operator;
         operator.rewind();
         match &self.kind {
-            Kind::Scalar => scalar(operator, env).map(Answer::Value),
-            Kind::Exists => {
-                Ok(Answer::Value(Datum::Bool(operator.next(env.wanting(1))?.is_some())))
-            }
-            Kind::Array(ty) => array(operator, *ty, env).map(Answer::Value),
+            Kind::Scalar => scalar(operator, env).map(SubqueryResult::Value),
+            Kind::Exists => Ok(SubqueryResult::Value(Datum::Bool(
+                operator.next(env.with_row_hint(1))?.is_some(),
+            ))),
+            Kind::Array(ty) => array(operator, *ty, env).map(SubqueryResult::Value),
             Kind::Quantified(quantified) => {
                 let mut rows = RowSet {
                     table: RowTable::new(quantified.left.len(), env.statement),
@@ -163,47 +165,47 @@ impl SubqueryValue {
                         }
                     }
                 }
-                Ok(Answer::Rows(Arc::new(rows)))
+                Ok(SubqueryResult::Rows(Arc::new(rows)))
             }
         }
     }
 }
 
-impl Running {
-    fn forget_after_round(&mut self, round: u64) {
+impl SubqueryState {
+    fn invalidate_for_round(&mut self, round: u64) {
         if self.round != round {
             self.round = round;
             self.constant = None;
-            self.forget();
+            self.clear_cache();
         }
     }
 
-    fn forget(&mut self) {
+    fn clear_cache(&mut self) {
         self.memo.clear();
         self.answers.clear();
         self.answers_memory.clear();
     }
 
     /// Caches a result. If it does not fit in memory, the cache is cleared instead of failing the query.
-    fn remember(&mut self, key: &[Datum], answer: &Answer) {
+    fn cache_result(&mut self, key: &[Datum], answer: &SubqueryResult) {
         if self.memo.len() >= MEMO_ENTRIES_MAX {
-            self.forget();
+            self.clear_cache();
         }
         let bytes = match answer {
-            Answer::Value(value) => bytes_of(std::slice::from_ref(value)),
-            Answer::Rows(_) => 64,
+            SubqueryResult::Value(value) => bytes_of(std::slice::from_ref(value)),
+            SubqueryResult::Rows(_) => 64,
         };
         if self.answers_memory.try_grow(bytes) && self.memo.insert(key).is_ok() {
             self.answers.push(answer.clone());
         } else {
-            self.forget();
+            self.clear_cache();
         }
     }
 }
 
 fn scalar(operator: &mut BoxOperator, env: &Env<'_>) -> Result<Datum> {
-    let Some(batch) = operator.next(env.wanting(2))? else { return Ok(Datum::Null) };
-    if batch.rows > 1 || operator.next(env.wanting(1))?.is_some() {
+    let Some(batch) = operator.next(env.with_row_hint(2))? else { return Ok(Datum::Null) };
+    if batch.rows > 1 || operator.next(env.with_row_hint(1))?.is_some() {
         return Err(SqlError::new(
             SqlState::CARDINALITY_VIOLATION,
             "more than one row returned by a subquery used as an expression",

@@ -21,7 +21,7 @@ use crate::types::size::bytes_of;
 #[derive(Clone)]
 pub(crate) enum CteSource {
     /// A regular CTE, materialised on first read.
-    Kept(Arc<Mutex<Kept>>, Lifetime),
+    Materialised(Arc<Mutex<Materialised>>, Lifetime),
     /// The working table of a recursive union: the rows of its previous iteration.
     Round(Arc<Mutex<SharedBatches>>),
 }
@@ -35,7 +35,7 @@ pub(crate) enum Lifetime {
 }
 
 /// A CTE's operator and the rows that it has produced so far.
-pub(crate) struct Kept {
+pub(crate) struct Materialised {
     operator: BoxOperator,
     batches: BatchStore,
     width: usize,
@@ -46,7 +46,7 @@ pub(crate) struct Kept {
 impl CteSource {
     /// Returns whether the rows can change during the statement.
     pub(crate) fn changes(&self) -> bool {
-        !matches!(self, Self::Kept(_, Lifetime::Statement))
+        !matches!(self, Self::Materialised(_, Lifetime::Statement))
     }
 
     /// Returns batch `number`, running the CTE further if needed.
@@ -57,10 +57,10 @@ impl CteSource {
                 let batch = rows.lock().get(number, width)?;
                 Ok(batch)
             }
-            Self::Kept(kept, _) => {
+            Self::Materialised(kept, _) => {
                 let kept = &mut *kept.lock();
                 while kept.batches.len() <= number && !kept.ended {
-                    match kept.operator.next(env.wanting_all())? {
+                    match kept.operator.next(env.with_full_batches())? {
                         Some(batch) => {
                             let fits = reserve(&mut kept.memory, &batch, &env)?;
                             kept.batches.push(batch, fits, &env)?;
@@ -79,7 +79,7 @@ impl CteSource {
 fn reserve(memory: &mut Reservation, batch: &Batch, env: &Env<'_>) -> Result<bool> {
     let bytes = bytes_of(&batch.values);
     if can_spill(env, 0) {
-        return Ok(memory.try_share(bytes));
+        return Ok(memory.try_grow_spillable(bytes));
     }
     memory.grow(bytes).map(|()| true)
 }
@@ -87,7 +87,7 @@ fn reserve(memory: &mut Reservation, batch: &Batch, env: &Env<'_>) -> Result<boo
 struct With {
     body: BoxOperator,
     /// The CTEs that must be recomputed when the outer rows change.
-    changing: Vec<Arc<Mutex<Kept>>>,
+    changing: Vec<Arc<Mutex<Materialised>>>,
     statement: Arc<Statement>,
 }
 
@@ -97,25 +97,25 @@ pub(crate) fn build_with(
     ctes: &[(usize, Arc<Plan>)],
     body: &Plan,
 ) -> Result<BoxOperator> {
-    let changing = show(builder, ctes)?;
+    let changing = bring_into_scope(builder, ctes)?;
     let body = builder.operator(body);
     for _ in ctes {
-        builder.hide_cte();
+        builder.pop_cte();
     }
     Ok(Box::new(With { body: body?, changing, statement: Arc::clone(builder.statement()) }))
 }
 
 /// Builds CTEs and brings them into scope. Returns those that must be recomputed when the outer rows change.
-pub(crate) fn show(
+pub(crate) fn bring_into_scope(
     builder: &mut Builder<'_>,
     ctes: &[(usize, Arc<Plan>)],
-) -> Result<Vec<Arc<Mutex<Kept>>>> {
+) -> Result<Vec<Arc<Mutex<Materialised>>>> {
     let mut changing = Vec::new();
     for (number, plan) in ctes {
         let operator = builder.operator(plan)?;
         let lifetime = if depends(builder, plan) { Lifetime::Rewind } else { Lifetime::Statement };
         let memory = builder.statement().reservation();
-        let kept = Arc::new(Mutex::new(Kept {
+        let kept = Arc::new(Mutex::new(Materialised {
             operator,
             batches: BatchStore::default(),
             width: plan.columns.len(),
@@ -125,7 +125,7 @@ pub(crate) fn show(
         if lifetime == Lifetime::Rewind {
             changing.push(Arc::clone(&kept));
         }
-        builder.show_cte(*number, CteSource::Kept(kept, lifetime));
+        builder.push_cte(*number, CteSource::Materialised(kept, lifetime));
     }
     Ok(changing)
 }
@@ -217,9 +217,9 @@ pub(crate) fn build_recursive(
     let round = Arc::new(Mutex::new(SharedBatches::default()));
     let seen = distinct.then(|| RowTable::new(start.columns.len(), builder.statement()));
     let start = builder.operator(start)?;
-    builder.show_cte(number, CteSource::Round(Arc::clone(&round)));
+    builder.push_cte(number, CteSource::Round(Arc::clone(&round)));
     let step = builder.operator(step);
-    builder.hide_cte();
+    builder.pop_cte();
     let statement = Arc::clone(builder.statement());
     Ok(Box::new(RecursiveUnion {
         start,
@@ -248,7 +248,7 @@ impl RecursiveUnion {
     }
 
     /// Removes the rows that were already returned, unless the union is `UNION ALL`.
-    fn fresh(&mut self, batch: Batch, env: &Env<'_>) -> Result<Option<Batch>> {
+    fn deduplicate(&mut self, batch: Batch, env: &Env<'_>) -> Result<Option<Batch>> {
         let Some(seen) = &mut self.seen else { return Ok(Some(batch)) };
         let mut output = Output::new(batch.width, env);
         for row in batch.iter() {
@@ -262,7 +262,7 @@ impl RecursiveUnion {
 
 impl Operator for RecursiveUnion {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        let env = env.wanting_all();
+        let env = env.with_full_batches();
         while !self.ended {
             env.check()?;
             let batch = if self.started { self.step.next(env)? } else { self.start.next(env)? };
@@ -270,7 +270,7 @@ impl Operator for RecursiveUnion {
                 self.begin_round();
                 continue;
             };
-            if let Some(batch) = self.fresh(batch, &env)? {
+            if let Some(batch) = self.deduplicate(batch, &env)? {
                 let fits = reserve(&mut self.gathered_memory, &batch, &env)?;
                 self.gathered.push(batch.clone(), fits, &env)?;
                 return Ok(Some(batch));

@@ -12,7 +12,7 @@ use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::{equal, hash_row};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
-use crate::exec::spill::{HashedPart, HashedParts, can_spill};
+use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::plan::{Expr, Plan};
 use crate::types::Datum;
 
@@ -21,11 +21,11 @@ struct Distinct {
     seen: RowTable,
     width: usize,
     /// The spilled partition being read in place of the input.
-    part: Option<HashedPart>,
+    part: Option<SpillPartition>,
     /// The rows spilled from the current input or partition.
-    aside: Option<HashedParts>,
+    aside: Option<SpillPartitioner>,
     /// A stack of spilled partitions that remain to be processed.
-    waiting: Vec<HashedPart>,
+    waiting: Vec<SpillPartition>,
 }
 
 /// `DISTINCT ON` over input that is sorted by its keys.
@@ -69,7 +69,7 @@ impl Distinct {
         if let Some((_, new)) = self.seen.try_insert(row)? {
             return Ok(new);
         }
-        let aside = self.aside.get_or_insert_with(|| HashedParts::new(self.width, depth));
+        let aside = self.aside.get_or_insert_with(|| SpillPartitioner::new(self.width, depth));
         aside.push(hash_row(row), row, env)?;
         Ok(false)
     }

@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::operators::project_set::{CompiledSetCall, Rows};
+use crate::exec::operators::project_set::{CompiledSetCall, SetCallRows};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::plan::SetCall;
 use crate::types::Datum;
@@ -13,7 +13,7 @@ use crate::types::Datum;
 struct FunctionScan {
     calls: Vec<CompiledSetCall>,
     ordinality: bool,
-    running: Option<Vec<Rows>>,
+    running: Option<Vec<SetCallRows>>,
     number: i64,
 }
 

@@ -94,7 +94,9 @@ impl Operator for Limit {
                 .give
                 .map_or(env.rows, |give| give.min(env.rows))
                 .saturating_add(progress.skip.min(BATCH_ROWS));
-            let Some(mut batch) = self.input.next(env.wanting(wanted))? else { return Ok(None) };
+            let Some(mut batch) = self.input.next(env.with_row_hint(wanted))? else {
+                return Ok(None);
+            };
             let skipped = progress.skip.min(batch.rows);
             progress.skip -= skipped;
             batch.values.drain(..skipped * batch.width);

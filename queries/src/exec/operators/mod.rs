@@ -14,7 +14,7 @@ pub(crate) mod scan;
 pub(crate) mod set_operation;
 mod shared;
 pub(crate) mod sort;
-pub(crate) mod sorting;
+pub(crate) mod sort_buffer;
 pub(crate) mod values;
 pub(crate) mod window;
 
@@ -23,7 +23,7 @@ use crate::exec::environment::Env;
 use crate::exec::{BATCH_BYTES_MAX, Batch};
 use crate::types::size::heap_bytes;
 
-pub(crate) use shared::Shared;
+pub(crate) use shared::SharedOperator;
 
 /// A node of the executable operator tree.
 pub(crate) trait Operator: Send {

@@ -18,7 +18,7 @@ pub(crate) struct CompiledSetCall {
 }
 
 /// The remaining rows of a running set-returning function.
-pub(crate) struct Rows {
+pub(crate) struct SetCallRows {
     iterator: Option<Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>>,
     width: usize,
 }
@@ -40,7 +40,7 @@ impl CompiledSetCall {
     }
 
     /// Evaluates the arguments over `row` and calls the function.
-    pub(crate) fn start(&self, row: &[Datum], env: &Env<'_>) -> Result<Rows> {
+    pub(crate) fn start(&self, row: &[Datum], env: &Env<'_>) -> Result<SetCallRows> {
         let mut values = Vec::with_capacity(self.arguments.len());
         eval_all(&self.arguments, row, env, &mut values)?;
         let iterator = if self.function.strict && values.iter().any(Datum::is_null) {
@@ -48,11 +48,11 @@ impl CompiledSetCall {
         } else {
             Some((self.function.call)(env.eval(), &values)?)
         };
-        Ok(Rows { iterator, width: self.columns.len() })
+        Ok(SetCallRows { iterator, width: self.columns.len() })
     }
 }
 
-impl Rows {
+impl SetCallRows {
     /// Appends the next row, or nulls if the function is exhausted. Returns whether there was a row.
     pub(crate) fn append(&mut self, out: &mut Vec<Datum>) -> Result<bool> {
         let row = self.iterator.as_mut().and_then(Iterator::next).transpose()?;
@@ -78,7 +78,7 @@ struct ProjectSet {
     batch: Option<Batch>,
     row: usize,
     /// The running calls of the current row, in the order of the items.
-    running: Option<Vec<Rows>>,
+    running: Option<Vec<SetCallRows>>,
 }
 
 /// Builds a projection that contains set-returning functions.
@@ -99,7 +99,7 @@ pub(crate) fn build(
 }
 
 /// Starts all set-returning calls for one input row.
-fn start(items: &[Item], row: &[Datum], env: &Env<'_>) -> Result<Vec<Rows>> {
+fn start(items: &[Item], row: &[Datum], env: &Env<'_>) -> Result<Vec<SetCallRows>> {
     let sets = items.iter().filter_map(|item| match item {
         Item::Set(call) => Some(call.start(row, env)),
         Item::Expr(_) => None,
@@ -110,7 +110,7 @@ fn start(items: &[Item], row: &[Datum], env: &Env<'_>) -> Result<Vec<Rows>> {
 /// Appends the next output row for the current input row. Returns `false` once all calls are exhausted.
 fn advance(
     items: &[Item],
-    running: &mut [Rows],
+    running: &mut [SetCallRows],
     row: &[Datum],
     env: &Env<'_>,
     output: &mut Output,

@@ -1,4 +1,4 @@
-//! The scan operator: full scans, index ranges, key lists and row counts. It also records what it reads in the
+//! The scan operator: full scans, index ranges, key lists and row counts. It also records its reads in the
 //! transaction's read set.
 
 use std::collections::VecDeque;
@@ -177,7 +177,7 @@ impl Source {
         let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
         let (width, wanted) = (self.read_width(env), self.columns.len());
         let told = rows.chunks_exact(width).map(|row| &row[wanted..]);
-        let counts = self.columns.iter().any(|column| tracked.follows_from_legs(*column));
+        let counts = self.columns.iter().any(|column| tracked.is_derived_from_legs(*column));
         tracked.note_rows(told, counts, &env.statement.context.snapshot, reads)
     }
 

@@ -11,7 +11,7 @@ use crate::exec::environment::Env;
 use crate::exec::key::hash_row;
 use crate::exec::operators::{BoxOperator, Operator, Output, distinct};
 use crate::exec::row_table::RowTable;
-use crate::exec::spill::{HashedPart, HashedParts, can_spill};
+use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::plan::{Plan, SetOperationKind};
 use crate::types::Datum;
 
@@ -22,7 +22,7 @@ struct Append {
     left_ended: bool,
 }
 
-struct Matching {
+struct HashSetOperation {
     /// True for `INTERSECT`, false for `EXCEPT`.
     intersects: bool,
     all: bool,
@@ -37,10 +37,10 @@ struct Matching {
     /// For each right row, whether it was already returned. Only used without `ALL`.
     given: Vec<bool>,
     /// The left rows without a match that `EXCEPT` has already returned.
-    strangers: RowTable,
+    unmatched: RowTable,
     depth: usize,
     /// A stack of spilled (left, right) partition pairs that remain to be processed.
-    waiting: Vec<(Option<HashedPart>, Option<HashedPart>)>,
+    waiting: Vec<(Option<SpillPartition>, Option<SpillPartition>)>,
 }
 
 /// One input of a set operation, with its spilled rows.
@@ -51,8 +51,8 @@ struct Side {
         clippy::option_option,
         reason = "no part yet, and a part without rows, are two things"
     )]
-    part: Option<Option<HashedPart>>,
-    aside: Option<HashedParts>,
+    part: Option<Option<SpillPartition>>,
+    aside: Option<SpillPartitioner>,
 }
 
 /// Builds a set operation.
@@ -71,7 +71,7 @@ pub(crate) fn build(
         let statement = builder.statement();
         return Ok(if all { append } else { distinct::over(append, width, statement) });
     }
-    Ok(Box::new(Matching {
+    Ok(Box::new(HashSetOperation {
         intersects: kind == SetOperationKind::Intersect,
         all,
         width,
@@ -81,7 +81,7 @@ pub(crate) fn build(
         rows: RowTable::new(width, builder.statement()),
         counts: Vec::new(),
         given: Vec::new(),
-        strangers: RowTable::new(width, builder.statement()),
+        unmatched: RowTable::new(width, builder.statement()),
         depth: 0,
         waiting: Vec::new(),
     }))
@@ -113,26 +113,26 @@ impl Side {
 
     fn next(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         match &mut self.part {
-            None => self.input.next(env.wanting_all()),
+            None => self.input.next(env.with_full_batches()),
             Some(Some(part)) => part.reader.next(env),
             Some(None) => Ok(None),
         }
     }
 
-    fn put_aside(
+    fn spill_row(
         &mut self,
         row: &[Datum],
         width: usize,
         depth: usize,
         env: &Env<'_>,
     ) -> Result<()> {
-        let aside = self.aside.get_or_insert_with(|| HashedParts::new(width, depth));
+        let aside = self.aside.get_or_insert_with(|| SpillPartitioner::new(width, depth));
         aside.push(hash_row(row), row, env)
     }
 
     /// Finishes and returns the spilled partitions. The list is empty if no row was spilled.
-    fn parts(&mut self) -> Result<Vec<Option<HashedPart>>> {
-        self.aside.take().map_or_else(|| Ok(Vec::new()), HashedParts::finish)
+    fn parts(&mut self) -> Result<Vec<Option<SpillPartition>>> {
+        self.aside.take().map_or_else(|| Ok(Vec::new()), SpillPartitioner::finish)
     }
 
     fn rewind(&mut self) {
@@ -142,7 +142,7 @@ impl Side {
     }
 }
 
-impl Matching {
+impl HashSetOperation {
     fn read_right(&mut self, env: &Env<'_>) -> Result<()> {
         let spills = can_spill(env, self.depth);
         while let Some(batch) = self.right.next(env)? {
@@ -151,7 +151,7 @@ impl Matching {
                 let placed =
                     if spills { self.rows.try_insert(row)? } else { Some(self.rows.insert(row)?) };
                 let Some((number, new)) = placed else {
-                    self.right.put_aside(row, self.width, self.depth, env)?;
+                    self.right.spill_row(row, self.width, self.depth, env)?;
                     continue;
                 };
                 if new {
@@ -176,19 +176,19 @@ impl Matching {
             return Ok(self.intersects && !std::mem::replace(&mut self.given[number], true));
         }
         if self.right.aside.is_some() {
-            self.left.put_aside(row, self.width, self.depth, env)?;
+            self.left.spill_row(row, self.width, self.depth, env)?;
             return Ok(false);
         }
         if self.intersects || self.all {
             return Ok(!self.intersects);
         }
         if !can_spill(env, self.depth) {
-            return Ok(self.strangers.insert(row)?.1);
+            return Ok(self.unmatched.insert(row)?.1);
         }
-        if let Some((_, new)) = self.strangers.try_insert(row)? {
+        if let Some((_, new)) = self.unmatched.try_insert(row)? {
             return Ok(new);
         }
-        self.left.put_aside(row, self.width, self.depth, env)?;
+        self.left.spill_row(row, self.width, self.depth, env)?;
         Ok(false)
     }
 
@@ -207,22 +207,22 @@ impl Matching {
             self.depth = part.depth;
             self.left.part = Some(Some(part));
             self.right.part = Some(right);
-            self.forget();
+            self.clear_table();
             return Ok(true);
         }
         Ok(false)
     }
 
-    fn forget(&mut self) {
+    fn clear_table(&mut self) {
         self.right_read = false;
         self.rows.clear();
         self.counts.clear();
         self.given.clear();
-        self.strangers.clear();
+        self.unmatched.clear();
     }
 }
 
-impl Operator for Matching {
+impl Operator for HashSetOperation {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
         loop {
             if !self.right_read {
@@ -251,6 +251,6 @@ impl Operator for Matching {
         self.right.rewind();
         self.depth = 0;
         self.waiting.clear();
-        self.forget();
+        self.clear_table();
     }
 }

@@ -12,16 +12,16 @@ use crate::exec::operators::{BoxOperator, Operator};
 
 /// A cloneable handle to an operator. A reader must rewind it before it starts.
 #[derive(Clone)]
-pub(crate) struct Shared(Arc<Mutex<BoxOperator>>);
+pub(crate) struct SharedOperator(Arc<Mutex<BoxOperator>>);
 
-impl Shared {
+impl SharedOperator {
     /// Creates the first handle to `operator`.
     pub(crate) fn new(operator: BoxOperator) -> Self {
         Self(Arc::new(Mutex::new(operator)))
     }
 }
 
-impl Operator for Shared {
+impl Operator for SharedOperator {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
         self.0.lock().next(env)
     }

@@ -7,7 +7,7 @@ use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::{Env, Statement};
 use crate::exec::key::compare_rows;
-use crate::exec::operators::sorting::{RowOrder, SortBuffer};
+use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::spill::{Runs, can_spill};
 use crate::plan::{Plan, SortKey};
@@ -126,7 +126,7 @@ pub(crate) fn build(
 
 impl Sort {
     fn gather(&mut self, env: Env<'_>) -> Result<Sorted> {
-        let env = env.wanting_all();
+        let env = env.with_full_batches();
         // The key of the last row within the limit so far. Rows that do not sort before it are skipped.
         let mut worst: Option<Vec<Datum>> = None;
         let mut key = Vec::new();

@@ -14,11 +14,11 @@ use crate::error::{Result, SqlError};
 use crate::exec::environment::Env;
 use crate::exec::key::compare_rows;
 use crate::exec::memory::DiskShare;
-use crate::exec::operators::sorting::{RowOrder, SortBuffer};
+use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
 use crate::types::Datum;
 
 pub(crate) use rows::{
-    BatchStore, HashedPart, HashedParts, RowFile, RowReader, SharedBatches, can_spill,
+    BatchStore, RowFile, RowReader, SharedBatches, SpillPartition, SpillPartitioner, can_spill,
 };
 
 /// The I/O buffer size for each run.

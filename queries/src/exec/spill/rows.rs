@@ -89,19 +89,19 @@ impl RowReader {
 }
 
 /// Writes rows into partition files by hash.
-pub(crate) struct HashedParts {
+pub(crate) struct SpillPartitioner {
     files: Vec<Option<RowFile>>,
     width: usize,
     depth: usize,
 }
 
 /// A finished partition, and the number of times that its rows have been partitioned.
-pub(crate) struct HashedPart {
+pub(crate) struct SpillPartition {
     pub(crate) reader: RowReader,
     pub(crate) depth: usize,
 }
 
-impl HashedParts {
+impl SpillPartitioner {
     /// Creates empty partitions for rows that have already been partitioned `depth` times.
     pub(crate) fn new(width: usize, depth: usize) -> Self {
         Self { files: (0..PARTS).map(|_| None).collect(), width, depth }
@@ -117,9 +117,9 @@ impl HashedParts {
     }
 
     /// Finishes writing and returns the partitions in order, with `None` for empty ones.
-    pub(crate) fn finish(self) -> Result<Vec<Option<HashedPart>>> {
+    pub(crate) fn finish(self) -> Result<Vec<Option<SpillPartition>>> {
         let (width, depth) = (self.width, self.depth + 1);
-        let part = |file: RowFile| Ok(HashedPart { reader: file.into_reader(width)?, depth });
+        let part = |file: RowFile| Ok(SpillPartition { reader: file.into_reader(width)?, depth });
         self.files.into_iter().map(|file| file.map(part).transpose()).collect()
     }
 }

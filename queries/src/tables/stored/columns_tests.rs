@@ -53,7 +53,7 @@ type Model = BTreeMap<u128, i32>;
 
 /// One operation of a test run.
 #[derive(Clone, Debug)]
-enum Step {
+enum TableOperation {
     /// Writes some rows. `None` deletes a row.
     Write(Vec<(u8, Option<i32>)>),
     /// Takes a snapshot.
@@ -70,16 +70,16 @@ fn changes() -> impl Strategy<Value = Vec<(u8, Option<i32>)>> {
     prop::collection::vec((any::<u8>(), prop::option::weighted(0.7, any::<i32>())), 0..12)
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = TableOperation> {
     prop_oneof![
-        3 => changes().prop_map(Step::Write),
-        1 => Just(Step::Snapshot),
+        3 => changes().prop_map(TableOperation::Write),
+        1 => Just(TableOperation::Snapshot),
         3 => (any::<prop::sample::Index>(), any::<bool>())
-            .prop_map(|(snapshot, wide)| Step::Read { snapshot, wide }),
+            .prop_map(|(snapshot, wide)| TableOperation::Read { snapshot, wide }),
         1 => (any::<prop::sample::Index>(), changes())
-            .prop_map(|(snapshot, own)| Step::ReadWith { snapshot, own }),
+            .prop_map(|(snapshot, own)| TableOperation::ReadWith { snapshot, own }),
         1 => (changes(), any::<prop::sample::Index>())
-            .prop_map(|(write, at)| Step::ReadWhile { write, at }),
+            .prop_map(|(write, at)| TableOperation::ReadWhile { write, at }),
     ]
 }
 
@@ -178,13 +178,13 @@ proptest! {
         let mut snapshots = vec![(snapshot(&store), model.clone())];
         for step in steps {
             match step {
-                Step::Write(changes) => write(&store, &changes, &mut model),
-                Step::Snapshot => snapshots.push((snapshot(&store), model.clone())),
-                Step::Read { snapshot, wide } => {
+                TableOperation::Write(changes) => write(&store, &changes, &mut model),
+                TableOperation::Snapshot => snapshots.push((snapshot(&store), model.clone())),
+                TableOperation::Read { snapshot, wide } => {
                     let (snapshot, model) = snapshot.get(&snapshots);
                     check(snapshot, model, wide, |_| ());
                 }
-                Step::ReadWith { snapshot, own } => {
+                TableOperation::ReadWith { snapshot, own } => {
                     let (snapshot, model) = snapshot.get(&snapshots);
                     let own: BTreeMap<u8, Option<i32>> = own.into_iter().collect();
                     let own: Vec<(u8, Option<i32>)> = own.into_iter().collect();
@@ -195,7 +195,7 @@ proptest! {
                     apply(&own, &mut model);
                     check(&snapshot.with_rows(rows), &model, true, |_| ());
                 }
-                Step::ReadWhile { write: changes, at } => {
+                TableOperation::ReadWhile { write: changes, at } => {
                     let (now, shown) = (snapshot(&store), model.clone());
                     let at = at.index(4);
                     check(&now, &shown, false, |turn| {

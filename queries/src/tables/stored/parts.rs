@@ -35,7 +35,7 @@ pub(super) type ReadRange =
     dyn Fn(&Range, usize, &mut Vec<Datum>) -> Result<Option<Key>> + Send + Sync;
 
 /// The result of reading a part: its rows and its unread remainder.
-type Rows = Result<(Vec<Datum>, Option<Range>)>;
+type PartResult = Result<(Vec<Datum>, Option<Range>)>;
 
 /// A parallel scan in progress.
 pub(super) struct Parts {
@@ -43,7 +43,7 @@ pub(super) struct Parts {
     read: Arc<ReadRange>,
     // The parts that have not been started, in key order.
     rest: VecDeque<Range>,
-    reading: VecDeque<Receiver<Rows>>,
+    reading: VecDeque<Receiver<PartResult>>,
     ahead: usize,
     rows_max: usize,
 }
@@ -58,7 +58,7 @@ impl Parts {
         read: Arc<ReadRange>,
     ) -> Self {
         let ahead = (readers.current_num_threads() + 1).min(AHEAD_MAX);
-        let rest = cut(range, (rows / PART_ROWS).clamp(1, PARTS_MAX));
+        let rest = split_range(range, (rows / PART_ROWS).clamp(1, PARTS_MAX));
         Self { readers, read, rest, reading: VecDeque::new(), ahead, rows_max: PART_ROWS_MAX }
     }
 
@@ -112,7 +112,7 @@ impl Drop for Parts {
 
 /// Splits a table's key range into up to `parts` ranges, assuming that the keys after the prefix byte are uniformly
 /// distributed.
-fn cut(range: Range, parts: u64) -> VecDeque<Range> {
+fn split_range(range: Range, parts: u64) -> VecDeque<Range> {
     let table = range.from[0];
     let place = |part: u64| {
         let start = u16::try_from(part * (1 << 16) / parts).expect("below the number of parts");

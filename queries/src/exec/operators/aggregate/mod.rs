@@ -16,25 +16,25 @@ use crate::exec::key::hash_row;
 use crate::exec::memory::Reservation;
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
-use crate::exec::spill::{HashedPart, HashedParts, can_spill};
+use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::plan::{AggregateCall, Expr, Plan};
 use crate::types::Datum;
 
-pub(crate) use state::{Aggregated, GroupState};
+pub(crate) use state::{CompiledAggregate, GroupState};
 
 struct Aggregate {
     input: BoxOperator,
     group: Vec<Compiled>,
     sets: Vec<GroupingSet>,
-    calls: Vec<Aggregated>,
+    calls: Vec<CompiledAggregate>,
     /// Whether the output has an extra column with the number of the grouping set.
     numbered: bool,
     memory: Reservation,
     input_width: usize,
     /// The spilled partition being read in place of the input, with the number of its grouping set.
-    part: Option<(usize, HashedPart)>,
+    part: Option<(usize, SpillPartition)>,
     /// A stack of spilled partitions that remain to be processed.
-    waiting: Vec<(usize, HashedPart)>,
+    waiting: Vec<(usize, SpillPartition)>,
     /// The next grouping set and group to output, once the input has been consumed.
     output: Option<(usize, usize)>,
 }
@@ -48,7 +48,7 @@ struct GroupingSet {
     /// The aggregate states, stored contiguously for each group.
     states: Vec<GroupState>,
     /// The spilled rows of groups that did not fit in memory.
-    aside: Option<HashedParts>,
+    aside: Option<SpillPartitioner>,
 }
 
 /// Builds an aggregation.
@@ -62,8 +62,10 @@ pub(crate) fn build(
     let input_width = input.columns.len();
     let input = builder.operator(input)?;
     let compiled = builder.expressions(group)?;
-    let calls =
-        aggregates.iter().map(|call| Aggregated::new(builder, call)).collect::<Result<_>>()?;
+    let calls = aggregates
+        .iter()
+        .map(|call| CompiledAggregate::new(builder, call))
+        .collect::<Result<_>>()?;
     let sets = grouping_sets.iter().map(|set| {
         let present: BTreeSet<usize> = set.iter().copied().collect();
         GroupingSet {
@@ -97,7 +99,7 @@ impl GroupingSet {
     fn group(
         &mut self,
         key: &[Datum],
-        calls: &[Aggregated],
+        calls: &[CompiledAggregate],
         memory: &mut Reservation,
         spills: bool,
     ) -> Result<Option<usize>> {
@@ -117,7 +119,7 @@ impl GroupingSet {
         let bytes = calls.len() * (size_of::<GroupState>() + state::STATE_BYTES);
         if !spills {
             memory.grow(bytes)?;
-        } else if !memory.try_share(bytes) {
+        } else if !memory.try_grow_spillable(bytes) {
             if self.keys.len() > 0 {
                 return Ok(None);
             }
@@ -125,7 +127,7 @@ impl GroupingSet {
         }
         let placed = if spills { self.keys.try_insert(key)? } else { Some(self.keys.insert(key)?) };
         let Some((number, _)) = placed else { return Ok(None) };
-        self.states.extend(calls.iter().map(Aggregated::state));
+        self.states.extend(calls.iter().map(CompiledAggregate::state));
         Ok(Some(number))
     }
 
@@ -137,7 +139,7 @@ impl GroupingSet {
         key
     }
 
-    fn put_aside(
+    fn spill_row(
         &mut self,
         key: &[Datum],
         row: &[Datum],
@@ -145,7 +147,9 @@ impl GroupingSet {
         env: &Env<'_>,
     ) -> Result<()> {
         let hash = hash_row(&self.own_key(key));
-        self.aside.get_or_insert_with(|| HashedParts::new(row.len(), depth)).push(hash, row, env)
+        self.aside
+            .get_or_insert_with(|| SpillPartitioner::new(row.len(), depth))
+            .push(hash, row, env)
     }
 
     fn clear(&mut self) {
@@ -156,7 +160,7 @@ impl GroupingSet {
 
 impl Aggregate {
     fn read(&mut self, env: &Env<'_>) -> Result<()> {
-        let env = env.wanting_all();
+        let env = env.with_full_batches();
         let mut key = Vec::with_capacity(self.group.len());
         let depth = self.part.as_ref().map_or(0, |(_, part)| part.depth);
         let spills = can_spill(&env, depth);
@@ -178,7 +182,7 @@ impl Aggregate {
                     }
                     let found = set.group(&key, &self.calls, &mut self.memory, spills)?;
                     let Some(group) = found else {
-                        set.put_aside(&key, row, depth, &env)?;
+                        set.spill_row(&key, row, depth, &env)?;
                         continue;
                     };
                     let states =

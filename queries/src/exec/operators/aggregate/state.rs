@@ -20,7 +20,7 @@ pub(super) const STATE_BYTES: usize = 64;
 
 /// A compiled aggregate call.
 #[derive(Debug)]
-pub(crate) struct Aggregated {
+pub(crate) struct CompiledAggregate {
     function: &'static AggregateFunction,
     /// The types of the accumulator's inputs.
     types: Vec<PgType>,
@@ -40,12 +40,12 @@ pub(crate) enum GroupState {
     /// A plain `count`, which needs no accumulator.
     Count(i64),
     /// An accumulator that is updated with each row, and the bytes reserved for it.
-    Fed { accumulator: Box<dyn Accumulator>, bytes: usize },
+    Accumulating { accumulator: Box<dyn Accumulator>, bytes: usize },
     /// The sort keys and arguments of all rows, which are sorted and accumulated at the end.
-    Gathered(Vec<Datum>),
+    Buffered(Vec<Datum>),
 }
 
-impl Aggregated {
+impl CompiledAggregate {
     /// Compiles a call.
     pub(crate) fn new(builder: &mut Builder<'_>, call: &AggregateCall) -> Result<Self> {
         let arguments = builder.expressions(&call.arguments)?;
@@ -76,9 +76,9 @@ impl Aggregated {
         if self.counts {
             GroupState::Count(0)
         } else if self.directions.is_empty() {
-            GroupState::Fed { accumulator: (self.function.state)(&self.types), bytes: 0 }
+            GroupState::Accumulating { accumulator: (self.function.state)(&self.types), bytes: 0 }
         } else {
-            GroupState::Gathered(Vec::new())
+            GroupState::Buffered(Vec::new())
         }
     }
 
@@ -103,7 +103,7 @@ impl Aggregated {
                 };
                 *count += i64::from(counted);
             }
-            GroupState::Fed { accumulator, bytes } => {
+            GroupState::Accumulating { accumulator, bytes } => {
                 if let [argument] = &*self.arguments {
                     let value = argument.eval(row, env)?;
                     self.feed(&mut **accumulator, std::slice::from_ref(&*value), env)?;
@@ -120,7 +120,7 @@ impl Aggregated {
                     *bytes = now;
                 }
             }
-            GroupState::Gathered(rows) => {
+            GroupState::Buffered(rows) => {
                 let before = rows.len();
                 eval_all(&self.order, row, env, rows)?;
                 eval_all(&self.arguments, row, env, rows)?;
@@ -134,10 +134,10 @@ impl Aggregated {
     pub(crate) fn value(&self, state: &mut GroupState, env: &Env<'_>) -> Result<Datum> {
         match state {
             GroupState::Count(count) => Ok(Datum::Int8(*count)),
-            GroupState::Fed { accumulator, .. } => accumulator.value(env.eval()),
-            GroupState::Gathered(rows) => {
+            GroupState::Accumulating { accumulator, .. } => accumulator.value(env.eval()),
+            GroupState::Buffered(rows) => {
                 let rows = std::mem::take(rows);
-                self.gathered_value(&rows, env)
+                self.buffered_value(&rows, env)
             }
         }
     }
@@ -157,7 +157,7 @@ impl Aggregated {
 
     /// Sorts the buffered rows, removes duplicates for `DISTINCT`, and accumulates them. An ordered-set aggregate
     /// receives its direct arguments followed by its sort keys.
-    fn gathered_value(&self, values: &[Datum], env: &Env<'_>) -> Result<Datum> {
+    fn buffered_value(&self, values: &[Datum], env: &Env<'_>) -> Result<Datum> {
         let keys = self.order.len();
         let mut rows: Vec<&[Datum]> = values.chunks(keys + self.arguments.len()).collect();
         env.check()?;

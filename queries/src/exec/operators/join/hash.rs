@@ -12,7 +12,7 @@ use crate::exec::memory::Reservation;
 use crate::exec::operators::join::JoinCondition;
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
-use crate::exec::spill::{HashedPart, HashedParts, can_spill};
+use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::exec::{BATCH_ROWS, Batch};
 use crate::plan::{JoinKind, walk};
 use crate::types::Datum;
@@ -30,15 +30,15 @@ struct HashJoin {
     residual: Option<Compiled>,
     left_width: usize,
     /// Whether to read the left input even if the right input is empty, for read tracking.
-    always_looks: bool,
+    always_probes: bool,
     table: Table,
     built: bool,
     /// How many times the current rows have been partitioned.
     depth: usize,
     /// The spilled (left, right) partitions being joined in place of the inputs.
-    parts: Option<(Option<HashedPart>, Option<HashedPart>)>,
+    parts: Option<(Option<SpillPartition>, Option<SpillPartition>)>,
     /// A stack of spilled partition pairs that remain to be joined.
-    waiting: Vec<(Option<HashedPart>, Option<HashedPart>)>,
+    waiting: Vec<(Option<SpillPartition>, Option<SpillPartition>)>,
     probe: Probe,
     /// The next right row to check for a missing match, once the left input has ended. Used by right and full joins.
     unmatched: usize,
@@ -80,7 +80,7 @@ pub(super) fn build(
     (left_width, right_width): (usize, usize),
     kind: JoinKind,
     condition: JoinCondition,
-    always_looks: bool,
+    always_probes: bool,
 ) -> Result<BoxOperator> {
     let left_keys = builder.expressions(&condition.left_keys)?;
     let right_keys = builder.expressions(&condition.right_keys)?;
@@ -104,7 +104,7 @@ pub(super) fn build(
         right_keys,
         residual,
         left_width,
-        always_looks,
+        always_probes,
         table,
         built: false,
         depth: 0,
@@ -130,7 +130,7 @@ impl Table {
         let bytes = bytes_of(row) + size_of::<usize>();
         if !spills {
             self.memory.grow(bytes)?;
-        } else if !self.memory.try_share(bytes + bytes_of(key)) {
+        } else if !self.memory.try_grow_spillable(bytes + bytes_of(key)) {
             if self.rows > 0 {
                 return Ok(false);
             }
@@ -182,14 +182,14 @@ impl HashJoin {
 
     fn next_right(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         match &mut self.parts {
-            None => self.right.next(env.wanting_all()),
+            None => self.right.next(env.with_full_batches()),
             Some((_, right)) => right.as_mut().map_or(Ok(None), |part| part.reader.next(env)),
         }
     }
 
     fn next_left(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         match &mut self.parts {
-            None => self.left.next(env.wanting_all()),
+            None => self.left.next(env.with_full_batches()),
             Some((left, _)) => left.as_mut().map_or(Ok(None), |part| part.reader.next(env)),
         }
     }
@@ -206,7 +206,7 @@ impl HashJoin {
                 key.clear();
                 eval_all(&self.right_keys, row, env, &mut key)?;
                 if !self.table.add(&key, row, keep_all, spills)? {
-                    self.cut(&batch, number, env)?;
+                    self.partition_inputs(&batch, number, env)?;
                     return Ok(false);
                 }
             }
@@ -216,8 +216,8 @@ impl HashJoin {
     }
 
     /// Spills both inputs into partitions: the rows in the table, those of `batch` from `from` on, and all unread rows.
-    fn cut(&mut self, batch: &Batch, from: usize, env: &Env<'_>) -> Result<()> {
-        let mut right = HashedParts::new(self.table.width, self.depth);
+    fn partition_inputs(&mut self, batch: &Batch, from: usize, env: &Env<'_>) -> Result<()> {
+        let mut right = SpillPartitioner::new(self.table.width, self.depth);
         let mut key = Vec::with_capacity(self.right_keys.len());
         for row in 0..self.table.rows {
             push_part(&mut right, &self.right_keys, self.table.row(row), &mut key, env)?;
@@ -232,7 +232,7 @@ impl HashJoin {
                 push_part(&mut right, &self.right_keys, row, &mut key, env)?;
             }
         }
-        let mut left = HashedParts::new(self.left_width, self.depth);
+        let mut left = SpillPartitioner::new(self.left_width, self.depth);
         while let Some(batch) = self.next_left(env)? {
             env.check()?;
             for row in batch.iter() {
@@ -254,13 +254,13 @@ impl HashJoin {
             let Some(part) = left.as_ref().or(right.as_ref()) else { continue };
             self.depth = part.depth;
             self.parts = Some((left, right));
-            self.forget();
+            self.clear_table();
             return true;
         }
         false
     }
 
-    fn forget(&mut self) {
+    fn clear_table(&mut self) {
         self.table.clear();
         self.built = false;
         self.probe = Probe::default();
@@ -268,9 +268,9 @@ impl HashJoin {
     }
 
     /// Returns whether probing can be skipped because an empty right side makes the result empty.
-    fn is_void(&self) -> bool {
+    fn has_empty_result(&self) -> bool {
         self.table.rows == 0
-            && !self.always_looks
+            && !self.always_probes
             && matches!(self.kind, JoinKind::Inner | JoinKind::Semi | JoinKind::Right)
     }
 
@@ -349,7 +349,7 @@ impl HashJoin {
 
 /// Spills a row into the partition of its join key.
 fn push_part(
-    parts: &mut HashedParts,
+    parts: &mut SpillPartitioner,
     keys: &[Compiled],
     row: &[Datum],
     key: &mut Vec<Datum>,
@@ -415,7 +415,7 @@ impl Operator for HashJoin {
         let left_only = matches!(self.kind, JoinKind::Semi | JoinKind::Anti);
         let width = self.left_width + if left_only { 0 } else { self.table.width };
         loop {
-            if (self.built || self.build_table(&env)?) && !self.is_void() {
+            if (self.built || self.build_table(&env)?) && !self.has_empty_result() {
                 let mut output = Output::new(width, &env);
                 if !self.probe.ended {
                     self.probe.ended = !self.probe(&env, &mut output)?;
@@ -439,6 +439,6 @@ impl Operator for HashJoin {
         self.depth = 0;
         self.parts = None;
         self.waiting.clear();
-        self.forget();
+        self.clear_table();
     }
 }

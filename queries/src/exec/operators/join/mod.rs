@@ -77,30 +77,30 @@ pub(crate) fn build(
     let widths = (left.columns.len(), right.columns.len());
     if lateral {
         let left = builder.operator(left)?;
-        let right = builder.operator_inside(right)?;
+        let right = builder.correlated_operator(right)?;
         return nested::build(builder, left, right, widths, kind, on, true);
     }
     let condition = JoinCondition::split(on, widths.0);
     // A transaction that tracks its reads must record the left side's key lookups even if the right side is empty.
-    let always_looks = builder.statement().notes_rows() && names_keys(left);
+    let always_probes = builder.statement().tracks_rows() && looks_up_keys(left);
     let left = builder.operator(left)?;
     if condition.left_keys.is_empty() {
         let right = builder.operator(right)?;
         return nested::build(builder, left, right, widths, kind, on, false);
     }
     let right = builder.share(right)?;
-    hash::build(builder, (left, right), widths, kind, condition, always_looks)
+    hash::build(builder, (left, right), widths, kind, condition, always_probes)
 }
 
 /// Returns whether a plan looks up its rows by index key.
-fn names_keys(plan: &Plan) -> bool {
+fn looks_up_keys(plan: &Plan) -> bool {
     match &plan.node {
         PlanNode::Scan { access, .. } => match access {
             ScanAccess::Index { prefix, .. } => !prefix.is_empty(),
             ScanAccess::IndexAny { .. } => true,
             ScanAccess::Full | ScanAccess::Count => false,
         },
-        PlanNode::Project { input, .. } | PlanNode::Filter { input, .. } => names_keys(input),
+        PlanNode::Project { input, .. } | PlanNode::Filter { input, .. } => looks_up_keys(input),
         _ => false,
     }
 }

@@ -116,7 +116,7 @@ impl Right {
     fn read_all(&mut self, env: &Env<'_>) -> Result<()> {
         self.begun = true;
         self.rows = Batch { width: self.width, rows: 0, values: Vec::new() };
-        while let Some(mut batch) = self.operator.next(env.wanting_all())? {
+        while let Some(mut batch) = self.operator.next(env.with_full_batches())? {
             env.check()?;
             self.memory.grow(bytes_of(&batch.values))?;
             self.rows.values.append(&mut batch.values);

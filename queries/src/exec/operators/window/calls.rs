@@ -180,7 +180,7 @@ impl Call {
         let inputs = self.inputs(function, partition, env)?;
         let frame = self.frame.start(partition, env)?;
         let mut running =
-            Running { function, types: &self.types, inputs: &inputs, state: None, fed: 0 };
+            FrameAggregate { function, types: &self.types, inputs: &inputs, state: None, fed: 0 };
         for place in 0..partition.len() {
             let rows = frame.rows(place)?;
             results[partition.number(place)] = running.value(rows, env)?;
@@ -219,7 +219,7 @@ struct Inputs {
 
 /// Evaluates an aggregate over successive frames. If a frame extends the previous one, only the new rows are
 /// accumulated.
-struct Running<'a> {
+struct FrameAggregate<'a> {
     function: &'static AggregateFunction,
     types: &'a [PgType],
     inputs: &'a Inputs,
@@ -228,7 +228,7 @@ struct Running<'a> {
     fed: usize,
 }
 
-impl Running<'_> {
+impl FrameAggregate<'_> {
     fn value(&mut self, rows: FrameRows, env: &Env<'_>) -> Result<Datum> {
         if let Some((before, _, value)) = &self.state
             && *before == rows

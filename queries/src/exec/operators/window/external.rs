@@ -9,23 +9,23 @@ use crate::exec::environment::Env;
 use crate::exec::key::equal;
 use crate::exec::memory::Reservation;
 use crate::exec::operators::sort::{Sorted, Sorter};
-use crate::exec::operators::sorting::{RowOrder, SortBuffer};
+use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
 use crate::exec::spill::{RowFile, RowReader};
 use crate::types::Datum;
 use crate::types::size::bytes_of;
 
-use super::{Partition, Rows, SharedWindow};
+use super::{Partition, SharedWindow, WindowInput};
 
 /// The state of on-disk window evaluation.
-pub(super) struct External<'w> {
+pub(super) struct ExternalWindows<'w> {
     windows: &'w [SharedWindow],
     width: usize,
     sorter: Sorter,
 }
 
 /// Buffers the rows and sort keys of the current partition.
-struct Gathered {
-    rows: Rows,
+struct PartitionBuffer {
+    rows: WindowInput,
     keys: SortBuffer,
     order: RowOrder,
     /// The partition's `PARTITION BY` values.
@@ -33,7 +33,7 @@ struct Gathered {
     memory: Reservation,
 }
 
-impl<'w> External<'w> {
+impl<'w> ExternalWindows<'w> {
     /// Prepares to sort the input for the first window.
     pub(super) fn new(windows: &'w [SharedWindow], width: usize, env: &Env<'_>) -> Self {
         Self { windows, width, sorter: Sorter::new(width, env.statement) }
@@ -84,7 +84,7 @@ struct Stage<'s> {
 
 impl Stage<'_> {
     fn run(&mut self, env: &Env<'_>, put: &mut dyn FnMut(&[Datum]) -> Result<()>) -> Result<()> {
-        let mut gathered = Gathered::new(self.window, self.width, env);
+        let mut gathered = PartitionBuffer::new(self.window, self.width, env);
         let (mut row, mut key) = (Vec::new(), Vec::new());
         loop {
             row.clear();
@@ -104,11 +104,11 @@ impl Stage<'_> {
     }
 }
 
-impl Gathered {
+impl PartitionBuffer {
     fn new(window: &SharedWindow, width: usize, env: &Env<'_>) -> Self {
         let directions = window.by.directions().to_vec();
         Self {
-            rows: Rows { width, ..Rows::default() },
+            rows: WindowInput { width, ..WindowInput::default() },
             keys: SortBuffer::new(directions.len(), env.statement),
             order: RowOrder::by_columns(directions),
             key: Vec::new(),

@@ -17,7 +17,7 @@ use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::key::Direction;
 use crate::exec::memory::Reservation;
-use crate::exec::operators::sorting::{RowOrder, SortBuffer};
+use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::spill::{RowReader, can_spill};
 use crate::plan::{Plan, WindowCall};
@@ -25,7 +25,7 @@ use crate::types::Datum;
 use crate::types::size::bytes_of;
 
 use calls::Call;
-use external::External;
+use external::ExternalWindows;
 
 struct Window {
     input: BoxOperator,
@@ -33,7 +33,7 @@ struct Window {
     /// The distinct windows, each with the calls over it.
     windows: Vec<SharedWindow>,
     calls: usize,
-    rows: Rows,
+    rows: WindowInput,
     memory: Reservation,
     output: Option<Finished>,
     /// The result rows on disk, if the input did not fit in memory.
@@ -42,7 +42,7 @@ struct Window {
 
 /// The materialised input rows.
 #[derive(Debug, Default)]
-pub(super) struct Rows {
+pub(super) struct WindowInput {
     width: usize,
     values: Vec<Datum>,
     count: usize,
@@ -67,7 +67,7 @@ struct Finished {
 /// One window partition: its rows in sort order and its peer groups. A position is an index into that order.
 pub(super) struct Partition<'a> {
     /// All input rows, including those of other partitions.
-    pub(super) input: &'a Rows,
+    pub(super) input: &'a WindowInput,
     /// The input row numbers of the partition, in sort order.
     pub(super) rows: &'a [u32],
     /// The sort keys, indexed by input row number.
@@ -105,7 +105,7 @@ pub(crate) fn build(
         windows[number].calls.push((place, compiled));
     }
     let memory = builder.statement().reservation();
-    let rows = Rows { width, ..Rows::default() };
+    let rows = WindowInput { width, ..WindowInput::default() };
     Ok(Box::new(Window {
         input,
         width,
@@ -118,7 +118,7 @@ pub(crate) fn build(
     }))
 }
 
-impl Rows {
+impl WindowInput {
     /// Returns the row with the given number.
     pub(super) fn row(&self, number: usize) -> &[Datum] {
         &self.values[number * self.width..(number + 1) * self.width]
@@ -137,7 +137,12 @@ impl SharedWindow {
     }
 
     /// Sorts the rows and computes this window's calls into `results`. Returns the row numbers in sort order.
-    fn run(&self, rows: &Rows, results: &mut [Vec<Datum>], env: &Env<'_>) -> Result<Vec<u32>> {
+    fn run(
+        &self,
+        rows: &WindowInput,
+        results: &mut [Vec<Datum>],
+        env: &Env<'_>,
+    ) -> Result<Vec<u32>> {
         let directions = self.by.directions().to_vec();
         let mut keys = SortBuffer::new(directions.len(), env.statement);
         let mut key = Vec::with_capacity(directions.len());
@@ -174,7 +179,7 @@ impl SharedWindow {
 
 impl<'a> Partition<'a> {
     fn new(
-        input: &'a Rows,
+        input: &'a WindowInput,
         rows: &'a [u32],
         keys: &'a SortBuffer,
         order: &'a RowOrder,
@@ -219,7 +224,7 @@ impl<'a> Partition<'a> {
 
 impl Window {
     fn run(&mut self, env: &Env<'_>) -> Result<Finished> {
-        let env = env.wanting_all();
+        let env = env.with_full_batches();
         while let Some(mut batch) = self.input.next(env)? {
             env.check()?;
             // Reserve one result per call and row, plus an allowance for each row's sort keys.
@@ -227,7 +232,7 @@ impl Window {
             let bytes = bytes_of(&batch.values) + results;
             if !can_spill(&env, 0) {
                 self.memory.grow(bytes)?;
-            } else if !self.memory.try_share(bytes) {
+            } else if !self.memory.try_grow_spillable(bytes) {
                 self.stored = Some(self.run_on_disk(&batch, &env)?);
                 return Ok(Finished { order: Vec::new(), results: Vec::new(), next: 0 });
             }
@@ -244,7 +249,7 @@ impl Window {
 
     /// Switches to on-disk processing for the rows in memory, the `batch` that did not fit, and the rest of the input.
     fn run_on_disk(&mut self, batch: &Batch, env: &Env<'_>) -> Result<RowReader> {
-        let mut external = External::new(&self.windows, self.width, env);
+        let mut external = ExternalWindows::new(&self.windows, self.width, env);
         self.memory.clear();
         let rows = std::mem::take(&mut self.rows);
         for number in 0..rows.count {
@@ -287,7 +292,7 @@ impl Operator for Window {
 
     fn rewind(&mut self) {
         self.input.rewind();
-        self.rows = Rows { width: self.width, ..Rows::default() };
+        self.rows = WindowInput { width: self.width, ..WindowInput::default() };
         self.memory.clear();
         self.output = None;
         self.stored = None;

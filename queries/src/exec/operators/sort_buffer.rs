@@ -100,7 +100,7 @@ impl SortBuffer {
     ) -> Result<bool> {
         let shares = can_spill(env, 0);
         self.add(row, order, env, |memory, bytes| {
-            if shares { memory.try_share(bytes) } else { memory.try_grow(bytes) }
+            if shares { memory.try_grow_spillable(bytes) } else { memory.try_grow(bytes) }
         })
     }
 

@@ -11,7 +11,7 @@ use crate::types::{Datum, PgType};
 const LIMITS: [i64; 2] = [0, 0xffff_ffff << 16];
 
 /// The arguments of a `ctid` expression: the table and its primary key columns.
-struct Place<'a> {
+struct Ctid<'a> {
     table: &'a Expr,
     key: &'a [Expr],
 }
@@ -66,11 +66,11 @@ fn by_key(condition: &Expr) -> Option<Vec<Expr>> {
     }
 }
 
-fn place(expr: &Expr) -> Option<Place<'_>> {
+fn place(expr: &Expr) -> Option<Ctid<'_>> {
     let Expr::Call(call) = expr else { return None };
     match call.arguments.as_slice() {
         [table, Expr::Row(key)] if std::ptr::eq(call.function, &raw const CTID) => {
-            Some(Place { table, key })
+            Some(Ctid { table, key })
         }
         _ => None,
     }
@@ -80,7 +80,7 @@ fn place(expr: &Expr) -> Option<Place<'_>> {
 /// send when they read a table in chunks.
 fn compared(
     function: &ScalarFunction,
-    place: &Place<'_>,
+    place: &Ctid<'_>,
     value: &Expr,
     turned: bool,
 ) -> Option<Vec<Expr>> {
@@ -105,7 +105,7 @@ fn compared(
 }
 
 /// Returns an expression for key column `number` of the row whose `ctid` is `value`.
-fn field(place: &Place<'_>, value: &Expr, number: usize) -> Expr {
+fn field(place: &Ctid<'_>, value: &Expr, number: usize) -> Expr {
     let arguments = vec![place.table.clone(), value.clone()];
     let key = Call { function: &ROW_KEY, arguments, ty: PgType::Record, position: None };
     let ty = place.key[number].ty();

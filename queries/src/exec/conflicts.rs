@@ -26,13 +26,13 @@ use crate::types::Datum;
 use crate::types::context::Cancel;
 
 /// The number of changed rows that are loaded at once and tested against all conditions.
-const ROWS_TOGETHER: usize = 1024;
+const ROWS_PER_BATCH: usize = 1024;
 
 /// The number of the `legs` index whose leading columns identify the flight.
 const LEGS_BY_FLIGHT: usize = 2;
 
 /// A changed row: its aggregate, old version and new version. `None` means that the row does not exist in that version.
-type Change = (AggregateId, Option<Vec<Datum>>, Option<Vec<Datum>>);
+type ChangedRow = (AggregateId, Option<Vec<Datum>>, Option<Vec<Datum>>);
 
 /// The concurrent changes and snapshots that a transaction's conditions are validated against.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub struct Judged<'a> {
 
 impl Judged<'_> {
     /// Returns the rotations assigned to an airplane in either snapshot.
-    fn flown(&self, registration: Registration) -> Result<BTreeSet<RotationId>> {
+    fn rotations_of(&self, registration: Registration) -> Result<BTreeSet<RotationId>> {
         let mut rotations = BTreeSet::new();
         for snapshot in [self.before, self.after] {
             let flown = snapshot.rotations_of_airplane(registration)?;
@@ -71,13 +71,16 @@ impl Judged<'_> {
 
     /// Adds all other rotations of the same airplanes, because violations also cover the connection between consecutive
     /// rotations.
-    fn with_steps(&self, mut rotations: BTreeSet<RotationId>) -> Result<BTreeSet<RotationId>> {
+    fn with_rotations_of_same_airplanes(
+        &self,
+        mut rotations: BTreeSet<RotationId>,
+    ) -> Result<BTreeSet<RotationId>> {
         let mut airplanes = BTreeSet::new();
         for rotation in &rotations {
             airplanes.extend(self.airplanes(*rotation)?);
         }
         for airplane in airplanes {
-            rotations.extend(self.flown(airplane)?);
+            rotations.extend(self.rotations_of(airplane)?);
         }
         Ok(rotations)
     }
@@ -85,13 +88,13 @@ impl Judged<'_> {
 
 impl Condition {
     /// Returns the columns that the scan would read from `row`, or `None` if the row does not match the condition.
-    fn image(
+    fn read_image(
         &self,
         row: Option<&Vec<Datum>>,
         filter: Option<&Compiled>,
         statement: &Statement,
     ) -> Option<Vec<Datum>> {
-        let row = row.filter(|row| self.finds(row))?;
+        let row = row.filter(|row| self.is_in_scanned_range(row))?;
         let mut read: Vec<Datum> = self.columns.iter().map(|column| row[*column].clone()).collect();
         if let Some(filter) = filter
             && matches!(filter.test(&read, &Env::new(statement)), Ok(Some(false) | None))
@@ -110,7 +113,7 @@ impl Condition {
     }
 
     /// Returns whether `row` lies in one of the scanned index ranges.
-    fn finds(&self, row: &[Datum]) -> bool {
+    fn is_in_scanned_range(&self, row: &[Datum]) -> bool {
         match &*self.accesses.lock() {
             None => true,
             Some(accesses) => accesses.iter().any(|access| self.is_within(access, row)),
@@ -155,18 +158,19 @@ impl Condition {
 
     /// Returns the first changed aggregate that may affect a derived relation, such as violations, whose rows cannot be
     /// compared by key.
-    fn touched_by_any(&self, judged: &Judged<'_>) -> Result<Option<AggregateId>> {
+    fn conflict_in_derived_rows(&self, judged: &Judged<'_>) -> Result<Option<AggregateId>> {
         let rotations = match self.tracked {
             Tracked::ContinuityViolations | Tracked::GroundTimeViolations => self.rotations(),
             _ => None,
         };
-        let rotations = rotations.map(|some| judged.with_steps(some)).transpose()?;
+        let rotations =
+            rotations.map(|some| judged.with_rotations_of_same_airplanes(some)).transpose()?;
         for id in &judged.changes.aggregates {
             let matters = match (id, &rotations) {
                 (AggregateId::Rotation(id), Some(rotations)) => rotations.contains(id),
                 (AggregateId::Rotation(_), None) => true,
                 (AggregateId::Airplane(id), Some(rotations)) => {
-                    !judged.flown(*id)?.is_disjoint(rotations)
+                    !judged.rotations_of(*id)?.is_disjoint(rotations)
                 }
                 (AggregateId::Airplane(_), None) => self.tracked != Tracked::DesignatorViolations,
                 (AggregateId::Flight(_), _) => !matches!(
@@ -194,11 +198,11 @@ pub fn touched(
 ) -> Result<Option<AggregateId>> {
     let (of_changes, conditions): (Vec<&Condition>, Vec<&Condition>) =
         conditions.iter().map(|it| &**it).partition(|it| it.tracked == Tracked::Changes);
-    if let Some(id) = touched_changes(&of_changes, judged, cancel)? {
+    if let Some(id) = conflict_in_changes(&of_changes, judged, cancel)? {
         return Ok(Some(id));
     }
     for condition in conditions.iter().filter(|condition| !condition.tracked.has_own_rows()) {
-        if let Some(id) = condition.touched_by_any(judged)? {
+        if let Some(id) = condition.conflict_in_derived_rows(judged)? {
             return Ok(Some(id));
         }
     }
@@ -215,11 +219,11 @@ pub fn touched(
         let Some(first) = of_relation.first() else { continue };
         let keys = changed_keys(tracked, &of_relation, judged)?;
         let all: Vec<usize> = (0..first.relation.schema().columns.len()).collect();
-        for keys in keys.chunks(ROWS_TOGETHER) {
+        for keys in keys.chunks(ROWS_PER_BATCH) {
             cancel.check()?;
             let rows = changed_rows(&*first.relation, &first.context, keys, &all, judged)?;
             for condition in &of_relation {
-                if let Some(id) = condition.touched_by(&rows, judged)? {
+                if let Some(id) = condition.conflict_in_rows(&rows, judged)? {
                     return Ok(Some(id));
                 }
             }
@@ -231,7 +235,7 @@ pub fn touched(
 /// An aggregate of the first new row of `changes` that one of the conditions selects.
 ///
 /// Each row is tested, so that a guard such as `NOT EXISTS (… WHERE correlation_id = 'x')` can commit beside other writers.
-fn touched_changes(
+fn conflict_in_changes(
     conditions: &[&Condition],
     judged: &Judged<'_>,
     cancel: &Cancel,
@@ -246,7 +250,7 @@ fn touched_changes(
     }
     let all: Vec<usize> = (0..columns.len()).collect();
     let context = ExecContext { snapshot: judged.after.clone(), ..first.context.clone() };
-    let mut rows: Vec<Change> = Vec::with_capacity(changes.transactions.len());
+    let mut rows: Vec<ChangedRow> = Vec::with_capacity(changes.transactions.len());
     for (transaction, aggregate) in &changes.transactions {
         cancel.check()?;
         let by_id = Access::Index {
@@ -262,7 +266,7 @@ fn touched_changes(
     }
     for condition in conditions {
         cancel.check()?;
-        if let Some(id) = condition.touched_by(&rows, judged)? {
+        if let Some(id) = condition.conflict_in_rows(&rows, judged)? {
             return Ok(Some(id));
         }
     }
@@ -270,17 +274,22 @@ fn touched_changes(
 }
 
 impl Condition {
-    fn touched_by(&self, rows: &[Change], judged: &Judged<'_>) -> Result<Option<AggregateId>> {
+    fn conflict_in_rows(
+        &self,
+        rows: &[ChangedRow],
+        judged: &Judged<'_>,
+    ) -> Result<Option<AggregateId>> {
         let statement = Statement::new(self.context.clone());
         let filter = builder(&statement, None).optional(self.filter.as_ref())?;
-        let follows = self.columns.iter().any(|column| self.tracked.follows_from_legs(*column));
-        let own = if follows { self.own_beside(judged)? } else { BTreeSet::new() };
+        let follows = self.columns.iter().any(|column| self.tracked.is_derived_from_legs(*column));
+        let own =
+            if follows { self.aggregates_related_to_own_changes(judged)? } else { BTreeSet::new() };
         let touched = rows.iter().find(|(id, before, after)| {
             if follows && own.contains(id) {
                 return true;
             }
-            let before = self.image(before.as_ref(), filter.as_ref(), &statement);
-            let after = self.image(after.as_ref(), filter.as_ref(), &statement);
+            let before = self.read_image(before.as_ref(), filter.as_ref(), &statement);
+            let after = self.read_image(after.as_ref(), filter.as_ref(), &statement);
             match (before, after) {
                 (None, None) => false,
                 (Some(before), Some(after)) => {
@@ -296,7 +305,10 @@ impl Condition {
 impl Condition {
     /// Returns the aggregates that share derived columns with the transaction's own changes. A concurrent change to one
     /// of them produces combined values that neither snapshot shows.
-    fn own_beside(&self, judged: &Judged<'_>) -> Result<BTreeSet<AggregateId>> {
+    fn aggregates_related_to_own_changes(
+        &self,
+        judged: &Judged<'_>,
+    ) -> Result<BTreeSet<AggregateId>> {
         let mut beside: BTreeSet<AggregateId> = judged.own.keys().copied().collect();
         if self.tracked == Tracked::Rotations {
             return Ok(beside);
@@ -310,7 +322,9 @@ impl Condition {
             };
             for registration in airplanes {
                 beside.insert(AggregateId::Airplane(registration));
-                beside.extend(judged.flown(registration)?.into_iter().map(AggregateId::Rotation));
+                beside.extend(
+                    judged.rotations_of(registration)?.into_iter().map(AggregateId::Rotation),
+                );
             }
         }
         Ok(beside)
@@ -326,9 +340,11 @@ fn keys_of_airplanes(tracked: Tracked, judged: &Judged<'_>) -> Result<Vec<Change
     let text = |registration: Registration| Datum::text(registration.as_str());
     for id in &judged.changes.aggregates {
         let pairs: Vec<(Registration, Option<RotationId>)> = match id {
-            AggregateId::Airplane(it) if tracked == Tracked::AirplaneRotations => {
-                judged.flown(*it)?.into_iter().map(|rotation| (*it, Some(rotation))).collect()
-            }
+            AggregateId::Airplane(it) if tracked == Tracked::AirplaneRotations => judged
+                .rotations_of(*it)?
+                .into_iter()
+                .map(|rotation| (*it, Some(rotation)))
+                .collect(),
             AggregateId::Airplane(it) => vec![(*it, None)],
             AggregateId::Rotation(rotation) => {
                 judged.airplanes(*rotation)?.into_iter().map(|it| (it, Some(*rotation))).collect()
@@ -391,7 +407,7 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
     };
     let mut scan = condition.relation.scan(&context, &access, &[0])?;
     let mut legs = Vec::new();
-    while scan.next(ROWS_TOGETHER, &mut legs)? {}
+    while scan.next(ROWS_PER_BATCH, &mut legs)? {}
     let id = |value| if let Datum::Uuid(id) = value { Some(LegId(id)) } else { None };
     Ok(legs.into_iter().filter_map(id).collect())
 }
@@ -403,7 +419,7 @@ fn changed_rows(
     keys: &[ChangedKey],
     columns: &[usize],
     judged: &Judged<'_>,
-) -> Result<Vec<Change>> {
+) -> Result<Vec<ChangedRow>> {
     let of = |snapshot: &Snapshot| ExecContext { snapshot: snapshot.clone(), ..context.clone() };
     let (before, after) = (of(judged.before), of(judged.after));
     let find = |context: &ExecContext, key: &[Datum]| {
