@@ -14,16 +14,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times within an hour"
           description: The end of its log before each start says why.
+      # The number of leaderless shards on the best-connected cluster member. Read replicas always report 0 and must not
+      # count, so members are selected by a metric that only they export. The second term covers a single-node database.
+      - record: job:leaderless_shards:min
+        expr: |
+          min by (job) (rotabase_leaderless_shards and on (job, instance) rotabase_protocol_version)
+          or max by (job) (rotabase_leaderless_shards)
       - alert: RotabaseLeaderlessShards
-        # No node knows a leader: writes to these shards are refused everywhere.
-        expr: min by (job) (rotabase_leaderless_shards) > 0
+        # No member knows a leader: writes to these shards are rejected everywhere.
+        expr: job:leaderless_shards:min > 0
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} shards have no leader"
           description: A majority of their voters is down or cannot be reached; `rotabase cluster status` names them.
       - alert: RotabaseCutOff
-        expr: rotabase_leaderless_shards > 0 and on (job) min by (job) (rotabase_leaderless_shards) == 0
+        expr: rotabase_leaderless_shards > 0 and on (job) job:leaderless_shards:min == 0
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -49,13 +55,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
       - alert: RotabaseBackupMissing
-        # Each node knows only of the backups that it served.
-        expr: min by (job) (rotabase_backup_age_seconds) > 26 * 3600
+        # A node reports only the backups that it has served since its start, so the rule searches the stored samples of
+        # all nodes for a recent backup. The absence of one counts once a node reports an old backup, or once the job has
+        # been scraped for 26 hours.
+        expr: |
+          (
+            group by (job) (rotabase_backup_age_seconds > 26 * 3600)
+            or group by (job) (present_over_time(up{job="rotabase"}[1d] offset 26h))
+          )
+          unless
+          time() - max by (job) (max_over_time((time() - rotabase_backup_age_seconds)[26h:1m])) <= 26 * 3600
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "The last backup is {{ $value | humanizeDuration }} old"
-          description: Backups have failed or were not run; `rotabase backup` says why where it runs.
+          summary: No backup has succeeded for 26 hours
+          description: Check that the backup job runs, and read the output of `rotabase backup`.
       - alert: RotabaseClock
         expr: abs(rotabase_clock_offset_seconds) > 0.5
         for: 5m

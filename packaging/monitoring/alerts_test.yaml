@@ -48,8 +48,50 @@ tests:
     input_series:
       - { series: 'rotabase_leaderless_shards{job="rotabase", instance="a"}', values: "0x30" }
       - { series: 'rotabase_leaderless_shards{job="rotabase", instance="b"}', values: "16x30" }
+      - { series: 'rotabase_protocol_version{job="rotabase", instance="a"}', values: "5x30" }
+      - { series: 'rotabase_protocol_version{job="rotabase", instance="b"}', values: "5x30" }
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 5m
         exp_samples:
           - { labels: '{alertname="RotabaseCutOff", instance="b"}', value: 1 }
+
+  - name: Quorum is lost while a read replica is scraped
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_leaderless_shards{job="rotabase", instance="a"}', values: "16x30" }
+      - { series: 'rotabase_protocol_version{job="rotabase", instance="a"}', values: "5x30" }
+      - { series: 'rotabase_leaderless_shards{job="rotabase", instance="replica"}', values: "0x30" }
+    promql_expr_test:
+      - expr: &firing 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="RotabaseLeaderlessShards"}', value: 1 }
+
+  - name: Backups stop and the node restarts an hour later
+    interval: 1m
+    input_series:
+      - { series: 'up{job="rotabase", instance="a"}', values: "1x1800" }
+      - { series: 'rotabase_backup_age_seconds{job="rotabase", instance="a"}', values: "_x120 0+60x60 stale" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 27h, exp_samples: [] }
+      - expr: *firing
+        eval_time: 28h30m
+        exp_samples: &backup_missing
+          - { labels: '{alertname="RotabaseBackupMissing"}', value: 1 }
+
+  - name: No backup is ever taken
+    interval: 1m
+    input_series:
+      - { series: 'up{job="rotabase", instance="a"}', values: "1x1620" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 25h, exp_samples: [] }
+      - { expr: *firing, eval_time: 27h, exp_samples: *backup_missing }
+
+  - name: The node that served the latest backup restarts
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_backup_age_seconds{job="rotabase", instance="a"}', values: "1e6+60x180" }
+      - { series: 'rotabase_backup_age_seconds{job="rotabase", instance="b"}', values: "0+60x60 stale" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3h, exp_samples: [] }
