@@ -20,15 +20,20 @@ resources:
     cpu: "1"
     memory: 2Gi
 
-# Settings of rotabase.toml, as `connections_max: 500`.
+# Settings of rotabase.toml, such as `connections_max: 500` or `session_defaults: { statement_timeout: 30s }`.
 settings:
-  # An ingress comes from the network of the pods, and speaks TLS with browsers. The names under which they reach it
-  # belong into `console_hosts`.
+  # Allows plain HTTP from an ingress that terminates TLS. Add the ingress's host names to `console_hosts`, and the
+  # network of its pods to `console_trusted_proxies`.
   console_plain_networks: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16]
 
 # A Secret whose files are mounted at /etc/rotabase/certificates, for settings as
-# `tls_certificate: /etc/rotabase/certificates/tls.crt`.
+# `tls_certificate: /etc/rotabase/certificates/tls.crt`. Use absolute paths. A peer certificate must be valid for the
+# nodes' names, `*.RELEASE-rotabase-nodes.NAMESPACE.svc`. Read replicas and the backup job present it too.
 certificatesSecret: ""
+
+logArchive:
+  # A Secret whose keys are environment variables, with the credentials for `settings.log_archive`.
+  credentialsSecret: ""
 
 # Where Rotabase's pods run.
 nodeSelector: {}
@@ -50,6 +55,7 @@ backup:
   # A Secret whose keys are environment variables, with the credentials for the URL.
   credentialsSecret: ""
 
-# Whether the first pod may found a cluster. It does at the first installation, and joins the others ever after: a disk
-# that is lost must not become a second, empty cluster. Set it where an installation has to be begun anew.
+# Runs the bootstrap job on an upgrade too. The first pod may create a new cluster only while that job runs, so a lost
+# disk cannot become a second, empty cluster. Set it for one upgrade if the installation never started, or to start again
+# after deleting all volumes.
 found: false

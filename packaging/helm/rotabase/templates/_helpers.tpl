@@ -25,12 +25,48 @@ app.kubernetes.io/managed-by: {{ .root.Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
 {{- end }}
 
-{{/* The settings as arguments of `rotabase start`. */}}
+{{/* A value in TOML syntax. JSON differs only for maps. */}}
+{{- define "rotabase.toml" -}}
+{{- if kindIs "map" . }}
+{{- $pairs := list }}
+{{- range $key, $value := . }}
+{{- $pairs = append $pairs (printf "%s = %s" (toJson $key) (include "rotabase.toml" $value)) }}
+{{- end }}
+{{- printf "{ %s }" (join ", " $pairs) }}
+{{- else }}
+{{- toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The settings as environment variables, so that `rotabase cluster` in a pod finds the peer certificate too. */}}
 {{- define "rotabase.settings" -}}
 {{- range $name, $value := .Values.settings }}
-- --set
-- {{ printf "%s=%s" $name (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
+{{- if not (kindIs "invalid" $value) }}
+- name: ROTABASE_{{ upper $name }}
+  value: {{ kindIs "string" $value | ternary $value (include "rotabase.toml" $value) | quote }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The host names of all nodes, each followed by `suffix`, separated by commas. Peer certificates contain them. */}}
+{{- define "rotabase.hosts" -}}
+{{- $name := include "rotabase.name" .root }}
+{{- $hosts := list }}
+{{- range until (int .root.Values.nodes) }}
+{{- $hosts = append $hosts (printf "%s-%d.%s-nodes.%s.svc%s" $name . $name $.root.Release.Namespace $.suffix) }}
+{{- end }}
+{{- join "," $hosts }}
+{{- end }}
+
+{{/* The connection string of the backup job. With peer certificates, only a client that presents one may read the log. */}}
+{{- define "rotabase.backupSource" -}}
+{{- $settings := .Values.settings | default dict }}
+{{- if $settings.peer_certificate -}}
+host={{ include "rotabase.hosts" (dict "root" . "suffix" "") }} sslmode=verify-full sslnegotiation=direct
+{{- printf " sslcert='%s' sslkey='%s' sslrootcert='%s'" $settings.peer_certificate $settings.peer_key $settings.peer_ca }}
+{{- else -}}
+host={{ include "rotabase.name" . }}
+{{- end }} port=7432 user=rotabase dbname=rotabase
 {{- end }}
 
 {{- define "rotabase.podSettings" -}}
@@ -68,6 +104,10 @@ securityContext:
 {{/* What serves clients, be it a node or a replica. */}}
 {{- define "rotabase.server" -}}
 {{ include "rotabase.containerSettings" . }}
+{{- with (.Values.logArchive).credentialsSecret }}
+envFrom:
+  - secretRef: { name: {{ . }} }
+{{- end }}
 resources:
   {{- toYaml .Values.resources | nindent 2 }}
 # A server that comes to a large schedule, or to a cluster, takes its time before it answers.
@@ -83,9 +123,13 @@ volumeMounts:
   - { name: data, mountPath: /var/lib/rotabase }
   - { name: temporary, mountPath: /tmp }
   - { name: password, mountPath: /run/secrets/rotabase-password, subPath: password, readOnly: true }
-  {{- if .Values.certificatesSecret }}
-  - { name: certificates, mountPath: /etc/rotabase/certificates, readOnly: true }
-  {{- end }}
+  {{- include "rotabase.certificatesMount" . | nindent 2 }}
+{{- end }}
+
+{{- define "rotabase.certificatesMount" -}}
+{{- if .Values.certificatesSecret -}}
+- { name: certificates, mountPath: /etc/rotabase/certificates, readOnly: true }
+{{- end }}
 {{- end }}
 
 {{- define "rotabase.volumes" -}}

@@ -27,7 +27,7 @@ spec:
               args:
                 - backup
                 - --from
-                - host={{ $name }} port=7432 user=rotabase dbname=rotabase
+                - {{ include "rotabase.backupSource" . | quote }}
                 - --to
                 - {{ .Values.backup.to | quote }}
                 {{- with .Values.backup.keep }}
@@ -43,7 +43,7 @@ spec:
               {{- end }}
               volumeMounts:
                 - { name: temporary, mountPath: /tmp }
+                {{- include "rotabase.certificatesMount" . | nindent 16 }}
           volumes:
-            - name: temporary
-              emptyDir: {}
+            {{- include "rotabase.volumes" . | nindent 12 }}
 {{- end }}

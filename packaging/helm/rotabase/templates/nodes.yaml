@@ -36,13 +36,10 @@ spec:
           {{- include "rotabase.server" . | nindent 10 }}
             - { name: start, mountPath: /etc/rotabase/start, readOnly: true }
           command: [/bin/sh, /etc/rotabase/start/node]
-          {{- with include "rotabase.settings" . }}
-          args:
-            {{- . | nindent 12 }}
-          {{- end }}
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- include "rotabase.settings" . | nindent 12 }}
           ports:
             - { name: postgresql, containerPort: 7432 }
             - { name: peer, containerPort: 7433 }

@@ -27,7 +27,12 @@ spec:
           args:
             - start
             - --replica-of
+            {{- if (.Values.settings).peer_certificate }}
+            - {{ include "rotabase.hosts" (dict "root" . "suffix" ":7432") }}
+            {{- else }}
             - {{ $name }}:7432
+            {{- end }}
+          env:
             {{- include "rotabase.settings" . | nindent 12 }}
           ports:
             - { name: postgresql, containerPort: 7432 }

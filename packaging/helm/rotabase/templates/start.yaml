@@ -6,29 +6,30 @@ metadata:
   labels:
     {{- include "rotabase.labels" (dict "root" . "part" "node") | nindent 4 }}
 data:
-  founds: {{ or .Release.IsInstall .Values.found | quote }}
   node: |
-    # Starts the node of a pod: the first pod founds the cluster, others join it. A node that has data ignores whom it
-    # could join.
+    # Starts the node of a pod. The first pod bootstraps the cluster, and the others join it. A node that has data
+    # ignores --join.
     set -eu
     host() { echo "{{ $name }}-$1.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"; }
     address() { echo "$(host "$1"):7433"; }
+    responding_node() {
+        for other in $(seq 1 $(({{ .Values.nodes }} - 1))); do
+            if rotabase cluster status --peer "$(address "$other")" > /dev/null; then address "$other"; return; fi
+        done
+    }
+    # This name resolves only while the bootstrap job runs.
+    may_bootstrap() { getent hosts "{{ $name }}-init.{{ .Release.Namespace }}.svc" > /dev/null; }
     number=${POD##*-}
     join=$(address 0)
     if [ "$number" = 0 ]; then
         join=
-        if [ ! -e "$ROTABASE_DATA/log" ]; then
-            # It has lost its disk, if there is a cluster.
-            other=1
-            while [ -z "$join" ] && [ "$other" -lt {{ .Values.nodes }} ]; do
-                if rotabase cluster status --peer "$(address "$other")" > /dev/null; then join=$(address "$other"); fi
-                other=$((other + 1))
-            done
-            if [ -z "$join" ] && [ "$(cat /etc/rotabase/start/founds)" = false ]; then
-                echo "no other node answers, and this one may not found a cluster: see \`found\` in values.yaml" >&2
-                exit 1
-            fi
-        fi
+        # Without data, this pod either is new or has lost its disk.
+        while [ ! -e "$ROTABASE_DATA/log" ]; do
+            join=$(responding_node)
+            if [ -n "$join" ] || may_bootstrap; then break; fi
+            echo "waiting for another node or for the bootstrap job: see \`found\` in values.yaml" >&2
+            sleep 2
+        done
     fi
     # It listens at its name, which it gets shortly after its start.
     until getent hosts "$(host "$number")" > /dev/null; do sleep 1; done
