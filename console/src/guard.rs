@@ -11,7 +11,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use crate::error::{Refusal, Result};
-use crate::{Console, ConsoleOptions, pages};
+use crate::{Console, ConsoleOptions, pages, proxy};
 
 /// What pages may load and do: only what comes from here. Pictures and files are made in the browser, too.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; \
@@ -42,10 +42,11 @@ impl Peer {
 /// Refuses what others' pages may send, and has browsers keep to what is ours.
 pub(crate) async fn guard(
     State(console): State<Console>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
-    let checked = check(&console.options(), &request);
+    let options = console.options();
+    let checked = resolve_client(&options, &mut request).and_then(|()| check(&options, &request));
     let mut response = match checked {
         Ok(()) => next.run(request).await,
         Err(refusal) if pages::is_wanted(request.method(), request.headers()) => {
@@ -65,6 +66,15 @@ pub(crate) async fn guard(
     response
 }
 
+/// Replaces a trusted proxy's [`Peer`] with that of its client, for all later checks and handlers.
+fn resolve_client(options: &ConsoleOptions, request: &mut Request) -> Result<()> {
+    if let Some(connection) = request.extensions().get::<Peer>() {
+        let client = proxy::client(connection, request.headers(), &options.trusted_proxies)?;
+        request.extensions_mut().insert(client);
+    }
+    Ok(())
+}
+
 fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     let peer = request.extensions().get::<Peer>();
     let peer = peer.ok_or_else(|| Refusal::forbidden("nobody knows where this comes from"))?;
@@ -79,8 +89,8 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     let is_plain = options.plain_networks.iter().any(|network| network.contains(address));
     if !(peer.is_encrypted || peer.is_local() || is_plain) {
         let message = "the console is served to other machines through TLS only";
-        let hint =
-            "Set tls_certificate and tls_key, or name this network in console_plain_networks.";
+        let hint = "Set tls_certificate and tls_key, or name this network in console_plain_networks. \
+            Behind a proxy that terminates TLS, set console_trusted_proxies and send X-Forwarded-Proto.";
         return Err(Refusal::forbidden(message).with_hint(hint));
     }
     let only_reads = matches!(*request.method(), Method::GET | Method::HEAD);

@@ -27,6 +27,7 @@ mod login;
 mod logins;
 mod network;
 mod pages;
+mod proxy;
 mod receipts;
 mod sessions;
 mod sql;
@@ -81,6 +82,8 @@ pub struct ConsoleOptions {
     pub hosts: Vec<String>,
     /// The networks that are served without TLS, beside this machine.
     pub plain_networks: Vec<Network>,
+    /// The reverse proxies whose `X-Forwarded-For` and `X-Forwarded-Proto` headers identify the client.
+    pub trusted_proxies: Vec<Network>,
     /// What roles have to prove on this machine, and elsewhere.
     pub proofs: [Proof; 2],
     /// Where the browser's files are read from while they are worked on; none for those of the program.

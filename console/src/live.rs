@@ -33,6 +33,9 @@ const GATHERED_FOR: Duration = Duration::from_millis(100);
 /// How often it is looked whether the login still holds.
 const CHECKED_EVERY: Duration = Duration::from_secs(30);
 
+/// The interval between WebSocket pings. Proxies commonly close a connection after 30 or 60 idle seconds.
+const PING_INTERVAL: Duration = Duration::from_secs(15);
+
 type Notes = broadcast::Sender<Arc<str>>;
 
 /// Follows the events of a database for all boards.
@@ -188,17 +191,19 @@ async fn tell(visit: Visit, after: Option<Positions>, mut socket: WebSocket) {
         return;
     }
     let mut checks = tokio::time::interval(CHECKED_EVERY);
+    let mut pings = tokio::time::interval(PING_INTERVAL);
     loop {
-        let text = tokio::select! {
+        let message = tokio::select! {
             note = notes.recv() => match note {
-                Ok(text) => text.to_string(),
-                Err(RecvError::Lagged(_)) => reload(&live.positions()),
+                Ok(text) => Message::text(&*text),
+                Err(RecvError::Lagged(_)) => Message::text(reload(&live.positions())),
                 Err(RecvError::Closed) => return,
             },
             said = socket.recv() => match said {
                 Some(Ok(_)) => continue,
                 _ => return,
             },
+            _ = pings.tick() => Message::Ping(bytes::Bytes::new()),
             _ = checks.tick() => {
                 if !visit.console.shared.logins.has(&visit.token, visit.console.database()) {
                     return;
@@ -206,7 +211,7 @@ async fn tell(visit: Visit, after: Option<Positions>, mut socket: WebSocket) {
                 continue;
             }
         };
-        if socket.send(Message::Text(text.into())).await.is_err() {
+        if socket.send(message).await.is_err() {
             return;
         }
     }

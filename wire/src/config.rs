@@ -73,6 +73,9 @@ pub struct Config {
     /// The networks whose browsers may use the console without TLS, as `10.0.0.0/8`. Default none.
     #[serde(deserialize_with = "names")]
     pub console_plain_networks: Vec<String>,
+    /// The addresses or networks of reverse proxies whose `X-Forwarded-*` headers the console trusts. Default none.
+    #[serde(deserialize_with = "names")]
+    pub console_trusted_proxies: Vec<String>,
     /// Where the console's files are read from while they are worked on. Default none: they are in the program.
     pub console_directory: Option<PathBuf>,
 
@@ -175,6 +178,7 @@ impl Default for Config {
             console: true,
             console_hosts: Vec::new(),
             console_plain_networks: Vec::new(),
+            console_trusted_proxies: Vec::new(),
             console_directory: None,
             peer: None,
             peer_certificate: None,
@@ -355,6 +359,9 @@ impl Config {
         if let Err(error) = self.plain_networks() {
             return unsound("console_plain_networks", &error.to_string());
         }
+        if let Err(error) = self.trusted_proxies() {
+            return unsound("console_trusted_proxies", &error.to_string());
+        }
         if self.tls_required && self.tls_certificate.is_none() {
             return unsound("tls_required", "it needs tls_certificate and tls_key");
         }
@@ -424,6 +431,11 @@ impl Config {
     /// The networks whose browsers may use the console without TLS.
     pub(crate) fn plain_networks(&self) -> Result<Vec<Network>, NetworkError> {
         self.console_plain_networks.iter().map(|text| text.parse()).collect()
+    }
+
+    /// The networks of the reverse proxies that the console trusts.
+    pub(crate) fn trusted_proxies(&self) -> Result<Vec<Network>, NetworkError> {
+        self.console_trusted_proxies.iter().map(|text| text.parse()).collect()
     }
 
     /// How long a client may take to log in.

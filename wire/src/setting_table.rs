@@ -36,6 +36,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("console", None, true, "Whether the console is served there.", None),
     info("console_hosts", None, false, "The names under which browsers reach the console, beside addresses and localhost.", None),
     info("console_plain_networks", None, false, "The networks whose browsers may use the console without TLS, as [\"10.0.0.0/8\"].", None),
+    info("console_trusted_proxies", None, false, "Addresses or networks of reverse proxies whose X-Forwarded-For and X-Forwarded-Proto headers identify a console client.", None),
     info("console_directory", None, true, "Where the console's files are read from while they are worked on; none for those of the program.", Some("console/assets")),
     info("peer", None, true, "Where other nodes of the cluster reach this one; it listens there.", Some("10.0.0.1:7433")),
     info("peer_certificate", None, true, "The certificate chain that this node shows to other nodes, a PEM file.", Some("node.crt")),

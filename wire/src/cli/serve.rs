@@ -219,6 +219,7 @@ pub(super) fn console_options(config: &Config) -> ConsoleOptions {
     ConsoleOptions {
         hosts: config.console_hosts.clone(),
         plain_networks: config.plain_networks().unwrap_or_default(),
+        trusted_proxies: config.trusted_proxies().unwrap_or_default(),
         proofs: [config.auth_local, config.auth_remote].map(proof),
         directory: config.console_directory.clone(),
     }

@@ -8,6 +8,7 @@ mod modules;
 mod others;
 mod pages;
 mod picture;
+mod proxy;
 mod resending;
 mod views;
 
