@@ -18,6 +18,10 @@ const SECONDS_MAX: &str = "180";
 /// The port numbers that the manual uses.
 const MANUAL_PORTS: Range<u16> = 7400..7700;
 
+/// The prefix that runs a command in a new network namespace with only a loopback interface.
+const IN_NETWORK_NAMESPACE: [&str; 6] =
+    ["unshare", "--net", "sh", "-c", "ip link set lo up && exec \"$@\"", "sh"];
+
 /// The result of a walkthrough.
 #[derive(Debug)]
 pub struct Walked {
@@ -28,17 +32,22 @@ pub struct Walked {
 }
 
 /// Runs one section of a page in a temporary directory, then kills its servers. `page` is relative to the repository
-/// root. Free ports replace the printed ones, and a loopback address replaces the wildcard address.
+/// root.
+///
+/// The shell's environment contains only `PATH`. The commands run unchanged in a network namespace of their own. Without
+/// the privilege to create one, free ports replace the printed ones and a loopback address replaces the wildcard address.
 pub fn walk(page: &str, section: &str) -> Walked {
     let script = script(&section_of_page(page, section));
-    let script = with_free_ports(&script).replace("0.0.0.0", "127.0.0.2");
+    let is_isolated = can_create_network_namespace();
+    let script = if is_isolated { script } else { for_shared_network(&script) };
     let directory = working_directory();
     let binaries = binary().parent().expect("a directory").to_owned();
     let paths = std::env::var_os("PATH").unwrap_or_default();
     let paths = std::iter::once(binaries).chain(std::env::split_paths(&paths));
     let mut shell = Command::new("timeout");
-    shell.args([SECONDS_MAX, "sh"]).current_dir(directory.path());
-    shell.env("PATH", std::env::join_paths(paths).expect("plain paths"));
+    shell.arg(SECONDS_MAX).args(if is_isolated { &IN_NETWORK_NAMESPACE[..] } else { &[] });
+    shell.arg("sh").current_dir(directory.path());
+    shell.env_clear().env("PATH", std::env::join_paths(paths).expect("plain paths"));
     let printed = tool::run(&mut shell, &script);
     for pid in files(directory.path(), "pid") {
         let pid = std::fs::read_to_string(pid).unwrap_or_default();
@@ -70,6 +79,25 @@ fn section_of_page(page: &str, section: &str) -> String {
     rest.split("\n## ").next().unwrap_or_default().to_owned()
 }
 
+fn can_create_network_namespace() -> bool {
+    let [program, arguments @ ..] = IN_NETWORK_NAMESPACE;
+    Command::new(program).args(arguments).arg("true").output().is_ok_and(|it| it.status.success())
+}
+
+/// Adapts a script to a network that other tests use too. The default HTTP port is replaced like any other, so two
+/// servers that both use it still conflict.
+fn for_shared_network(script: &str) -> String {
+    let with_http = |line: &str| {
+        if line.contains("--http") {
+            line.to_owned()
+        } else {
+            line.replace("rotabase start", "rotabase start --http 127.0.0.1:7480")
+        }
+    };
+    let script: String = script.split_inclusive('\n').map(with_http).collect();
+    with_free_ports(&script).replace("0.0.0.0", "127.0.0.2")
+}
+
 fn with_free_ports(script: &str) -> String {
     let mut ports = BTreeMap::new();
     let is_separator = |character: char| !character.is_ascii_alphanumeric();
@@ -86,8 +114,7 @@ fn with_free_ports(script: &str) -> String {
 }
 
 fn script(text: &str) -> String {
-    // The default HTTP port is replaced like any other, so two servers that both use it conflict, as for a reader.
-    let mut script = String::from("set -e\nexport ROTABASE_HTTP=127.0.0.1:7480\n");
+    let mut script = String::from("set -e\n");
     let lines = text.lines();
     for line in lines.filter_map(|line| line.strip_prefix("$ ").or(line.strip_prefix("> "))) {
         script.push_str(line);
