@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use rotabase_queries::catalog::{
     ActivityRow, AdvisoryLock, AdvisoryRow, CopyRow, CursorRow, GrantRow, NodeRow, PreparedRow,
-    ProjectionRow, ReplicaRow, RoleRow, ServerSettingRow, SessionRow, SettingRow, ShardRow, Stop,
-    StorageRow, SystemState,
+    ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow, SettingRow,
+    ShardRow, Stop, StorageRow, SystemState,
 };
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Settings};
@@ -22,6 +22,7 @@ use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::MachineId;
 
 use crate::database::Shared;
+use crate::replica::ReplicationStreams;
 use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Privilege, Role};
 use crate::storage;
 
@@ -69,6 +70,7 @@ pub(crate) struct RunningSystem {
     served: Arc<OnceLock<Served>>,
     configuration: Arc<RwLock<Configuration>>,
     reload: Arc<OnceLock<ReloadHandle>>,
+    pub(crate) streams: Arc<ReplicationStreams>,
     started_at: i64,
     /// Its roles and grants as a transaction sees them that has changed some.
     objects: Option<Arc<Objects>>,
@@ -82,6 +84,7 @@ impl RunningSystem {
             served: Arc::default(),
             configuration: Arc::default(),
             reload: Arc::default(),
+            streams: Arc::default(),
             started_at,
             objects: None,
         })
@@ -91,8 +94,8 @@ impl RunningSystem {
     pub(crate) fn with_objects(&self, objects: Arc<Objects>) -> Self {
         let (shared, served) = (Arc::clone(&self.shared), Arc::clone(&self.served));
         let (configuration, reload) = (Arc::clone(&self.configuration), Arc::clone(&self.reload));
-        let started_at = self.started_at;
-        Self { shared, served, configuration, reload, started_at, objects: Some(objects) }
+        let (streams, started_at) = (Arc::clone(&self.streams), self.started_at);
+        Self { shared, served, configuration, reload, streams, started_at, objects: Some(objects) }
     }
 
     fn objects(&self) -> Arc<Objects> {
@@ -243,6 +246,10 @@ impl SystemState for RunningSystem {
             };
             shared.copies.running().into_iter().map(row).collect()
         })
+    }
+
+    fn replication_streams(&self) -> Vec<ReplicationRow> {
+        self.streams.rows()
     }
 
     fn shards(&self) -> Vec<ShardRow> {

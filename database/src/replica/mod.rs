@@ -19,11 +19,13 @@ mod follow;
 mod freshness;
 mod options;
 mod status;
+mod streams;
 mod upstream;
 
 pub(crate) use follow::{follow, introduce};
 pub use options::ReplicaOptions;
 pub(crate) use status::Replica;
+pub(crate) use streams::{ReplicationStreams, StreamProgress};
 pub(crate) use upstream::{
     BACKED_UP, BARRIER, CONNECT_TIMEOUT, HEARTBEAT_INTERVAL, Heartbeat, Hello, INSTANT_BARRIER,
     Kind, Message, Upstream, UpstreamError,

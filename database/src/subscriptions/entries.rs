@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::events::subscribed_after;
 use crate::copy::output::Encoder;
 use crate::database::Database;
-use crate::replica::{HEARTBEAT_INTERVAL, Hello, Kind};
+use crate::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
 use crate::roles::Objects;
 use crate::session::access::Access;
 use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
@@ -57,7 +57,9 @@ pub(crate) fn copy_entries(
     let mut encoder = Encoder::new(copy.options.clone(), columns, access.settings.shared());
     let mut begun = CopyRows::default();
     encoder.header(&mut begun)?;
+    let pid = access.settings.shared().backend_pid;
     let source = Entries {
+        progress: access.database.shared().running.streams.register(pid),
         subscription: access.database.node().subscribe_rows(&after),
         database: access.database.clone(),
         encoder,
@@ -73,6 +75,7 @@ pub(crate) fn copy_entries(
 /// The state of one replication stream.
 struct Entries {
     subscription: RowSubscription,
+    progress: Arc<StreamProgress>,
     database: Database,
     encoder: Encoder,
     /// The COPY header, until it has been sent.
@@ -153,10 +156,12 @@ impl Entries {
             self.mark_at = Instant::now() + HEARTBEAT_INTERVAL;
         }
         let sent = self.subscription.positions();
+        self.progress.set_sent(&sent);
         let Some((at, positions)) = self.mark.take_if(|(_, positions)| sent.covers(positions))
         else {
             return Ok(None);
         };
+        self.progress.set_caught_up();
         let heartbeat = crate::replica::Heartbeat { at, positions: positions.to_string() };
         self.message(Kind::Heartbeat, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
     }

@@ -43,8 +43,8 @@ pub use names::quote;
 pub use planning_views::{PlanningView, is_read_with_legs};
 pub use state::{
     ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, NoState, NodeRow, PreparedRow,
-    ProjectionRow, ReplicaRow, RoleRow, ServerSettingRow, SessionRow, SettingRow, ShardRow, Stop,
-    StorageRow, SystemState, role_oid,
+    ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow, SettingRow,
+    ShardRow, Stop, StorageRow, SystemState, role_oid,
 };
 pub use system::System;
 

@@ -89,6 +89,17 @@ pub struct SessionRow {
     pub query: String,
 }
 
+/// A replication stream to a read replica or a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplicationRow {
+    /// The process id of the session that sends the stream.
+    pub pid: i32,
+    /// Whether the backlog from the start of the stream has been sent.
+    pub has_caught_up: bool,
+    /// The sum, over all shards, of the last log index that was sent.
+    pub sent_entries: i64,
+}
+
 /// A prepared statement of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PreparedRow {
@@ -328,6 +339,10 @@ pub trait SystemState: Debug + Send + Sync {
     }
     /// Every COPY that is running.
     fn copies(&self) -> Vec<CopyRow> {
+        Vec::new()
+    }
+    /// The replication streams that this node sends.
+    fn replication_streams(&self) -> Vec<ReplicationRow> {
         Vec::new()
     }
     /// All shards.

@@ -57,6 +57,7 @@ mod redaction;
 mod references;
 mod released;
 mod replica;
+mod replication_view;
 mod row_locks;
 mod serializable_reads;
 mod sessions;

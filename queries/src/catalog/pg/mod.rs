@@ -6,6 +6,7 @@ mod functions;
 mod indexes;
 mod monitoring;
 mod relations;
+mod replication;
 mod roles;
 mod statistics;
 mod types;
@@ -25,6 +26,7 @@ pub(super) static MAKERS: &[&[Maker]] = &[
     indexes::MAKERS,
     monitoring::MAKERS,
     relations::MAKERS,
+    replication::MAKERS,
     roles::MAKERS,
     statistics::MAKERS,
     types::MAKERS,

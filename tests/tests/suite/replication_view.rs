@@ -1,0 +1,34 @@
+//! Read replicas as monitoring sees them: in `pg_stat_replication` and in the metrics.
+
+use rotabase_tests::cluster::eventually;
+use rotabase_tests::server::Server;
+
+fn wait_for_rows(server: &Server, sql: &str, expected: &str) {
+    eventually(&format!("{sql} returns {expected:?}"), || {
+        let rows = server.psql(sql).expect_success();
+        if rows == expected { Ok(()) } else { Err(rows) }
+    });
+}
+
+#[test]
+fn a_replica_is_listed_while_it_is_connected() {
+    const SQL: &str = "SELECT usename, application_name, client_addr, state, sync_state, \
+        pg_wal_lsn_diff(pg_current_wal_lsn(), sent_lsn) FROM pg_stat_replication";
+    const ROW: &str = "rotabase|rotabase replica|127.0.0.1|streaming|async|0\n";
+    let primary = Server::start_sharded();
+    primary.psql("INSERT INTO airports (code) VALUES ('FRA'); CREATE ROLE anna").expect_success();
+    assert_eq!(primary.psql(SQL).expect_success(), "");
+
+    let mut replica = Server::start_with(&["--replica-of", &primary.address()]);
+    wait_for_rows(&primary, SQL, ROW);
+    primary.psql("INSERT INTO airports (code) VALUES ('MUC'), ('HAM')").expect_success();
+    wait_for_rows(&primary, SQL, ROW);
+    let unprivileged = format!("SET ROLE anna; {SQL}");
+    wait_for_rows(&primary, &unprivileged, "SET\nrotabase|rotabase replica||||\n");
+
+    // The alert rules distinguish cluster members from replicas by this metric.
+    assert!(!replica.http("/metrics").1.contains("rotabase_protocol_version"));
+
+    replica.kill();
+    wait_for_rows(&primary, SQL, "");
+}
