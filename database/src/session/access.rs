@@ -126,6 +126,7 @@ impl Access {
         let commands = || requests.iter().filter_map(|request| request.command.as_ref());
         if commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
             self.require_planning("a time zone")?;
+            super::time_zone_names::warn_if_ambiguous(commands(), &mut self.notices);
             self.visibility.note_time_zones();
         } else if commands().any(|it| matches!(it, Command::RemoveAirport)) {
             self.visibility.note_time_zones();

@@ -27,6 +27,7 @@ pub(crate) mod redaction;
 pub(crate) mod running;
 pub(crate) mod settings;
 pub mod texts;
+mod time_zone_names;
 pub(crate) mod undecided;
 pub(crate) mod verdict;
 pub(crate) mod visibility;

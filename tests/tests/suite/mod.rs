@@ -70,6 +70,7 @@ mod start_stop;
 mod subscribe;
 mod tidy;
 mod time_travel;
+mod time_zone_names;
 mod tokens;
 mod transactions;
 mod transactions_clashes;

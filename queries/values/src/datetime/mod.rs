@@ -5,6 +5,7 @@
 //! leniency is a matter of that procedure more than of a grammar.
 
 pub(crate) mod abbreviation;
+pub mod ambiguous_zone;
 pub(crate) mod arithmetic;
 pub mod calendar;
 mod decode;
