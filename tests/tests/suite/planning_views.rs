@@ -55,6 +55,35 @@ async fn their_columns_are_those_of_the_contract() {
 }
 
 #[tokio::test]
+async fn rotations_with_the_same_first_departure_are_ordered_by_id() {
+    let server = Server::start();
+    let talk = Talk::to(&server).await;
+    talk.run(
+        "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZA', '5 hours')",
+    )
+    .await;
+    for (number, departure, arrival) in [(1, 8, 10), (2, 8, 9), (3, 12, 13)] {
+        let id = format!("'00000000-0000-4000-8000-00000000000{number}'");
+        talk.run_all(&[
+            &format!("INSERT INTO rotations (id) VALUES ({id})"),
+            &format!("INSERT INTO airplane_rotations (registration, rotation_id) VALUES ('D-AIZA', {id})"),
+            &format!(
+                "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+                 VALUES ({id}, 'RB', {number}, '2026-11-02', 'FRA', 'FRA', '2026-11-02 {departure}:00Z', '2026-11-02 {arrival}:00Z')"
+            ),
+        ])
+        .await;
+    }
+    for view in ["ground_time_violations", "ground_times"] {
+        let pairs =
+            format!("SELECT flight_number, ground_time FROM {view} JOIN legs ON id = leg_id");
+        assert_eq!(talk.rows(&pairs).await, ["2|03:00:00"], "{view}");
+    }
+    let before = "SELECT ground_time_before FROM airplane_legs WHERE flight_number = 3";
+    assert_eq!(talk.rows(before).await, ["03:00:00"]);
+}
+
+#[tokio::test]
 async fn they_show_airplanes_over_all_their_rotations() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();

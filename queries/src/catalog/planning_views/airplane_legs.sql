@@ -8,6 +8,7 @@ SELECT flown.registration, legs.*,
             ORDER BY before.departure_time DESC LIMIT 1),
            (SELECT earlier.last_arrival
             FROM airplane_rotations earlier
-            WHERE earlier.registration = flown.registration AND earlier.first_departure < flown.first_departure
-            ORDER BY earlier.first_departure DESC LIMIT 1)) AS ground_time_before
+            WHERE earlier.registration = flown.registration AND earlier.first_departure <= flown.first_departure
+              AND (earlier.first_departure < flown.first_departure OR earlier.rotation_id < flown.rotation_id)
+            ORDER BY earlier.first_departure DESC, earlier.rotation_id DESC LIMIT 1)) AS ground_time_before
 FROM airplane_rotations flown JOIN legs ON legs.rotation_id = flown.rotation_id

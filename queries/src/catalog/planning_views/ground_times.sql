@@ -15,9 +15,10 @@ FROM (SELECT legs.rotation_id, flown.registration, legs.id AS leg_id, next.id AS
           (SELECT first.id, first.departure_time
            FROM (SELECT other.rotation_id, other.first_departure
                  FROM airplane_rotations other
-                 WHERE other.registration = flown.registration AND other.first_departure > flown.first_departure
+                 WHERE other.registration = flown.registration AND other.first_departure >= flown.first_departure
+                   AND (other.first_departure > flown.first_departure OR other.rotation_id > flown.rotation_id)
                    AND legs.arrival_time = flown.last_arrival
-                 ORDER BY other.first_departure LIMIT 1) following
+                 ORDER BY other.first_departure, other.rotation_id LIMIT 1) following
            JOIN legs first ON first.rotation_id = following.rotation_id
                AND first.departure_time = following.first_departure
            WHERE following.first_departure >= flown.last_arrival)
