@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use tokio_rustls::rustls::ServerConfig;
 
 use crate::address;
-use crate::backup::{ArchiveOptions, Location, LocationError};
+use crate::backup::{ArchiveOptions, LocationError};
 use crate::cluster::{PeerTls, TlsError};
 pub use crate::database::Consistency;
 use crate::log_filter;
@@ -398,12 +398,17 @@ impl Config {
         (next.try_into().expect("values of configurations"), kept)
     }
 
-    /// Where the oldest part of the log goes, if that is configured.
-    pub fn archive(&self) -> Result<Option<ArchiveOptions>, LocationError> {
-        let Some(place) = &self.log_archive else { return Ok(None) };
-        let place = Location::open(place, std::env::vars())?;
+    /// The log archive of the data directory `data`, if one is configured.
+    pub fn archive_of(&self, data: &Path) -> Result<Option<ArchiveOptions>, LocationError> {
+        let Some(name) = &self.log_archive else { return Ok(None) };
         let keep = moment::duration(&self.log_keep).expect("it was validated");
-        Ok(Some(ArchiveOptions { place, keep }))
+        ArchiveOptions::open(name, data, keep, std::env::vars()).map(Some)
+    }
+
+    /// The log archive, with a relative path resolved against the working directory.
+    #[deprecated(note = "use `archive_of`")]
+    pub fn archive(&self) -> Result<Option<ArchiveOptions>, LocationError> {
+        self.archive_of(Path::new("."))
     }
 
     /// How connections between nodes are secured.

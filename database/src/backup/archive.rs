@@ -79,18 +79,25 @@ async fn archive_once(
     if old.iter().all(|(shard, first)| *first <= log.first(*shard)) {
         return Ok(());
     }
+    options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(copy_error)?;
     if database.leads_first_shard() {
-        write(database, log, options, &old).await?;
+        write(database, log, options, &old, until).await?;
     }
     let (log, archive) = (Arc::clone(log), Arc::clone(archive));
     blocking(move || {
         let archived = archive.refresh().map_err(copy_error)?;
+        let mut entries = 0;
         for (shard, first) in old {
             let end = match archived.get(shard) {
                 Position::START => LogIndex(0),
                 position => LogIndex(position.index().0 + 1),
             };
+            let before = log.first(shard);
             log.give_away(shard, first.min(end))?;
+            entries += log.first(shard).0 - before.0;
+        }
+        if entries > 0 {
+            tracing::info!(entries, "moved log entries to the archive");
         }
         Ok(())
     })
@@ -152,6 +159,7 @@ async fn write(
     log: &Arc<LogStore>,
     options: &ArchiveOptions,
     old: &[(ShardId, LogIndex)],
+    until: Timestamp,
 ) -> Result<()> {
     let (name, origins) = (database.cluster().to_string(), database.origins());
     let shards = database.node().shards();
@@ -161,15 +169,26 @@ async fn write(
         Err(CopyError::Busy(_)) => return Ok(()),
         opened => opened.map_err(copy_error)?,
     };
-    for (shard, end) in old.iter().copied() {
+    let mut complete = until.microseconds();
+    for (shard, first) in old.iter().copied() {
+        // The newest entry always stays in the log, but a restore from the archive needs it too.
+        let is_applied = log.index().applied(shard).is_some_and(|applied| applied.index >= first);
+        let end = LogIndex(first.0 + u64::from(is_applied));
         while writer.next(shard) < end {
             let (log, next) = (Arc::clone(log), writer.next(shard));
             let rows = blocking(move || log.read(shard, next..end, READ_BYTES)).await??;
             writer.push(shard, &rows).await.map_err(copy_error)?;
         }
+        let log = Arc::clone(log);
+        let omitted = blocking(move || time_from(&log, shard, end, LogIndex(u64::MAX))).await??;
+        complete = omitted.map_or(complete, |time| complete.min(time.microseconds() - 1));
     }
-    // How far it goes in each shard is what counts; it is a backup only up to where the newest rows are missing.
-    writer.save(old_enough(database, options).microseconds()).await.map(|_| ()).map_err(copy_error)
+    // A backup in the same location may already be complete up to a later time.
+    let complete = writer.saved().at.map_or(complete, |end| end.max(complete));
+    match writer.save(complete).await {
+        Ok(_) | Err(CopyError::Busy(_)) => Ok(()),
+        Err(error) => Err(copy_error(error)),
+    }
 }
 
 /// What happened up to then may go.

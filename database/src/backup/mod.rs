@@ -20,7 +20,11 @@ pub use archive::attach as attach_archive;
 pub use complete::Complete;
 pub use options::ArchiveOptions;
 pub use restore::{RestoreOptions, RestoredDatabase, restore};
-pub use rotabase_backup::{Copy, CopyError, Location, LocationError, Saved, Until, Wanted};
+pub use rotabase_backup::{
+    BackupSummary, Copy, CopyError, Location, LocationError, Saved, Until, Wanted,
+};
 pub use source::Source;
-pub use survivor::{Survivor, SurvivorKind, examine, make_database};
+pub use survivor::{
+    Survivor, SurvivorKind, check_archive, examine, make_database, make_database_with_archive,
+};
 pub use take::{FOLLOW_INTERVAL, take};

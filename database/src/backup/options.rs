@@ -1,8 +1,12 @@
 //! How a database is told of an archive.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rotabase_backup::Location;
+use rotabase_backup::{Location, LocationError};
+
+use crate::cluster::CLUSTER_DIRECTORY;
+use crate::database::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
 /// Where the oldest part of the log goes.
 #[derive(Clone, Debug)]
@@ -11,4 +15,40 @@ pub struct ArchiveOptions {
     pub place: Location,
     /// How old it is then.
     pub keep: Duration,
+}
+
+impl ArchiveOptions {
+    /// Opens the archive `name` of the data directory `data`, against which a relative path is resolved.
+    pub fn open(
+        name: &str,
+        data: &Path,
+        keep: Duration,
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<Self, LocationError> {
+        let place = match Location::directory_of(name) {
+            Some(path) => Location::open(&resolve(path, data)?.to_string_lossy(), environment),
+            None => Location::open(name, environment),
+        };
+        Ok(Self { place: place?, keep })
+    }
+}
+
+fn resolve(path: &Path, data: &Path) -> Result<PathBuf, LocationError> {
+    let resolved = data.join(path);
+    let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let (archive, root) = (absolute(&resolved), absolute(data));
+    // A repair, a rebuild or a recovery deletes these directories.
+    let managed = [LOG_DIRECTORY, PROJECTIONS_DIRECTORY, CLUSTER_DIRECTORY];
+    if archive == root || managed.iter().any(|name| archive.starts_with(root.join(name))) {
+        let reason = "log_archive must not be a directory that holds the node's own data";
+        let name = path.display().to_string();
+        return Err(LocationError::Refused { name, reason: reason.to_owned() });
+    }
+    // Earlier releases resolved the path against the working directory.
+    if !Location::is_used_directory(&resolved) && Location::is_used_directory(path) {
+        let archive = absolute(path);
+        tracing::warn!(archive = %archive.display(), "log_archive exists only in the working directory; set it to this absolute path");
+        return Ok(archive);
+    }
+    Ok(resolved)
 }

@@ -6,10 +6,13 @@ use std::sync::Arc;
 
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
+use rotabase_engine::position::LogIndex;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::DirectoryStore;
 
+use super::archive::attach;
 use super::complete::Complete;
+use super::options::ArchiveOptions;
 use super::restore::io_error;
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
 use crate::database::{LOG_DIRECTORY, on_fatal};
@@ -56,11 +59,35 @@ pub fn examine(data: &Path) -> Result<Survivor> {
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
 }
 
+/// Checks that an archive holds the entries that the log in a stopped node's directory has dropped.
+pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()> {
+    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    attach(&store, archive)?;
+    for shard in store.shards() {
+        // An archive has no gaps, so its last required entry implies the earlier ones.
+        if let Some(last) = store.first(shard).0.checked_sub(1) {
+            store.read(shard, LogIndex(last)..LogIndex(last + 1), 1)?;
+        }
+    }
+    Ok(())
+}
+
 /// Makes the directory that of a lone database with a new name. All that its log has counts from then on, and whoever
 /// belonged to the old one is refused.
 pub async fn make_database(data: &Path, clock: Arc<dyn Clock>, random: &dyn Random) -> Result<()> {
+    make_database_with_archive(data, None, clock, random).await
+}
+
+/// Like [`make_database`], for a log whose oldest entries may be in an archive.
+pub async fn make_database_with_archive(
+    data: &Path,
+    archive: Option<&ArchiveOptions>,
+    clock: Arc<dyn Clock>,
+    random: &dyn Random,
+) -> Result<()> {
     let store =
         DirectoryStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default(), on_fatal())?;
+    attach(store.log_store(), archive)?;
     let name = random.uuid_v7(clock.now_microseconds());
     let founded = rotabase_raft::found_anew(&store, name, clock).await;
     founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;

@@ -3,6 +3,7 @@
 //! ```text
 //! DATABASE/0000000007-HASH.rows    files ([`crate::file`]); the number grows, the hash is the beginning of its SHA-256
 //! DATABASE/newest.json             the note, and its SHA-256 on a line of its own
+//! DATABASE/archive                 present if a node relies on these files as its log archive
 //! ```
 //!
 //! A copy is what can be reached from its note, so that one that is cut short anywhere leaves the last good state.
@@ -22,6 +23,9 @@ use crate::progress::Progress;
 
 const NOTE: &str = "newest.json";
 
+/// How often a reader restarts because a writer merged the files that it was reading.
+pub(crate) const READ_ATTEMPTS_MAX: u32 = 10;
+
 /// What is read of the end of a file at first; the contents of most fit.
 const TAIL_BYTES: u64 = 64 << 10;
 
@@ -38,6 +42,9 @@ pub(crate) struct Newest {
     pub(crate) at: Option<i64>,
     /// By shard.
     pub(crate) progress: Vec<Progress>,
+    /// Whether every writer so far marks its archives. Earlier releases do not, and they drop this field.
+    #[serde(default)]
+    pub(crate) marks_archives: bool,
 }
 
 const NOTE_FORMAT: u32 = 1;
@@ -47,7 +54,20 @@ impl Newest {
     pub(crate) fn of_new(database: &str, shards: u16) -> Self {
         let progress = vec![Progress::default(); usize::from(shards)];
         let database = database.to_owned();
-        Self { format: NOTE_FORMAT, database, shards, next_number: 1, progress, ..Self::default() }
+        Self {
+            format: NOTE_FORMAT,
+            database,
+            shards,
+            next_number: 1,
+            progress,
+            marks_archives: true,
+            ..Self::default()
+        }
+    }
+
+    /// Whether this manifest is the remainder of a deleted backup.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.file.is_none() && self.next_number > 1
     }
 
     /// The events that have happened.
@@ -151,7 +171,11 @@ impl Location {
             Err(
                 object_store::Error::Precondition { .. }
                 | object_store::Error::AlreadyExists { .. },
-            ) => Err(CopyError::Busy(self.name().to_owned())),
+            ) => match self.read_newest(&newest.database).await? {
+                // The client retries a request whose response was lost, and then conflicts with its own write.
+                Some((stored, version)) if stored == *newest => Ok(version),
+                _ => Err(CopyError::Busy(self.name().to_owned())),
+            },
             Err(error) => Err(self.failed(&error)),
         }
     }
@@ -176,9 +200,7 @@ impl Location {
         database: &str,
         file: &FileName,
     ) -> Result<(Contents, Bytes), CopyError> {
-        let got = self.store().get(&path(database, &file.name)).await;
-        let got = got.map_err(|error| self.failed(&error))?;
-        let bytes = got.bytes().await.map_err(|error| self.failed(&error))?;
+        let bytes = self.download(&path(database, &file.name), file.bytes).await?;
         if hash_of(&bytes) != file.hash {
             let name = &file.name;
             return Err(CopyError::Damaged(format!(
@@ -227,8 +249,27 @@ impl Location {
         read.map_err(|error| self.failed(&error))
     }
 
-    /// The files of a copy, the oldest first, with what they hold.
+    /// Files that hold at least the entries of `newest`, oldest first. If a writer merges files meanwhile, returns the
+    /// files of a later manifest.
     pub(crate) async fn chain(
+        &self,
+        newest: &Newest,
+    ) -> Result<Vec<(FileName, Contents)>, CopyError> {
+        let mut chain = self.exact_chain(newest).await;
+        for _ in 1..READ_ATTEMPTS_MAX {
+            let Err(CopyError::Missing(_)) = chain else { break };
+            match self.read_newest(&newest.database).await? {
+                Some((later, _)) if later != *newest && !later.is_deleted() => {
+                    chain = self.exact_chain(&later).await;
+                }
+                _ => break,
+            }
+        }
+        chain
+    }
+
+    /// The files that a manifest references, oldest first, with their contents.
+    pub(crate) async fn exact_chain(
         &self,
         newest: &Newest,
     ) -> Result<Vec<(FileName, Contents)>, CopyError> {
@@ -247,13 +288,6 @@ impl Location {
         }
         chain.reverse();
         Ok(chain)
-    }
-}
-
-impl Location {
-    /// Where the note of a database's copy lies.
-    pub(crate) fn note_of(&self, database: &str) -> Path {
-        path(database, NOTE)
     }
 }
 

@@ -7,7 +7,7 @@ use futures::StreamExt as _;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
 
-use crate::chain::Newest;
+use crate::chain::{Newest, READ_ATTEMPTS_MAX};
 use crate::error::CopyError;
 use crate::file::{Catalog, Contents, FileName, slice};
 use crate::location::Location;
@@ -16,9 +16,6 @@ use crate::writer::FILE_BYTES;
 
 /// The files that are read ahead.
 const READ_AHEAD: usize = 2;
-
-/// How often a copy is looked at anew because files were merged meanwhile.
-const ATTEMPTS_MAX: u32 = 10;
 
 /// A copy of a database's logs.
 #[derive(Debug)]
@@ -46,14 +43,35 @@ pub struct Verified {
     pub at: Option<i64>,
 }
 
+/// One backup in a location, as its manifest describes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackupSummary {
+    /// The cluster ID.
+    pub database: String,
+    /// The number of committed events.
+    pub events: u64,
+    /// The time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
+    pub at: Option<i64>,
+}
+
+impl Location {
+    /// Lists the backups, ordered by their end.
+    pub async fn backups(&self) -> Result<Vec<BackupSummary>, CopyError> {
+        let manifests = self.all_newest().await?.into_iter().filter(|it| !it.is_deleted());
+        let summary =
+            |it: Newest| BackupSummary { events: it.events(), at: it.at, database: it.database };
+        Ok(manifests.map(summary).collect())
+    }
+}
+
 impl Copy {
-    /// Opens the copy of a database; if none is named, the one that goes furthest.
+    /// Opens the backup of a database. `database` may be omitted if the location holds only one.
     pub async fn open(location: Location, database: Option<&str>) -> Result<Self, CopyError> {
         let mut attempts = 0;
         loop {
             attempts += 1;
             match Self::look(&location, database).await {
-                Err(CopyError::Missing(_)) if attempts < ATTEMPTS_MAX => {}
+                Err(CopyError::Missing(_)) if attempts < READ_ATTEMPTS_MAX => {}
                 found => return found,
             }
         }
@@ -61,11 +79,12 @@ impl Copy {
 
     async fn look(location: &Location, database: Option<&str>) -> Result<Self, CopyError> {
         let mut all = location.all_newest().await?;
-        if let Some(database) = database {
-            all.retain(|newest| newest.database == database);
+        all.retain(|it| !it.is_deleted() && database.is_none_or(|name| it.database == name));
+        if all.len() > 1 {
+            return Err(CopyError::Ambiguous(location.name().to_owned()));
         }
         let newest = all.pop().ok_or_else(|| CopyError::Empty(location.name().to_owned()))?;
-        let files = location.chain(&newest).await?;
+        let files = location.exact_chain(&newest).await?;
         let (mut held, mut bytes) = (BTreeMap::new(), 0);
         for (file, _) in files.iter().rev() {
             bytes += file.bytes;

@@ -33,6 +33,17 @@ pub enum CopyError {
         /// The database whose copy it is.
         database: String,
     },
+    /// The location holds backups of several databases, and the caller selected none.
+    #[error("\"{0}\" holds backups of several databases")]
+    Ambiguous(String),
+    /// The backup of a database must not be deleted.
+    #[error("cannot delete the backup of database {database}: {reason}")]
+    Needed {
+        /// The cluster ID.
+        database: String,
+        /// The reason to keep the backup.
+        reason: &'static str,
+    },
     /// There is no copy.
     #[error("there is no backup in \"{0}\"")]
     Empty(String),

@@ -16,10 +16,11 @@ mod progress;
 mod restore;
 mod retention;
 mod selection;
+mod transfer;
 mod writer;
 
 pub use archive::{ARCHIVE_CACHE_BYTES, Archive};
-pub use copy::{Copy, Verified};
+pub use copy::{BackupSummary, Copy, Verified};
 pub use error::CopyError;
 pub use location::{Location, LocationError};
 pub use restore::{Restored, Wanted};

@@ -1,5 +1,6 @@
 //! Where copies lie: a directory, or an address of an object storage.
 
+use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, TryLockError};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -7,13 +8,17 @@ use std::sync::Arc;
 
 use object_store::local::LocalFileSystem;
 use object_store::prefix::PrefixStore;
-use object_store::{ObjectStore, parse_url_opts};
+use object_store::{ObjectStore, ObjectStoreScheme, parse_url_opts};
 use tokio_rustls::rustls::crypto::ring;
 
 use crate::error::CopyError;
 
 /// Who writes to a directory holds a lock on this file.
 const LOCK_FILE: &str = "lock";
+
+/// The prefixes of the environment variables that configure object storage, and the variable that Azure sets for
+/// managed identities. The client would also accept unprefixed names such as `TOKEN`, which belong to other programs.
+const STORAGE_VARIABLES: [&str; 4] = ["AWS_", "AZURE_", "GOOGLE_", "IDENTITY_ENDPOINT"];
 
 /// A place for files that are written once and read again.
 #[derive(Clone, Debug)]
@@ -52,6 +57,9 @@ impl Location {
     ) -> Result<Self, LocationError> {
         let refused = |reason: String| LocationError::Refused { name: name.to_owned(), reason };
         if let Some(path) = directory(name) {
+            if path.as_os_str().is_empty() {
+                return Err(LocationError::Unknown(name.to_owned()));
+            }
             // It is going to hold what proves passwords.
             let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
             made.map_err(|error| refused(error.to_string()))?;
@@ -63,9 +71,28 @@ impl Location {
         // Whoever has installed another one before means it.
         let _ = ring::default_provider().install_default();
         let url = name.parse().map_err(|_| LocationError::Unknown(name.to_owned()))?;
-        let (store, prefix) =
-            parse_url_opts(&url, environment).map_err(|error| refused(error.to_string()))?;
+        let Ok((
+            ObjectStoreScheme::AmazonS3
+            | ObjectStoreScheme::GoogleCloudStorage
+            | ObjectStoreScheme::MicrosoftAzure,
+            _,
+        )) = ObjectStoreScheme::parse(&url)
+        else {
+            return Err(LocationError::Unknown(name.to_owned()));
+        };
+        let (store, prefix) = parse_url_opts(&url, storage_options(environment))
+            .map_err(|error| refused(error.to_string()))?;
         Ok(Self::new(name, Arc::new(PrefixStore::new(store, prefix))))
+    }
+
+    /// The directory that `name` denotes, or `None` for the URL of an object storage.
+    pub fn directory_of(name: &str) -> Option<&Path> {
+        directory(name)
+    }
+
+    /// Whether a backup or an archive has ever been written to a directory.
+    pub fn is_used_directory(directory: &Path) -> bool {
+        directory.join(LOCK_FILE).exists()
     }
 
     /// A storage that is there already.
@@ -103,6 +130,15 @@ impl Location {
     }
 }
 
+/// Selects the variables for object storage. The last of two synonyms wins, so sorting makes `AWS_ENDPOINT_URL`
+/// override `AWS_ENDPOINT` whatever the order of the environment.
+fn storage_options(
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> BTreeMap<String, String> {
+    let variables = environment.into_iter().map(|(name, value)| (name.to_ascii_uppercase(), value));
+    variables.filter(|(name, _)| STORAGE_VARIABLES.iter().any(|it| name.starts_with(it))).collect()
+}
+
 /// The directory that a name means; none if it is an address of something else.
 fn directory(name: &str) -> Option<&Path> {
     let path = name.strip_prefix("file://").unwrap_or(name);
@@ -120,7 +156,13 @@ mod tests {
         assert_eq!(directory("s3://bucket/folder"), None);
         let unknown = Location::open("ftp://host/folder", Vec::new());
         assert!(unknown.is_err(), "{unknown:?}");
-        let place = Location::open("s3://bucket/folder", Vec::new()).unwrap();
+        let environment = [
+            ("AWS_ACCESS_KEY_ID", "test"),
+            ("AWS_SECRET_ACCESS_KEY", "test"),
+            ("AWS_ENDPOINT_URL", "http://127.0.0.1:1"),
+        ];
+        let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let place = Location::open("s3://bucket/folder", environment).unwrap();
         assert_eq!(place.name(), "s3://bucket/folder");
     }
 }

@@ -1,4 +1,11 @@
-//! Removes what no restore needs any more.
+//! Deletes unreferenced files and retired backups, while other processes may be writing.
+//!
+//! A writer numbers its files from the manifest's `next_number`, and its manifest is accepted only if the stored one is
+//! unchanged. So an unreferenced file with a lower number can never be referenced again. Pruning deletes no other file.
+//!
+//! A backup is deleted by replacing its manifest with an empty one that keeps `next_number`. A node writes the archive
+//! marker before it reads the manifest, and pruning reads the marker after it reads the empty manifest. Therefore either
+//! the node sees the empty manifest and keeps its entries, or pruning sees the marker and keeps the files.
 
 use std::collections::BTreeSet;
 
@@ -6,15 +13,18 @@ use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 
-use crate::chain::{Newest, path};
+use crate::chain::{Newest, READ_ATTEMPTS_MAX, path};
 use crate::error::CopyError;
 use crate::file::FileName;
 use crate::location::Location;
 
+/// The name of the marker in the folder of a database that uses the location as its log archive.
+const ARCHIVE_MARKER: &str = "archive";
+
 /// What was removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Removed {
-    /// The databases whose whole copy went: others were made of them since.
+    /// The databases whose entire backup was deleted.
     pub databases: Vec<String>,
     /// The files, those of these databases included.
     pub files: u64,
@@ -39,59 +49,127 @@ impl Location {
         }
     }
 
-    /// Removes what no restore to an instant after `since` needs. A database's own copy is its log from the beginning, and
-    /// every instant needs it: what goes are the copies of databases that ended before `since` and from which others
-    /// were made, and files that no copy names.
-    pub async fn keep_since(&self, since: i64) -> Result<Removed, CopyError> {
-        let _lock = self.lock()?;
-        let mut removed = Removed::default();
-        let mut all = self.all_newest().await?;
-        let Some(current) = all.pop() else { return Ok(removed) };
-        for newest in all {
-            if newest.at.is_some_and(|at| at < since) {
-                // The note first: what it names may go only then.
-                let note = self.note_of(&newest.database);
-                self.store().delete(&note).await.map_err(|error| self.failed(&error))?;
-                self.remove_unnamed(&newest.database, &BTreeSet::new(), &mut removed).await?;
-                removed.databases.push(newest.database);
-            } else {
-                self.remove_leftovers(&newest, &mut removed).await?;
-            }
+    /// Protects the files of a database from deletion. A node must call this before it reads the manifest to decide
+    /// which local log entries to drop.
+    pub async fn mark_as_archive(&self, database: &str) -> Result<(), CopyError> {
+        if self.is_archive(database).await? {
+            return Ok(());
         }
-        self.remove_leftovers(&current, &mut removed).await?;
+        let text = "The database needs this folder: it holds archived log entries.\n";
+        self.upload(&path(database, ARCHIVE_MARKER), text.into()).await
+    }
+
+    async fn is_archive(&self, database: &str) -> Result<bool, CopyError> {
+        match self.store().head(&path(database, ARCHIVE_MARKER)).await {
+            Ok(_) => Ok(true),
+            Err(object_store::Error::NotFound { .. }) => Ok(false),
+            Err(error) => Err(self.failed(&error)),
+        }
+    }
+
+    /// Deletes the files that no backup references or can come to reference. The age of a backup does not show that its
+    /// database is retired, so only [`Location::delete_backup`] deletes entire backups.
+    pub async fn keep_since(&self, _since: i64) -> Result<Removed, CopyError> {
+        let mut removed = Removed::default();
+        for manifest in self.all_newest().await? {
+            self.remove_unreferenced(&manifest.database, &mut removed).await?;
+        }
         Ok(removed)
     }
 
-    async fn remove_leftovers(
-        &self,
-        newest: &Newest,
-        removed: &mut Removed,
-    ) -> Result<(), CopyError> {
-        let chain = self.chain(newest).await?;
-        let mut named: BTreeSet<Path> =
-            chain.iter().map(|(file, _)| path(&newest.database, &file.name)).collect();
-        named.insert(self.note_of(&newest.database));
-        self.remove_unnamed(&newest.database, &named, removed).await
+    /// Deletes the backup of a retired database. Fails unless the backup ends before `since`, another backup ends later,
+    /// and no node uses it as a log archive.
+    pub async fn delete_backup(&self, database: &str, since: i64) -> Result<Removed, CopyError> {
+        let _lock = self.lock()?;
+        let found = self.read_newest(database).await?;
+        let (manifest, version) = found.ok_or_else(|| CopyError::Empty(self.name().to_owned()))?;
+        if !manifest.is_deleted() {
+            let needed = |reason| CopyError::Needed { database: database.to_owned(), reason };
+            if let Some(reason) = self.reason_to_keep(&manifest, since).await? {
+                return Err(needed(reason));
+            }
+            let mut empty = Newest::of_new(database, manifest.shards);
+            empty.next_number = manifest.next_number;
+            let version = self.write_newest(&empty, Some(&version)).await?;
+            if self.is_archive(database).await? {
+                self.write_newest(&manifest, Some(&version)).await?;
+                return Err(needed("it has just become a log archive"));
+            }
+        }
+        let mut removed = Removed { databases: vec![database.to_owned()], ..Removed::default() };
+        self.remove_unreferenced(database, &mut removed).await?;
+        Ok(removed)
     }
 
-    async fn remove_unnamed(
+    async fn reason_to_keep(
+        &self,
+        manifest: &Newest,
+        since: i64,
+    ) -> Result<Option<&'static str>, CopyError> {
+        Ok(if self.is_archive(&manifest.database).await? {
+            Some("it is a log archive")
+        } else if !manifest.marks_archives {
+            Some("an earlier release wrote it, so it may be a log archive")
+        } else if manifest.at.is_none_or(|end| end >= since) {
+            Some("it does not end before the retention period")
+        } else if !self.backups().await?.iter().any(|other| other.at > manifest.at) {
+            Some("it is the most recent backup in this location")
+        } else {
+            None
+        })
+    }
+
+    async fn remove_unreferenced(
         &self,
         database: &str,
-        named: &BTreeSet<Path>,
         removed: &mut Removed,
     ) -> Result<(), CopyError> {
-        let folder = Path::from(database);
-        let listed: Vec<_> = self
-            .store()
-            .list(Some(&folder))
-            .try_collect()
-            .await
-            .map_err(|error| self.failed(&error))?;
-        for file in listed.into_iter().filter(|file| !named.contains(&file.location)) {
-            self.store().delete(&file.location).await.map_err(|error| self.failed(&error))?;
-            removed.files += 1;
-            removed.bytes += file.size;
+        let Some((manifest, referenced)) = self.referenced_files(database).await? else {
+            return Ok(());
+        };
+        if manifest.is_deleted() && self.is_archive(database).await? {
+            return Ok(());
+        }
+        let listed = self.store().list(Some(&Path::from(database))).try_collect::<Vec<_>>().await;
+        for file in listed.map_err(|error| self.failed(&error))? {
+            let is_final = file_number(&file.location).is_some_and(|it| it < manifest.next_number);
+            if !is_final || referenced.contains(&file.location) {
+                continue;
+            }
+            match self.store().delete(&file.location).await {
+                Ok(()) => {
+                    removed.files += 1;
+                    removed.bytes += file.size;
+                }
+                // The writer that merged the file has deleted it.
+                Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(self.failed(&error)),
+            }
         }
         Ok(())
     }
+
+    /// The current manifest of a database, and the files that it references.
+    async fn referenced_files(
+        &self,
+        database: &str,
+    ) -> Result<Option<(Newest, BTreeSet<Path>)>, CopyError> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let Some((manifest, _)) = self.read_newest(database).await? else { return Ok(None) };
+            match self.exact_chain(&manifest).await {
+                Err(CopyError::Missing(_)) if attempts < READ_ATTEMPTS_MAX => {}
+                chain => {
+                    let files = chain?.into_iter().map(|(file, _)| path(database, &file.name));
+                    return Ok(Some((manifest, files.collect())));
+                }
+            }
+        }
+    }
+}
+
+/// The number in the name of a file with log entries, or `None` for any other file.
+fn file_number(file: &Path) -> Option<u64> {
+    file.filename()?.strip_suffix(".rows")?.split_once('-')?.0.parse().ok()
 }

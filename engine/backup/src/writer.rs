@@ -5,7 +5,6 @@
 
 use std::fs::File;
 
-use object_store::ObjectStoreExt as _;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 
@@ -46,8 +45,8 @@ pub struct Saved {
 }
 
 impl CopyWriter {
-    /// Goes on with the copy of a database, or begins one. A place with copies of others is refused, unless the database was
-    /// made of them (`origins`).
+    /// Resumes or starts the backup of a database. Rejects a location with other backups, unless the database descends
+    /// from one of them (`origins`). After an error, discard the writer and open a new one.
     pub async fn open(
         location: Location,
         database: &str,
@@ -60,7 +59,9 @@ impl CopyWriter {
             Some((newest, version)) => (newest, Some(version)),
             None => {
                 let others = location.all_newest().await?;
-                if let Some(other) = others.iter().find(|it| !origins.contains(&it.database)) {
+                let is_related = others.iter().any(|other| origins.contains(&other.database));
+                if let Some(other) = others.iter().find(|other| !is_related && !other.is_deleted())
+                {
                     let (place, database) = (location.name().to_owned(), other.database.clone());
                     return Err(CopyError::Foreign { place, database });
                 }
@@ -214,8 +215,7 @@ impl CopyWriter {
         let file =
             FileName { name: format!("{number:010}-{}.rows", &hash[..16]), bytes: length, hash };
         let database = &self.newest.database;
-        let put = self.location.store().put(&path(database, &file.name), bytes.into()).await;
-        put.map_err(|error| self.location.failed(&error))?;
+        self.location.upload(&path(database, &file.name), bytes.into()).await?;
         self.location.read_file(database, &file).await?;
         self.written_bytes += length;
         Ok(file)

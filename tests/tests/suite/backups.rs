@@ -118,9 +118,11 @@ fn any_instant_comes_back_as_it_was() {
         let restored = Server::start_on(&data, &[]);
         assert!(restored.psql(EVERYTHING).expect_success() == *then, "not as it was at {instant}");
         if number + 1 == instants.len() {
-            // It takes writes, and its own copy goes to the same place.
+            // It takes writes, and can share a location with its origin.
             change(&restored, "after");
-            back_up(&restored, &backup).expect_success();
+            let shared = world.path("shared");
+            back_up(&server, &shared).expect_success();
+            back_up(&restored, &shared).expect_success();
         }
     }
     let refused = restore(&backup, &world.path("restored0"), &[]);

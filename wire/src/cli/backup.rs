@@ -9,10 +9,12 @@ use rotabase_engine::env::Clock as _;
 
 use super::error::CliError;
 use super::serve::stop_signal;
-use super::{directory, print, runtime};
+use super::{directory, logging, print, runtime};
 use crate::backup::{
-    Copy, FOLLOW_INTERVAL, Location, RestoreOptions, Saved, Source, Until, Wanted,
+    BackupSummary, Copy, CopyError, FOLLOW_INTERVAL, Location, RestoreOptions, Saved, Source,
+    Until, Wanted,
 };
+use crate::config::Config;
 use crate::env::{SystemClock, SystemRandom};
 use crate::moment::{self, count, size};
 
@@ -31,9 +33,12 @@ pub(super) struct BackupArguments {
     /// Read all of the backup and check it, without restoring.
     #[arg(long)]
     verify: bool,
-    /// Delete what no restore to an instant within this time needs, as '90 days'.
+    /// Retention period, such as '90 days'. Deletes unreferenced files, and lists the backups that ended before the period.
     #[arg(long, value_name = "TIME")]
     keep: Option<String>,
+    /// Cluster ID of a retired database whose backup --keep deletes, if the backup ended before the retention period.
+    #[arg(long, value_name = "ID", requires = "keep")]
+    retire: Option<String>,
 }
 
 #[derive(Args, Debug)]
@@ -50,7 +55,7 @@ pub(super) struct RestoreArguments {
     /// Later times become this one, in their order: for a log that was written with a clock ahead.
     #[arg(long, value_name = "INSTANT")]
     latest_time: Option<String>,
-    /// The database whose backup it is, where there are several; otherwise the one that goes furthest.
+    /// Cluster ID of the database to restore. Required if the location holds several databases.
     #[arg(long, value_name = "ID")]
     database: Option<String>,
 }
@@ -84,13 +89,17 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
             verify(&place).await?;
         }
         match keep {
-            Some(keep) => delete_old(&place, keep).await,
+            Some(keep) => delete_old(&place, keep, arguments.retire.as_deref()).await,
             None => Ok(()),
         }
     })
 }
 
 async fn take(source: &Source, place: &Location, follows: bool) -> Result<(), CliError> {
+    if follows {
+        // The log is the only place where retries are reported.
+        logging::start(&Config::default())?;
+    }
     let asked = stop_signal()?;
     let report = |saved: &Saved| {
         // Nobody may read it any more.
@@ -109,8 +118,23 @@ fn described(saved: &Saved) -> String {
     format!("{} events up to {at}, {} new, verified", count(*events), size(*new_bytes))
 }
 
+/// Verifies every backup in a location.
 async fn verify(place: &Location) -> Result<(), CliError> {
-    let found = Copy::open(place.clone(), None).await?.verify().await?;
+    let backups = place.backups().await?;
+    if backups.is_empty() {
+        return Err(CopyError::Empty(place.name().to_owned()).into());
+    }
+    for backup in &backups {
+        if backups.len() > 1 {
+            print(&format!("database {}", backup.database))?;
+        }
+        verify_database(place, &backup.database).await?;
+    }
+    Ok(())
+}
+
+async fn verify_database(place: &Location, database: &str) -> Result<(), CliError> {
+    let found = Copy::open(place.clone(), Some(database)).await?.verify().await?;
     let at = found.at.map_or_else(|| "the beginning".to_owned(), moment::show);
     let (events, rows) = (count(found.events), count(found.rows));
     let (files, bytes) = (found.files, size(found.bytes));
@@ -119,11 +143,50 @@ async fn verify(place: &Location) -> Result<(), CliError> {
     ))
 }
 
-async fn delete_old(place: &Location, keep: Duration) -> Result<(), CliError> {
+async fn delete_old(
+    place: &Location,
+    keep: Duration,
+    retired: Option<&str>,
+) -> Result<(), CliError> {
     let keep = i64::try_from(keep.as_micros()).unwrap_or(i64::MAX);
-    let removed = place.keep_since(SystemClock.now_microseconds().saturating_sub(keep)).await?;
-    let (files, bytes) = (removed.files, size(removed.bytes));
-    print(&format!("backup: {files} files of {bytes} deleted that no restore needs"))
+    let since = SystemClock.now_microseconds().saturating_sub(keep);
+    let (mut files, mut bytes) = (0, 0);
+    if let Some(database) = retired {
+        let removed = place.delete_backup(database, since).await?;
+        (files, bytes) = (removed.files, removed.bytes);
+    }
+    let removed = place.keep_since(since).await?;
+    let (files, bytes) = (files + removed.files, size(bytes + removed.bytes));
+    print(&format!("backup: {files} files of {bytes} deleted that no restore needs"))?;
+    let mut earlier = place.backups().await?;
+    earlier.pop();
+    for backup in earlier.iter().filter(|backup| backup.at.is_some_and(|end| end < since)) {
+        let backup = summary(backup);
+        print(&format!(
+            "backup: kept {backup}; if that database is retired, pass its ID to --retire"
+        ))?;
+    }
+    Ok(())
+}
+
+fn summary(backup: &BackupSummary) -> String {
+    let at = backup.at.map_or_else(|| "the beginning".to_owned(), moment::show);
+    format!("{} ({} events up to {at})", backup.database, count(backup.events))
+}
+
+/// Opens the backup to restore. If `database` does not select exactly one, the error lists the candidates.
+async fn select_backup(place: &Location, database: Option<&str>) -> Result<Copy, CliError> {
+    let problem = match (Copy::open(place.clone(), database).await, database) {
+        (Err(error @ CopyError::Ambiguous(_)), _) => error.to_string(),
+        (Err(CopyError::Empty(name)), Some(database)) => {
+            format!("there is no backup of database {database} in \"{name}\"")
+        }
+        (opened, _) => return Ok(opened?),
+    };
+    let mut lines = vec![problem];
+    lines.extend(place.backups().await?.iter().map(|backup| format!("  {}", summary(backup))));
+    lines.push("hint: Select a database with --database ID.".to_owned());
+    Err(CliError::Usage(lines.join("\n")))
 }
 
 /// Makes a database of a backup.
@@ -138,7 +201,7 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         random: Arc::new(SystemRandom::new()),
     };
     runtime::new()?.block_on(async {
-        let copy = Copy::open(place, arguments.database.as_deref()).await?;
+        let copy = select_backup(&place, arguments.database.as_deref()).await?;
         let done = crate::backup::restore(&copy, &options).await?;
         directory::prepare(&arguments.data, None)?;
         let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), moment::show);

@@ -125,8 +125,8 @@ fn open_log(data: &Path) -> Result<Arc<LogStore>, CliError> {
 }
 
 /// Where the oldest part of the log is, as the server of the directory is told.
-fn archive_of(data: &Path) -> Result<Option<ArchiveOptions>, CliError> {
-    Ok(Config::load(data, None, std::env::vars(), &[])?.archive()?)
+pub(super) fn archive_of(data: &Path) -> Result<Option<ArchiveOptions>, CliError> {
+    Ok(Config::load(data, None, std::env::vars(), &[])?.archive_of(data)?)
 }
 
 pub(super) fn existing(data: &Path) -> Result<&Path, CliError> {

@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         let database_config = DatabaseConfig {
             replica: replica.options(config.node_security()?)?,
             peer,
-            archive: config.archive()?,
+            archive: config.archive_of(data)?,
             ..database_config(data, &config, &random)
         };
         // A replica waits for an upstream, and for its projections, for as long as it takes.

@@ -2,13 +2,16 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 
 use super::backup::open_existing;
 use super::error::CliError;
 use super::{DataArguments, maintain, print, runtime};
-use crate::backup::{Copy, Survivor, SurvivorKind, examine, make_database};
+use crate::backup::{
+    ArchiveOptions, Survivor, SurvivorKind, check_archive, examine, make_database_with_archive,
+};
 use crate::env::{SystemClock, SystemRandom};
 use crate::moment;
 
@@ -16,7 +19,7 @@ use crate::moment;
 pub(super) struct PromoteArguments {
     #[command(flatten)]
     data: DataArguments,
-    /// Where histories are that the replica has not kept: a backup, or the archive of the log.
+    /// Backup or log archive with the log entries that the replica lacks. Defaults to `log_archive`.
     #[arg(long, value_name = "PLACE")]
     backup: Option<String>,
     /// Do it; without this, only say what would be done.
@@ -48,11 +51,14 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
         }
         SurvivorKind::Alone => return Err(already_a_database(&data)),
     }
-    if survivor.has_archived {
-        check_archive(arguments.backup.as_deref(), &survivor.database)?;
-    }
+    let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
     tell(&survivor, "the node that it followed")?;
-    carry_out(&data, arguments.yes, "the old database and its replicas are refused from then on")
+    carry_out(
+        &data,
+        archive.as_ref(),
+        arguments.yes,
+        "the old database and its replicas are refused from then on",
+    )
 }
 
 /// Makes a lone database of one member of a cluster.
@@ -68,9 +74,11 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         }
         SurvivorKind::Alone => return Err(already_a_database(&data)),
     }
+    let archive = required_archive(&data, &survivor, None)?;
     tell(&survivor, "other members")?;
     carry_out(
         &data,
+        archive.as_ref(),
         arguments.yes,
         "the other members are refused from then on; never start them again",
     )
@@ -83,15 +91,21 @@ fn already_a_database(data: &Path) -> CliError {
     ))
 }
 
-/// Rows that were given away have to be somewhere.
-fn check_archive(place: Option<&str>, database: &str) -> Result<(), CliError> {
-    let Some(place) = place else {
-        let message = "the oldest part of the log is in an archive: name it with --backup, and as log_archive in rotabase.toml";
-        return Err(CliError::Directory(message.to_owned()));
+/// Opens and checks the archive if the log has dropped entries. `backup` overrides the `log_archive` setting.
+fn required_archive(
+    data: &Path,
+    survivor: &Survivor,
+    backup: Option<&str>,
+) -> Result<Option<ArchiveOptions>, CliError> {
+    if !survivor.has_archived {
+        return Ok(None);
+    }
+    let archive = match backup {
+        Some(name) => Some(ArchiveOptions { place: open_existing(name)?, keep: Duration::MAX }),
+        None => maintain::archive_of(data)?,
     };
-    let location = open_existing(place)?;
-    runtime::new()?.block_on(async { Copy::open(location, Some(database)).await })?;
-    Ok(())
+    check_archive(data, archive.as_ref())?;
+    Ok(archive)
 }
 
 /// Says what is there and what may be missing.
@@ -109,7 +123,12 @@ fn tell(survivor: &Survivor, others: &str) -> Result<(), CliError> {
     }
 }
 
-fn carry_out(data: &Path, yes: bool, consequence: &str) -> Result<(), CliError> {
+fn carry_out(
+    data: &Path,
+    archive: Option<&ArchiveOptions>,
+    yes: bool,
+    consequence: &str,
+) -> Result<(), CliError> {
     if !yes {
         print(&format!(
             "nothing was changed. With --yes \"{}\" becomes a database of its own; {consequence}",
@@ -118,7 +137,12 @@ fn carry_out(data: &Path, yes: bool, consequence: &str) -> Result<(), CliError> 
         return Err(CliError::Directory("add --yes to go on".to_owned()));
     }
     let random = SystemRandom::new();
-    runtime::new()?.block_on(make_database(data, Arc::new(SystemClock), &random))?;
+    runtime::new()?.block_on(make_database_with_archive(
+        data,
+        archive,
+        Arc::new(SystemClock),
+        &random,
+    ))?;
     print(&format!("\"{}\" is a database of its own now; {consequence}", data.display()))?;
     print(&format!("start it with: rotabase start --data {}", data.display()))
 }
