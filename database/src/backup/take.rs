@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rotabase_backup::{CopyWriter, Location, Saved};
+use rotabase_backup::{CopyError, CopyWriter, Location, Saved};
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio::time::Instant;
@@ -20,13 +20,33 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// How long nothing may come until the connection is given up: heartbeats do.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The pause before a node that was lost is asked again.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The delay before the first retry. It doubles with each consecutive failure.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(250);
+
+/// The longest delay between retries.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
+
+/// The consecutive retries of a failure that is only temporary if another writer caused it.
+const CONFLICT_RETRIES_MAX: u32 = 4;
+
+/// The state of a backup run that outlasts a connection.
+#[derive(Default)]
+struct Run {
+    /// The cluster ID of the first node that responded.
+    cluster: Option<String>,
+    writer: Option<CopyWriter>,
+    /// The failures since the last save.
+    failures: u32,
+    /// The part of `failures` that another writer may have caused.
+    conflicts: u32,
+}
 
 /// Why nothing more comes.
 enum Ended {
     /// The node, or the way to it.
     Source(UpstreamError),
+    /// Reading or writing the backup failed.
+    Backup(CopyError),
     /// It will not get better by itself.
     Other(SqlError),
 }
@@ -37,9 +57,9 @@ impl From<UpstreamError> for Ended {
     }
 }
 
-impl From<rotabase_backup::CopyError> for Ended {
-    fn from(error: rotabase_backup::CopyError) -> Self {
-        Self::Other(copy_error(error))
+impl From<CopyError> for Ended {
+    fn from(error: CopyError) -> Self {
+        Self::Backup(error)
     }
 }
 
@@ -50,41 +70,92 @@ impl From<Ended> for SqlError {
                 let message = format!("could not follow the node: {error}");
                 Self::new(SqlState::CANNOT_CONNECT_NOW, message)
             }
+            Ended::Backup(error @ CopyError::Foreign { .. }) => {
+                copy_error(error).with_hint("Give each database a place of its own.")
+            }
+            Ended::Backup(error) => copy_error(error),
             Ended::Other(error) => error,
         }
     }
 }
 
-/// Copies what a database has that the copy lacks. With `follows` it goes on, and connects again when the node is lost.
+/// Copies what a database has that the copy lacks. With `follows`, keeps copying and retries for as long as the node
+/// or the storage is unavailable.
 pub async fn take(
     source: &Source,
     place: &Location,
     follows: bool,
     mut report: impl FnMut(&Saved),
 ) -> Result<()> {
-    let mut writer = None;
+    let mut run = Run::default();
     loop {
-        let error = match follow(source, place, &mut writer, follows, &mut report).await {
-            Ok(()) => return Ok(()),
-            Err(Ended::Source(error)) if follows && writer.is_some() => error,
-            Err(ended) => return Err(ended.into()),
+        let Err(ended) = follow(source, place, &mut run, follows, &mut report).await else {
+            return Ok(());
         };
-        tracing::warn!(%error, "the node is lost");
-        tokio::time::sleep(PAUSE).await;
+        if !run.prepare_retry(&ended, follows) {
+            return Err(ended.into());
+        }
+        let factor = 2_u32.saturating_pow(run.failures);
+        let delay = RETRY_DELAY_MIN.saturating_mul(factor).min(RETRY_DELAY_MAX);
+        run.failures = run.failures.saturating_add(1);
+        tracing::warn!(error = SqlError::from(ended).message, ?delay, "backup failed; retrying");
+        tokio::time::sleep(delay).await;
     }
+}
+
+impl Run {
+    /// Returns whether to retry after a failure.
+    fn prepare_retry(&mut self, ended: &Ended, follows: bool) -> bool {
+        if matches!(ended, Ended::Backup(_)) {
+            // The stored manifest is the only reliable record of a failed write.
+            self.writer = None;
+        }
+        match ended {
+            Ended::Source(error) => follows && (self.cluster.is_some() || !is_misconfigured(error)),
+            Ended::Backup(CopyError::Storage { .. } | CopyError::Busy(_)) if follows => true,
+            // Another writer has replaced the manifest, or has merged a file.
+            Ended::Backup(CopyError::Busy(_) | CopyError::Missing(_)) => {
+                self.conflicts += 1;
+                self.conflicts <= CONFLICT_RETRIES_MAX
+            }
+            Ended::Backup(_) | Ended::Other(_) => false,
+        }
+    }
+}
+
+/// Whether a certificate file is unusable, or the node rejected the role, its privileges or the database name.
+fn is_misconfigured(error: &UpstreamError) -> bool {
+    match error {
+        UpstreamError::Secure(_) => true,
+        UpstreamError::Protocol(error) => error.code().is_some_and(|state| {
+            ["28", "3D", "42"].iter().any(|class| state.code().starts_with(class))
+        }),
+        _ => false,
+    }
+}
+
+fn database_changed() -> Ended {
+    let message = "the node belongs to another database now";
+    let error = SqlError::new(SqlState::CANNOT_CONNECT_NOW, message);
+    Ended::Other(error.with_hint("Start the backup again to back up the new database."))
 }
 
 async fn follow(
     source: &Source,
     place: &Location,
-    writer: &mut Option<CopyWriter>,
+    run: &mut Run,
     follows: bool,
     report: &mut impl FnMut(&Saved),
 ) -> std::result::Result<(), Ended> {
     let hello = introduce(source).await?;
-    let writer = match writer {
+    if *run.cluster.get_or_insert_with(|| hello.cluster.clone()) != hello.cluster {
+        return Err(database_changed());
+    }
+    let writer = match &mut run.writer {
         Some(writer) => writer,
-        none => none.insert(open(place, &hello).await?),
+        none => none.insert(
+            CopyWriter::open(place.clone(), &hello.cluster, hello.shards, &hello.origins).await?,
+        ),
     };
     let (upstream, asking) = (source.connect().await?, source.connect().await?);
     let mut messages = upstream.entries(&writer.resume()).await?;
@@ -98,8 +169,7 @@ async fn follow(
                 Message::Row(shard, row) => writer.push(shard, &[row]).await?,
                 Message::Catalog(text) => catalog = Some(text),
                 Message::Hello(now) if now.cluster != hello.cluster => {
-                    let message = "the node belongs to another database now";
-                    return Err(Ended::Other(SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)));
+                    return Err(database_changed());
                 }
                 Message::Hello(_) => {}
                 Message::Heartbeat(at, _) => {
@@ -118,6 +188,7 @@ async fn follow(
                         continue;
                     }
                     let saved = writer.save(at).await?;
+                    (run.failures, run.conflicts) = (0, 0);
                     // Whoever watches it asks the node. One of an earlier version does not know of it.
                     let _ = asking.barrier(BACKED_UP).await;
                     saved_at = Some(Instant::now());
@@ -142,18 +213,4 @@ async fn introduce(source: &Source) -> std::result::Result<Hello, UpstreamError>
         Some(Message::Hello(hello)) => Ok(hello),
         _ => Err(UpstreamError::Malformed("hello")),
     }
-}
-
-async fn open(place: &Location, hello: &Hello) -> std::result::Result<CopyWriter, Ended> {
-    let opened =
-        CopyWriter::open(place.clone(), &hello.cluster, hello.shards, &hello.origins).await;
-    opened.map_err(|error| {
-        let is_foreign = matches!(error, rotabase_backup::CopyError::Foreign { .. });
-        let error = copy_error(error);
-        Ended::Other(if is_foreign {
-            error.with_hint("Give each database a place of its own.")
-        } else {
-            error
-        })
-    })
 }
