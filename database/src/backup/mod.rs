@@ -8,6 +8,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod complete;
+mod conninfo;
 mod error;
 mod options;
 mod restore;

@@ -1,155 +1,187 @@
-//! The node that a copy is taken of, as a connection string names it.
+//! The node to back up, and the connection to it.
 //!
-//! It is libpq's: `key=value` pairs or a URL. What the PostgreSQL client below does not know of it is taken out before:
-//! certificates, and the modes of TLS that check them.
+//! Each libpq option is either honoured or rejected, so that a connection is never less secure than requested.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio_postgres::Config;
+use tokio_postgres::config::{SslMode, SslNegotiation};
 
+use super::conninfo::{self, Options};
 use super::tls::Certificates;
 use crate::database::DATABASE_NAME;
 use crate::replica::{CONNECT_TIMEOUT, Upstream, UpstreamError};
 
 /// The port of a node that is named without one.
-const PORT_DEFAULT: u16 = 7432;
+const PORT_DEFAULT: &str = "7432";
+
+/// The options that the PostgreSQL client implements.
+const CLIENT_OPTIONS: [&str; 19] = [
+    "host",
+    "hostaddr",
+    "port",
+    "dbname",
+    "user",
+    "password",
+    "options",
+    "application_name",
+    "connect_timeout",
+    "tcp_user_timeout",
+    "keepalives",
+    "keepalives_idle",
+    "keepalives_interval",
+    "keepalives_retries",
+    "target_session_attrs",
+    "load_balance_hosts",
+    "channel_binding",
+    "sslmode",
+    "sslnegotiation",
+];
 
 /// A node that a copy is taken of.
 #[derive(Clone, Debug)]
 pub struct Source {
     config: Config,
     certificates: Certificates,
+    /// Whether to try direct TLS first, which is the only way in which a node accepts a peer certificate.
+    tries_direct_tls: bool,
 }
 
 impl Source {
-    /// Reads a connection string. What it leaves out is taken from `environment`, as libpq does: `PGHOST`, `PGPORT`,
-    /// `PGUSER`, `PGPASSWORD`.
+    /// Parses a libpq connection string. Omitted options come from libpq's variables in `environment`.
     pub fn parse(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Self> {
-        let invalid = |reason: String| {
-            let message = format!("invalid connection string: {reason}");
-            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-        };
-        let mut certificates = Certificates::default();
-        let is_url = text.starts_with("postgres://") || text.starts_with("postgresql://");
-        let rest = if is_url {
-            take_from_url(text, &mut certificates)
-        } else {
-            take_from_pairs(text, &mut certificates).map_err(invalid)?
-        };
-        let mut config: Config = rest.parse().map_err(|error: tokio_postgres::Error| {
-            let cause = std::error::Error::source(&error).map(ToString::to_string);
-            invalid(cause.unwrap_or_else(|| error.to_string()))
-        })?;
-        if config.get_hosts().is_empty() {
-            config.host(environment("PGHOST").unwrap_or_else(|| "127.0.0.1".to_owned()));
-        }
-        if config.get_ports().is_empty() {
-            let port = environment("PGPORT").and_then(|port| port.parse().ok());
-            config.port(port.unwrap_or(PORT_DEFAULT));
-        }
-        if config.get_user().is_none() {
-            let user = environment("PGUSER");
-            config.user(user.unwrap_or_else(|| crate::roles::BOOTSTRAP_ROLE.to_owned()));
-        }
-        if config.get_password().is_none()
-            && let Some(password) = environment("PGPASSWORD")
-        {
-            config.password(password);
-        }
-        if config.get_dbname().is_none() {
-            config.dbname(DATABASE_NAME);
-        }
-        config.application_name("rotabase backup");
-        Ok(Self { config, certificates })
+        let mut options = conninfo::parse(text, &environment).map_err(|reason| invalid(&reason))?;
+        add_defaults(&mut options);
+        let certificates = take_certificates(&mut options, environment("HOME"))?;
+        let tries_direct_tls = certificates.certificate.is_some()
+            && !options.contains_key("sslnegotiation")
+            && options.get("sslmode").is_none_or(|mode| mode != "disable");
+        Ok(Self { config: client_config(&options)?, certificates, tries_direct_tls })
     }
-}
 
-impl Source {
     /// Connects to the node.
     pub(super) async fn connect(&self) -> std::result::Result<Upstream, UpstreamError> {
+        if !self.tries_direct_tls {
+            return self.connect_with(&self.config).await;
+        }
+        let mut direct = self.config.clone();
+        direct.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
+        match self.connect_with(&direct).await {
+            // A node without peer certificates may still accept an ordinary client.
+            Err(UpstreamError::Protocol(error)) if error.as_db_error().is_none() => {
+                self.connect_with(&self.config).await.map_err(|_| error.into())
+            }
+            connected => connected,
+        }
+    }
+
+    async fn connect_with(&self, config: &Config) -> std::result::Result<Upstream, UpstreamError> {
         let encryption = self.certificates.encryption();
         let encryption =
             encryption.map_err(|error| UpstreamError::Secure(std::io::Error::other(error)))?;
-        let connecting = self.config.connect(encryption);
-        let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+        // The client applies its timeout to each TCP connection, but not to the handshake.
+        let steps = u32::try_from(config.get_hosts().len() + 1).unwrap_or(u32::MAX);
+        let timeout =
+            config.get_connect_timeout().unwrap_or(&CONNECT_TIMEOUT).saturating_mul(steps);
+        let connected = tokio::time::timeout(timeout, config.connect(encryption)).await;
         let (client, connection) = connected.map_err(|_| UpstreamError::Late)??;
         Ok(Upstream::of(client, connection))
     }
 }
 
-/// Takes a parameter if it is one about certificates; gives back what else has to be said instead.
-fn take(certificates: &mut Certificates, key: &str, value: &str) -> Option<String> {
-    let file = || Some(PathBuf::from(value)).filter(|_| !value.is_empty());
-    match (key, value) {
-        ("sslrootcert", _) => certificates.authority = file(),
-        ("sslcert", _) => certificates.certificate = file(),
-        ("sslkey", _) => certificates.key = file(),
-        ("sslmode", "verify-ca" | "verify-full") => {
-            certificates.verifies = true;
-            return Some("require".to_owned());
-        }
-        _ => return Some(value.to_owned()),
-    }
-    None
+fn invalid(reason: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid connection string: {reason}"))
 }
 
-fn take_from_url(text: &str, certificates: &mut Certificates) -> String {
-    let Some((base, query)) = text.split_once('?') else { return text.to_owned() };
-    let rest = query.split('&').filter_map(|pair| {
-        let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        take(certificates, key, &value.replace("%2F", "/")).map(|kept| match kept.as_str() {
-            "require" => format!("{key}=require"),
-            _ => pair.to_owned(),
-        })
-    });
-    format!("{base}?{}", rest.collect::<Vec<_>>().join("&"))
+/// Adds the default values, and replaces synonyms with the keywords of the PostgreSQL client.
+fn add_defaults(options: &mut Options) {
+    let host = options.get("hostaddr").cloned().unwrap_or_else(|| "127.0.0.1".to_owned());
+    let name = options.remove("fallback_application_name");
+    let requires_tls = options.remove("requiressl").is_some_and(|value| value.starts_with('1'));
+    let defaults = [
+        ("host", host.as_str()),
+        ("user", crate::roles::BOOTSTRAP_ROLE),
+        ("dbname", DATABASE_NAME),
+        ("application_name", name.as_deref().unwrap_or("rotabase backup")),
+        ("connect_timeout", &CONNECT_TIMEOUT.as_secs().to_string()),
+        ("sslmode", if requires_tls { "require" } else { "prefer" }),
+    ];
+    for (keyword, value) in defaults {
+        options.entry(keyword.to_owned()).or_insert_with(|| value.to_owned());
+    }
+    let ports = options.remove("port").unwrap_or_default();
+    let ports = ports.split(',').map(|port| if port.is_empty() { PORT_DEFAULT } else { port });
+    options.insert("port".to_owned(), ports.collect::<Vec<_>>().join(","));
+    if let Some(count) = options.remove("keepalives_count") {
+        options.insert("keepalives_retries".to_owned(), count);
+    }
+    if options.contains_key("password") {
+        options.remove("passfile");
+    }
+    // As in libpq, a Unix socket never uses TLS.
+    let is_local = options["host"].split(',').all(|host| host.starts_with('/'));
+    if is_local && !options.contains_key("hostaddr") {
+        options.insert("sslmode".to_owned(), "disable".to_owned());
+    }
 }
 
-/// Takes `key = value` pairs apart; a value may stand in quotes, and a backslash takes the next character as it is.
-fn take_from_pairs(
-    text: &str,
-    certificates: &mut Certificates,
-) -> std::result::Result<String, String> {
-    let mut rest = String::new();
-    let mut characters = text.chars().peekable();
-    loop {
-        while characters.next_if(|it| it.is_whitespace()).is_some() {}
-        if characters.peek().is_none() {
-            return Ok(rest);
-        }
-        let mut key = String::new();
-        while let Some(character) = characters.next_if(|it| *it != '=' && !it.is_whitespace()) {
-            key.push(character);
-        }
-        while characters.next_if(|it| it.is_whitespace()).is_some() {}
-        if characters.next() != Some('=') {
-            return Err(format!("missing \"=\" after \"{key}\""));
-        }
-        while characters.next_if(|it| it.is_whitespace()).is_some() {}
-        let quoted = characters.next_if_eq(&'\'').is_some();
-        let mut value = String::new();
-        loop {
-            match characters.next() {
-                Some('\\') => value.extend(characters.next()),
-                Some('\'') if quoted => break,
-                Some(character) if !quoted && character.is_whitespace() => break,
-                Some(character) => value.push(character),
-                None if quoted => return Err("unterminated quoted string".to_owned()),
-                None => break,
-            }
-        }
-        if let Some(value) = take(certificates, &key, &value) {
-            let escaped = value.replace('\\', "\\\\").replace('\'', "\\'");
-            rest.extend([&*key, "='", &*escaped, "' "]);
-        }
+/// Removes the options about certificates, which the PostgreSQL client leaves to its TLS connector.
+fn take_certificates(options: &mut Options, home: Option<String>) -> Result<Certificates> {
+    let mut file = |keyword| options.remove(keyword).map(PathBuf::from);
+    let (authority, certificate, key) = (file("sslrootcert"), file("sslcert"), file("sslkey"));
+    let mode = options.entry("sslmode".to_owned()).or_default();
+    let verifies = matches!(mode.as_str(), "verify-ca" | "verify-full");
+    match mode.as_str() {
+        "disable" => return Ok(Certificates::default()),
+        "allow" => "prefer".clone_into(mode),
+        _ if verifies => "require".clone_into(mode),
+        _ => {}
     }
+    if certificate.is_some() != key.is_some() {
+        return Err(invalid("sslcert and sslkey must be set together"));
+    }
+    let default = home.map(|home| Path::new(&home).join(".postgresql/root.crt"));
+    let authority = authority.or(default.filter(|file| mode == "require" && file.exists()));
+    Ok(Certificates { authority, certificate, key, verifies })
+}
+
+/// Whether an option that the client lacks requests only behaviour that every connection has.
+fn is_implied(keyword: &str, value: &str) -> bool {
+    matches!(
+        (keyword, value),
+        ("client_encoding" | "sslcompression", _)
+            | ("gssencmode", "disable" | "prefer")
+            | ("sslcertmode", "allow")
+            | ("sslsni", "1")
+            | ("ssl_min_protocol_version", "TLSv1" | "TLSv1.1" | "TLSv1.2")
+            | ("ssl_max_protocol_version", "TLSv1.3")
+    )
+}
+
+fn client_config(options: &Options) -> Result<Config> {
+    let mut text = String::new();
+    for (keyword, value) in options.iter().filter(|(keyword, value)| !is_implied(keyword, value)) {
+        if !CLIENT_OPTIONS.contains(&keyword.as_str()) {
+            let message = format!("connection option \"{keyword}\" is not supported");
+            let variable = conninfo::variable_of(keyword);
+            let unset = variable.map(|name| format!(", and unset {name}")).unwrap_or_default();
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+                .with_hint(format!("Remove it from the connection string{unset}.")));
+        }
+        let escaped = value.replace('\\', "\\\\").replace('\'', "\\'");
+        text.extend([keyword, "='", &escaped, "' "]);
+    }
+    text.parse().map_err(|error: tokio_postgres::Error| {
+        let cause = std::error::Error::source(&error).map(ToString::to_string);
+        invalid(&cause.unwrap_or_else(|| error.to_string()))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio_postgres::config::{Host, SslMode};
+    use tokio_postgres::config::Host;
 
     fn parse(text: &str) -> Source {
         Source::parse(text, |name| (name == "PGPASSWORD").then(|| "secret".to_owned())).unwrap()

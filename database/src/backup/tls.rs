@@ -55,8 +55,8 @@ impl Certificates {
             }
             None if self.verifies => {
                 return Err(TlsError::File {
-                    path: String::new(),
-                    reason: "sslmode=verify-full needs sslrootcert, the authority's certificate"
+                    path: "~/.postgresql/root.crt".to_owned(),
+                    reason: "sslmode=verify-ca and verify-full need sslrootcert or PGSSLROOTCERT"
                         .to_owned(),
                 });
             }
@@ -64,7 +64,7 @@ impl Certificates {
                 builder.dangerous().with_custom_certificate_verifier(Arc::new(Unverified(provider)))
             }
         };
-        let config = match (&self.certificate, &self.key) {
+        let mut config = match (&self.certificate, &self.key) {
             (Some(certificate), Some(key)) => {
                 let mut config =
                     builder.with_client_auth_cert(certificates(certificate)?, private_key(key)?)?;
@@ -73,6 +73,8 @@ impl Certificates {
             }
             _ => builder.with_no_client_auth(),
         };
+        // A server without peer certificates rejects a client that offers only the protocol of nodes.
+        config.alpn_protocols.push(b"postgresql".to_vec());
         Ok(Encryption(Arc::new(config)))
     }
 }
@@ -124,6 +126,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> MakeTlsConnect<S> for E
     type Error = rustls::pki_types::InvalidDnsNameError;
 
     fn make_tls_connect(&mut self, host: &str) -> Result<Connector, Self::Error> {
+        // The host is empty for a Unix socket, which never uses TLS.
+        let host = if host.is_empty() { "localhost" } else { host };
         Ok(Connector(
             TlsConnector::from(Arc::clone(&self.0)),
             ServerName::try_from(host.to_owned())?,
