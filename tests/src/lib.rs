@@ -6,6 +6,7 @@
 pub mod browser;
 pub mod certificates;
 pub mod cluster;
+pub mod faulty_s3;
 pub mod http;
 pub mod isolation;
 pub mod load;

@@ -1,5 +1,6 @@
 mod airplane_rotations;
 mod answer_key;
+mod backup_faults;
 mod backups;
 mod bad_input;
 mod budgets;

@@ -55,7 +55,10 @@ impl Storage {
 
     fn rotabase(&self, arguments: &[&str]) -> Printed {
         let mut program = Command::new(binary());
-        program.args(arguments).env("AWS_ENDPOINT", format!("http://127.0.0.1:{}", self.port));
+        program
+            .args(arguments)
+            .env_clear()
+            .env("AWS_ENDPOINT", format!("http://127.0.0.1:{}", self.port));
         program.envs([
             ("AWS_ACCESS_KEY_ID", "test"),
             ("AWS_SECRET_ACCESS_KEY", "test"),

@@ -1,0 +1,55 @@
+//! The location of the log archive, and recovery of a node that has archived entries.
+
+use rotabase_tests::cluster::free_port;
+use rotabase_tests::faulty_s3::LOCATION;
+
+use super::{Site, WITH_ARCHIVE, assert_fails, insert, rotations};
+
+#[test]
+fn recover_reads_a_relative_archive_in_the_data_directory() {
+    let site = Site::new();
+    let peer = format!("127.0.0.1:{}", free_port());
+    insert(&site.create("plan", &["--peer", &peer]), 4);
+    std::fs::write(site.path("plan/rotabase.toml"), "log_archive = \"old\"\n").unwrap();
+    drop(site.archive("plan", &["--peer", &peer]));
+    assert!(site.path("plan/old").is_dir() && !site.path("old").exists());
+    let recover = ["recover", "--data", "plan", "--yes"];
+    let wrong = site.run_with(&recover, &[("ROTABASE_LOG_ARCHIVE", "empty")]);
+    assert_fails(&wrong, "not in the archive");
+    site.run(&recover).expect_success();
+    assert_eq!(rotations(&site.start("plan", &[])), 4);
+
+    // Earlier releases resolved the path against the working directory.
+    std::fs::rename(site.path("plan/old"), site.path("old")).unwrap();
+    assert_eq!(rotations(&site.start("plan", &[])), 4);
+}
+
+#[test]
+fn promote_reads_archived_entries_from_a_backup() {
+    let site = Site::new();
+    let server = site.create("plan", &[]);
+    insert(&server, 4);
+    site.back_up(&server);
+    let upstream = server.address();
+    drop(site.archive("replica", &[&WITH_ARCHIVE[..], &["--replica-of", &upstream]].concat()));
+    let promote = ["promote", "--data", "replica", "--yes"];
+    assert_fails(&site.run(&promote), "log_archive");
+    site.run(&[&promote[..], &["--backup", LOCATION]].concat()).expect_success();
+    let promoted = site.start("replica", &WITH_ARCHIVE);
+    assert_eq!(rotations(&promoted), 4);
+    insert(&promoted, 5);
+}
+
+#[test]
+fn an_archive_must_be_durable() {
+    let site = Site::new();
+    for (name, message) in [
+        ("memory:///", "neither a directory nor"),
+        (".", "own data"),
+        ("projections/archive", "own data"),
+    ] {
+        let setting = format!("log_archive={name}");
+        let error = site.try_start("plan", &["--set", &setting]).expect_err(name);
+        assert!(error.contains(message), "{error}");
+    }
+}
