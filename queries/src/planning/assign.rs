@@ -20,7 +20,7 @@ use crate::projection::{RotationLeg, Snapshot};
 use crate::tables::CommandRequest;
 
 /// The number of legs per batch of lookups. Each batch reads the store in key order.
-const LOOKED_UP_TOGETHER: usize = 1 << 14;
+const LOOKUP_BATCH: usize = 1 << 14;
 
 /// The reason why a rotation remains unassigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,14 +109,14 @@ struct OpenRotation {
 /// Reads each rotation's first leg, last leg and aircraft type, and sorts the rotations by departure.
 fn open_rotations(snapshot: &Snapshot, rows: Vec<RotationRow>) -> Result<Vec<OpenRotation>> {
     let (mut open, mut legs) = (Vec::with_capacity(rows.len()), Vec::new());
-    let mut types = Types::default();
+    let mut types = RotationTypes::default();
     for row in rows {
         let within = snapshot.rotation_legs(row.id)?;
         let Some((first, last)) = within.first().copied().zip(within.last().copied()) else {
             continue;
         };
         legs.extend(within.iter().map(|leg: &RotationLeg| (leg.id, open.len())));
-        if legs.len() >= LOOKED_UP_TOGETHER {
+        if legs.len() >= LOOKUP_BATCH {
             types.look_up(snapshot, &mut legs)?;
         }
         let name = row.name.unwrap_or_else(|| row.id.to_string());
@@ -132,9 +132,9 @@ fn open_rotations(snapshot: &Snapshot, rows: Vec<RotationRow>) -> Result<Vec<Ope
 
 /// The common aircraft type of each rotation's legs, by rotation index. `None` if the types differ or are missing.
 #[derive(Default)]
-struct Types(FxHashMap<usize, Option<AircraftType>>);
+struct RotationTypes(FxHashMap<usize, Option<AircraftType>>);
 
-impl Types {
+impl RotationTypes {
     fn look_up(&mut self, snapshot: &Snapshot, legs: &mut Vec<(LegId, usize)>) -> Result<()> {
         let ids: Vec<LegId> = legs.iter().map(|(id, _)| *id).collect();
         let found = snapshot.legs(&ids)?;

@@ -17,7 +17,7 @@ use crate::projection::{LegOwner, Snapshot};
 use crate::types::datetime::{DAY, MINUTE};
 
 /// The number of legs read between cancellation checks.
-const LOOKED_AFTER: usize = 1 << 14;
+const CANCEL_CHECK_LEGS: usize = 1 << 14;
 
 /// A filter that selects the open legs to chain.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl OpenLegs {
         let all = Range::prefix(Key::table(table::LEGS));
         snapshot.visit(&all, Direction::Forward, &mut |key, value| {
             read += 1;
-            if read.is_multiple_of(LOOKED_AFTER) {
+            if read.is_multiple_of(CANCEL_CHECK_LEGS) {
                 ended = stopped();
                 if ended.is_err() {
                     return Ok(ControlFlow::Break(()));
@@ -68,10 +68,10 @@ pub struct ChainedLegs {
 }
 
 /// The aircraft type and airport, which must both match for one leg to follow another.
-type Place = (Option<AircraftType>, AirportCode);
+type TypeAndAirport = (Option<AircraftType>, AirportCode);
 
 /// An arrival or departure: its type and airport, its ready time or departure time, and the leg's index.
-type Event = (Place, i64, usize);
+type Event = (TypeAndAirport, i64, usize);
 
 /// Chains legs into rotations. `minimum` returns an airport's minimum ground time in microseconds. `onward` returns the
 /// onward flight that an SSIM file specifies for a leg.
@@ -237,7 +237,7 @@ mod tests {
     /// Returns the minimum possible number of rotations. For each airport and type, that is the largest excess of
     /// departures over ready arrivals at any time.
     fn bound(legs: &[Leg], linked: &dyn Fn(usize) -> (bool, bool)) -> usize {
-        let mut balance: BTreeMap<Place, Vec<(i64, i64)>> = BTreeMap::new();
+        let mut balance: BTreeMap<TypeAndAirport, Vec<(i64, i64)>> = BTreeMap::new();
         for (at, leg) in legs.iter().enumerate() {
             let (has_next, follows) = linked(at);
             if !has_next {

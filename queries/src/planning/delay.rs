@@ -57,7 +57,7 @@ pub fn delay(snapshot: &Snapshot, delay: Delay) -> Result<Option<Delayed>> {
     let Some(row) = snapshot.leg(delay.leg)? else { return Ok(None) };
     let departure = row.leg.block.departure().0.checked_add(delay.by).ok_or_else(out_of_range)?;
     let time_zones = snapshot.time_zones()?;
-    let mut push = Push { snapshot, time_zones, rotations: FxHashMap::default() };
+    let mut push = Propagation { snapshot, time_zones, rotations: FxHashMap::default() };
     if delay.by <= 0 {
         let leg = push.departing(&row.leg, departure)?;
         return Ok(Some(Delayed { legs: vec![(row, leg)] }));
@@ -73,14 +73,14 @@ fn out_of_range() -> SqlError {
 type Planned = (UtcTime, LegId);
 
 /// The state of a delay's propagation.
-struct Push<'s> {
+struct Propagation<'s> {
     snapshot: &'s Snapshot,
     time_zones: TimeZones,
     /// A cache of each rotation's legs in departure order.
     rotations: FxHashMap<RotationId, Vec<RotationLeg>>,
 }
 
-impl Push<'_> {
+impl Propagation<'_> {
     fn run(&mut self, first: LegId, departure: i64) -> Result<Vec<(LegRow, Leg)>> {
         let mut moved = Vec::new();
         // The legs to examine, each with its earliest possible departure.
@@ -93,7 +93,7 @@ impl Push<'_> {
             }
             let leg = self.departing(&row.leg, earliest)?;
             if let Some(rotation) = row.rotation() {
-                for (next, minimum) in self.behind(rotation, &row.leg)? {
+                for (next, minimum) in self.successors(rotation, &row.leg)? {
                     let earliest = leg.block.arrival().0.saturating_add(minimum);
                     let known = waiting.entry((next.departure, next.id)).or_insert(earliest);
                     *known = earliest.max(*known);
@@ -116,7 +116,7 @@ impl Push<'_> {
 
     /// Returns the legs that directly follow `leg`, each with the required ground time in microseconds. That is the
     /// rotation's next leg or, after its last leg, the first leg of each airplane's next rotation.
-    fn behind(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
+    fn successors(&mut self, rotation: RotationId, leg: &Leg) -> Result<Vec<(RotationLeg, i64)>> {
         let airplanes: Vec<(Registration, MinimumGroundTime)> = self
             .snapshot
             .airplanes_of_rotation(rotation)?

@@ -6,43 +6,43 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::schedule::{AggregateId, Event, Schedule};
 
 use super::fold::Fold;
-use super::history::Historian;
+use super::history::HistoryWriter;
 use super::key::Key;
 use super::row::undecoded;
-use super::rows::{Result, Rows};
+use super::rows::{Result, WriteRows};
 
 /// The maximum number of events decoded and prefetched at a time: large enough to read neighbouring rows together, and
 /// small enough to bound memory.
-const TOGETHER_MAX: usize = 4096;
+const PREFETCH_EVENTS_MAX: usize = 4096;
 
 /// The minimum number of events for which rows are prefetched.
-const TOGETHER_MIN: usize = 8;
+const PREFETCH_EVENTS_MIN: usize = 8;
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     /// Applies the events of an entry and records them in the history tables.
     pub(crate) fn apply_entry(
         &mut self,
         committed: &CommittedEntry,
-        historian: &mut Historian,
+        history_writer: &mut HistoryWriter,
     ) -> Result<()> {
         let entry = &committed.entry;
-        let mut decoded = Vec::with_capacity(entry.events.len().min(TOGETHER_MAX));
-        for first in (0..entry.events.len()).step_by(TOGETHER_MAX) {
+        let mut decoded = Vec::with_capacity(entry.events.len().min(PREFETCH_EVENTS_MAX));
+        for first in (0..entry.events.len()).step_by(PREFETCH_EVENTS_MAX) {
             decode(committed, first, &mut decoded)?;
-            if decoded.len() >= TOGETHER_MIN {
+            if decoded.len() >= PREFETCH_EVENTS_MIN {
                 self.read_ahead(&decoded)?;
             }
             for (at, (id, event)) in (first..).zip(decoded.drain(..)) {
                 let stored = entry.events.at(at);
                 self.apply(&id, entry.timestamp, &event)?;
-                historian.note(&mut self.rows, committed, at, &id, &event)?;
+                history_writer.note(&mut self.rows, committed, at, &id, &event)?;
                 // Of consecutive events of one aggregate, only the last version needs to be stored.
                 if entry.events.get(at + 1).is_none_or(|next| next.aggregate != stored.aggregate) {
                     self.set_version(stored.aggregate, stored.version.0);
                 }
             }
         }
-        historian.end_entry(&mut self.rows, committed)
+        history_writer.end_entry(&mut self.rows, committed)
     }
 
     /// Prefetches the rows that these events will look up by key.
@@ -76,14 +76,14 @@ impl<R: Rows> Fold<R> {
     }
 }
 
-/// Decodes up to [`TOGETHER_MAX`] events of an entry, starting at index `first`.
+/// Decodes up to [`PREFETCH_EVENTS_MAX`] events of an entry, starting at index `first`.
 fn decode(
     committed: &CommittedEntry,
     first: usize,
     decoded: &mut Vec<(AggregateId, Event)>,
 ) -> Result<()> {
     let mut aggregate = None;
-    for event in committed.entry.events.iter().skip(first).take(TOGETHER_MAX) {
+    for event in committed.entry.events.iter().skip(first).take(PREFETCH_EVENTS_MAX) {
         let id = match aggregate {
             Some((id, encoded)) if encoded == event.aggregate => id,
             Some(_) | None => Schedule::decode_id(event.aggregate)

@@ -12,34 +12,34 @@ use super::key::{Key, table};
 use super::merge::{SortedSource, Source, Sources, Visit, merge};
 use super::overlay::Pending;
 use super::parallel::threads_for;
-use super::rows::{Direction, Range, ReadRows, Result, Rows, Visitor};
+use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 use super::sorted_changes::SortedChanges;
 
 /// The maximum capacity, in changes, that a cleared batch retains.
-const ROOM_KEPT: usize = 4096;
+const RETAINED_CAPACITY: usize = 4096;
 
 /// The maximum key length in the hash map. Longer keys go to the sorted map.
 const SHORT_BYTES_MAX: usize = 31;
 
 /// The data structure that buffers the changes of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kept {
+enum BufferKind {
     /// A sorted map, for tables that the fold scans by range.
     Ordered,
     /// A hash map, for tables that the fold reads by key.
     ByKey,
     /// An append-only list, for tables that the fold does not read.
-    AsTheyCome,
+    AppendOnly,
 }
 
-fn kept_in(table: u8) -> Kept {
+fn table_buffer_kind(table: u8) -> BufferKind {
     match table {
         table::VERSIONS
         | table::AIRPORTS
         | table::AIRPLANES
         | table::ROTATIONS
         | table::LEGS
-        | table::DESIGNATORS => Kept::ByKey,
+        | table::DESIGNATORS => BufferKind::ByKey,
         table::DEPARTURES
         | table::FILINGS
         | table::LEG_HISTORY
@@ -48,23 +48,23 @@ fn kept_in(table: u8) -> Kept {
         | table::ROTATION_HISTORY
         | table::FILING_HISTORY
         | table::FORMER_DESIGNATORS
-        | table::PAST_ASSIGNMENTS => Kept::AsTheyCome,
-        _ => Kept::Ordered,
+        | table::PAST_ASSIGNMENTS => BufferKind::AppendOnly,
+        _ => BufferKind::Ordered,
     }
 }
 
-fn kept(key: &[u8]) -> Kept {
-    match kept_in(key[0]) {
-        Kept::ByKey if key.len() > SHORT_BYTES_MAX => Kept::Ordered,
-        kept => kept,
+fn buffer_kind(key: &[u8]) -> BufferKind {
+    match table_buffer_kind(key[0]) {
+        BufferKind::ByKey if key.len() > SHORT_BYTES_MAX => BufferKind::Ordered,
+        buffer_kind => buffer_kind,
     }
 }
 
 /// A short key, stored inline and padded to a fixed size. The last byte is its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Short([u8; SHORT_BYTES_MAX + 1]);
+struct ShortKey([u8; SHORT_BYTES_MAX + 1]);
 
-impl Short {
+impl ShortKey {
     fn new(key: &[u8]) -> Self {
         let mut bytes = [0; SHORT_BYTES_MAX + 1];
         bytes[..key.len()].copy_from_slice(key);
@@ -77,7 +77,7 @@ impl Short {
     }
 }
 
-impl Hash for Short {
+impl Hash for ShortKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
         for eight in self.0.chunks_exact(8) {
             state.write_u64(u64::from_le_bytes(eight.try_into().expect("eight bytes")));
@@ -118,26 +118,26 @@ impl Bytes {
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     ordered: Pending,
-    by_key: FxHashMap<Short, Known>,
+    by_key: FxHashMap<ShortKey, BufferedRow>,
     // Key and value of each change, in insertion order.
-    as_they_come: Vec<(ByteRange, Option<ByteRange>)>,
-    // The arena for `by_key` and `as_they_come`.
+    append_only: Vec<(ByteRange, Option<ByteRange>)>,
+    // The arena for `by_key` and `append_only`.
     bytes: Bytes,
     // Presorted changes that are never read back. Their keys do not occur in the fields above.
     runs: Vec<SortedChanges>,
-    made: Vec<Made>,
+    lazy: Vec<LazyChanges>,
 }
 
 /// Changes that are generated lazily while the batch is written.
 #[derive(Debug)]
-struct Made {
+struct LazyChanges {
     changes: usize,
     source: Box<dyn Source + Send + Sync>,
 }
 
 /// A changed or prefetched row in the hash map.
 #[derive(Clone, Copy, Debug)]
-struct Known {
+struct BufferedRow {
     // `None` if the row does not exist.
     value: Option<ByteRange>,
     // False if the row was only prefetched.
@@ -146,14 +146,14 @@ struct Known {
 
 /// A row's key and its new value, which is `None` for a deletion.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Changed<'a> {
+pub(crate) struct RowChange<'a> {
     // The first eight bytes of the key as an integer, which decides most comparisons.
     start: u64,
     pub(crate) key: &'a [u8],
     pub(crate) value: Option<&'a [u8]>,
 }
 
-impl<'a> Changed<'a> {
+impl<'a> RowChange<'a> {
     fn new(key: &'a [u8], value: Option<&'a [u8]>) -> Self {
         let mut start = [0; 8];
         let length = key.len().min(8);
@@ -169,16 +169,16 @@ impl<'a> Changed<'a> {
 impl Batch {
     /// Discards all changes, and frees the memory if the batch was large.
     pub(crate) fn clear(&mut self) {
-        if self.by_key.capacity().max(self.as_they_come.capacity()) > ROOM_KEPT {
+        if self.by_key.capacity().max(self.append_only.capacity()) > RETAINED_CAPACITY {
             *self = Self::default();
             return;
         }
         self.ordered.clear();
         self.by_key.clear();
-        self.as_they_come.clear();
+        self.append_only.clear();
         self.bytes.0.clear();
         self.runs.clear();
-        self.made.clear();
+        self.lazy.clear();
     }
 
     /// Adds presorted changes. The batch must not change these rows in any other way, nor read them before it is
@@ -191,17 +191,17 @@ impl Batch {
 
     /// Adds a source that generates `changes` changes when the batch is written. The restrictions of [`Self::push_run`]
     /// apply.
-    pub(crate) fn push_made(&mut self, changes: usize, source: Box<dyn Source + Send + Sync>) {
+    pub(crate) fn push_lazy(&mut self, changes: usize, source: Box<dyn Source + Send + Sync>) {
         if changes > 0 {
-            self.made.push(Made { changes, source });
+            self.lazy.push(LazyChanges { changes, source });
         }
     }
 
     /// Returns the approximate number of changes.
     pub(crate) fn changes(&self) -> usize {
-        let single = self.ordered.len() + self.by_key.len() + self.as_they_come.len();
+        let single = self.ordered.len() + self.by_key.len() + self.append_only.len();
         let runs: usize = self.runs.iter().map(SortedChanges::len).sum();
-        single + runs + self.made.iter().map(|made| made.changes).sum::<usize>()
+        single + runs + self.lazy.iter().map(|lazy| lazy.changes).sum::<usize>()
     }
 
     /// Returns the changed keys in `tables`, which must be tables that the fold reads by key.
@@ -219,9 +219,9 @@ impl Batch {
 
     /// Visits the final change of each row, in key order. Consumes the lazily generated changes.
     pub(crate) fn drain<E>(&mut self, visit: &mut Visit<'_, E>) -> Result<(), E> {
-        let made = std::mem::take(&mut self.made);
+        let lazy = std::mem::take(&mut self.lazy);
         let singly = self.sorted();
-        merge(sources(&singly, self.runs.iter(), made), visit)
+        merge(sources(&singly, self.runs.iter(), lazy), visit)
     }
 
     /// Like [`Self::drain`], but splits the changes in two so that a large batch can be written in parallel. `write` is
@@ -232,7 +232,7 @@ impl Batch {
         write: impl Fn(usize, Sources<'_>) -> T + Sync,
     ) -> Vec<T> {
         let crew = threads_for(self.changes());
-        let made = std::mem::take(&mut self.made);
+        let lazy = std::mem::take(&mut self.lazy);
         let singly = self.sorted();
         let is_high = |key: &[u8]| key[0] > table::DESIGNATORS;
         let (low, high) = singly.split_at(singly.partition_point(|changed| !is_high(changed.key)));
@@ -242,7 +242,7 @@ impl Batch {
             self.runs.iter().filter(move |run| is_one(run) == are_high)
         };
         let halves =
-            vec![(0, sources(low, runs(false), Vec::new())), (1, sources(high, runs(true), made))];
+            vec![(0, sources(low, runs(false), Vec::new())), (1, sources(high, runs(true), lazy))];
         crew.each(halves, |(number, sources)| write(number, sources))
     }
 
@@ -250,8 +250,8 @@ impl Batch {
     pub(crate) fn violations<E>(&self, visit: &mut Visit<'_, E>) -> Result<(), E> {
         let (from, to) = (Key::table(table::CONTINUITY), Key::table(table::AIRPLANE).successor());
         let range = Range { from, to };
-        let singly: Vec<Changed<'_>> =
-            self.ordered.range(&range).map(|(key, value)| Changed::new(key, value)).collect();
+        let singly: Vec<RowChange<'_>> =
+            self.ordered.range(&range).map(|(key, value)| RowChange::new(key, value)).collect();
         let is_one = |run: &&SortedChanges| {
             run.get(0)
                 .is_some_and(|(key, _)| (table::CONTINUITY..=table::AIRPLANE).contains(&key[0]))
@@ -260,15 +260,15 @@ impl Batch {
     }
 
     /// Returns the final change of each row, in key order, excluding presorted and lazily generated changes.
-    fn sorted(&self) -> Vec<Changed<'_>> {
-        let changes = self.by_key.len() + self.as_they_come.len();
+    fn sorted(&self) -> Vec<RowChange<'_>> {
+        let changes = self.by_key.len() + self.append_only.len();
         let mut all = Vec::with_capacity(self.ordered.len() + changes);
-        all.extend(self.ordered.iter().map(|(key, value)| Changed::new(key, value)));
+        all.extend(self.ordered.iter().map(|(key, value)| RowChange::new(key, value)));
         let value = |place: Option<ByteRange>| place.map(|place| self.bytes.at(place));
         let by_key = self.by_key.iter().filter(|(_, known)| known.changed);
-        all.extend(by_key.map(|(key, known)| Changed::new(key.bytes(), value(known.value))));
-        let as_they_come = self.as_they_come.iter();
-        all.extend(as_they_come.map(|(key, it)| Changed::new(self.bytes.at(*key), value(*it))));
+        all.extend(by_key.map(|(key, known)| RowChange::new(key.bytes(), value(known.value))));
+        let append_only = self.append_only.iter();
+        all.extend(append_only.map(|(key, it)| RowChange::new(self.bytes.at(*key), value(*it))));
         // The sort is stable, so a later change of a key follows and replaces an earlier one.
         all.sort_by(|a, b| a.place().cmp(&b.place()));
         all.dedup_by(|later, earlier| {
@@ -282,19 +282,19 @@ impl Batch {
     }
 
     fn put(&mut self, key: Key, value: &[u8]) {
-        match kept(&key) {
-            Kept::Ordered => self.ordered.put(key, value),
-            Kept::ByKey => self.put_by_key(Short::new(&key), value),
-            Kept::AsTheyCome => {
+        match buffer_kind(&key) {
+            BufferKind::Ordered => self.ordered.put(key, value),
+            BufferKind::ByKey => self.put_by_key(ShortKey::new(&key), value),
+            BufferKind::AppendOnly => {
                 let change = (self.bytes.push(&key), Some(self.bytes.push(value)));
-                self.as_they_come.push(change);
+                self.append_only.push(change);
             }
         }
     }
 
-    fn put_by_key(&mut self, key: Short, value: &[u8]) {
+    fn put_by_key(&mut self, key: ShortKey, value: &[u8]) {
         let Self { by_key, bytes, .. } = self;
-        let known = by_key.entry(key).or_insert(Known { value: None, changed: true });
+        let known = by_key.entry(key).or_insert(BufferedRow { value: None, changed: true });
         known.changed = true;
         let before = known.value.map(Bytes::range);
         match before.filter(|before| before.len() == value.len()) {
@@ -305,14 +305,14 @@ impl Batch {
     }
 
     fn delete(&mut self, key: Key) {
-        match kept(&key) {
-            Kept::Ordered => self.ordered.delete(key),
-            Kept::ByKey => {
-                self.by_key.insert(Short::new(&key), Known { value: None, changed: true });
+        match buffer_kind(&key) {
+            BufferKind::Ordered => self.ordered.delete(key),
+            BufferKind::ByKey => {
+                self.by_key.insert(ShortKey::new(&key), BufferedRow { value: None, changed: true });
             }
-            Kept::AsTheyCome => {
+            BufferKind::AppendOnly => {
                 let change = (self.bytes.push(&key), None);
-                self.as_they_come.push(change);
+                self.append_only.push(change);
             }
         }
     }
@@ -335,16 +335,16 @@ impl Batch {
 }
 
 fn sources<'a>(
-    singly: &'a [Changed<'a>],
+    singly: &'a [RowChange<'a>],
     runs: impl Iterator<Item = &'a SortedChanges>,
-    made: Vec<Made>,
+    lazy: Vec<LazyChanges>,
 ) -> Sources<'a> {
     let mut sources: Sources<'a> = vec![Box::new(singly.iter())];
     for run in runs {
         sources.push(Box::new(SortedSource::new(run)));
     }
-    for made in made {
-        sources.push(made.source);
+    for lazy in lazy {
+        sources.push(lazy.source);
     }
     sources
 }
@@ -357,7 +357,7 @@ fn is_ordered(range: &Range) -> bool {
         Some([last, ..]) => *last,
         Some([]) | None => u8::MAX,
     };
-    (*from..=to).all(|table| kept_in(table) == Kept::Ordered)
+    (*from..=to).all(|table| table_buffer_kind(table) == BufferKind::Ordered)
 }
 
 /// A view of stored rows with the changes of a [`Batch`] applied on top.
@@ -378,11 +378,11 @@ impl<B: ReadRows> Batched<B> {
 impl<B: ReadRows> ReadRows for Batched<B> {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         let batch = &self.batch;
-        let changed = match kept(key) {
-            Kept::Ordered => return batch.ordered.get_above(&self.base, key, read),
-            Kept::ByKey => batch.by_key.get(&Short::new(key)).map(|known| known.value),
-            Kept::AsTheyCome => {
-                let mut changes = batch.as_they_come.iter();
+        let changed = match buffer_kind(key) {
+            BufferKind::Ordered => return batch.ordered.get_above(&self.base, key, read),
+            BufferKind::ByKey => batch.by_key.get(&ShortKey::new(key)).map(|known| known.value),
+            BufferKind::AppendOnly => {
+                let mut changes = batch.append_only.iter();
                 changes.rfind(|(changed, _)| batch.bytes.at(*changed) == key).map(|it| it.1)
             }
         };
@@ -400,7 +400,7 @@ impl<B: ReadRows> ReadRows for Batched<B> {
     }
 }
 
-impl<B: ReadRows> Rows for Batched<B> {
+impl<B: ReadRows> WriteRows for Batched<B> {
     fn put(&mut self, key: Key, value: &[u8]) {
         self.batch.put(key, value);
     }
@@ -411,13 +411,13 @@ impl<B: ReadRows> Rows for Batched<B> {
 
     fn read_ahead(&mut self, mut keys: Vec<Key>) -> Result<()> {
         let Batch { by_key, bytes, .. } = &mut self.batch;
-        let is_unknown = |key: &[u8]| !by_key.contains_key(&Short::new(key));
-        keys.retain(|key| kept(key) == Kept::ByKey && is_unknown(key));
+        let is_unknown = |key: &[u8]| !by_key.contains_key(&ShortKey::new(key));
+        keys.retain(|key| buffer_kind(key) == BufferKind::ByKey && is_unknown(key));
         keys.sort_unstable();
         keys.dedup();
         self.base.get_all(&keys, &mut |key, value| {
             let value = value.map(|value| bytes.push(value));
-            by_key.insert(Short::new(key), Known { value, changed: false });
+            by_key.insert(ShortKey::new(key), BufferedRow { value, changed: false });
             Ok(())
         })
     }

@@ -99,7 +99,7 @@ pub(crate) struct Rows {
 pub(crate) struct Writing<'a> {
     columns: &'a Columns,
     number: u64,
-    #[expect(dead_code, reason = "keeps others from writing")]
+    #[expect(dead_code, reason = "held to exclude other writers")]
     turn: MutexGuard<'a, ()>,
 }
 

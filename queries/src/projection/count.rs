@@ -52,14 +52,15 @@ impl Count {
     }
 
     /// Returns the index in [`Count::ALL`].
-    #[expect(clippy::as_conversions, reason = "the discriminants are the places")]
+    #[expect(clippy::as_conversions, reason = "the discriminants are the indexes")]
     pub(crate) fn place(self) -> usize {
         self as usize
     }
 
     /// Returns the key under which the count is stored.
     pub(crate) fn key(self) -> Key {
-        Key::table(table::COUNTS).bytes(&[u8::try_from(self.place()).expect("a few")])
+        Key::table(table::COUNTS)
+            .bytes(&[u8::try_from(self.place()).expect("there are fewer than 256 counts")])
     }
 
     /// Reads the stored count.

@@ -108,7 +108,8 @@ impl Finding {
                 _ => Value::Null,
             };
             let separator = if at == 0 { "" } else { ", " };
-            write!(json, "{separator}\"{column}\": {value}").expect("a string takes it");
+            write!(json, "{separator}\"{column}\": {value}")
+                .expect("writing to a string cannot fail");
         }
         json.push('}');
         Ok(json)

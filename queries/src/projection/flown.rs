@@ -19,7 +19,7 @@ use super::violation::{AirplaneViolation, check_continuity, check_ground_time};
 
 /// The maximum number of rotation overlaps reported per airplane. An airplane assigned to a whole schedule by mistake
 /// would otherwise have millions.
-pub(crate) const OVERLAPS_TOLD_MAX: usize = 10_000;
+pub(crate) const OVERLAPS_REPORTED_MAX: usize = 10_000;
 
 /// The first and the last leg of a rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,7 +145,7 @@ pub(crate) fn check_rotations(
         }
         let later = &ends[at + 1..];
         let overlapping = later.iter().take_while(|next| next.first.departure < last.arrival);
-        for next in overlapping.take(OVERLAPS_TOLD_MAX - told) {
+        for next in overlapping.take(OVERLAPS_REPORTED_MAX - told) {
             clash(Some(next.first.id));
             told += 1;
         }

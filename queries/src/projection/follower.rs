@@ -24,11 +24,11 @@ use smallvec::SmallVec;
 use super::batch::Batched;
 use super::finding::Finding;
 use super::fold::Fold;
-use super::history::{Historian, Retention};
+use super::history::{HistoryWriter, Retention};
 use super::key::Key;
 use super::new_violations::{NEW_VIOLATIONS_MAX, new_violations};
 use super::partial_transactions::PartialTransactions;
-use super::rows::{Result, Rows};
+use super::rows::{Result, WriteRows};
 use super::snapshot::Snapshot;
 use super::store::{Store, read_newest, read_positions};
 use super::waiting_entries::WaitingEntries;
@@ -42,10 +42,10 @@ const BATCH_BYTES_MAX: usize = 480 << 20;
 const EVENT_BYTES: usize = 384;
 
 /// The minimum number of events for which a batch uses the bulk fold.
-const TOGETHER_EVENTS_MIN: usize = 128;
+const BULK_EVENTS_MIN: usize = 128;
 
 /// The maximum number of new violations buffered until their transaction is complete and listeners can be notified.
-const APPEARED_KEPT_MAX: usize = 10 * NEW_VIOLATIONS_MAX;
+const BUFFERED_VIOLATIONS_MAX: usize = 10 * NEW_VIOLATIONS_MAX;
 
 /// A step that has gathered this many bytes is far behind, and starts to read ahead in all shards with one thread per
 /// core.
@@ -56,13 +56,13 @@ const AHEAD_MAX: usize = 4;
 
 /// The result of one read from a shard's feed.
 #[derive(Debug)]
-struct Ahead {
+struct ShardRead {
     after: LogIndex,
     entries: Vec<CommittedEntry>,
     read_to: LogIndex,
 }
 
-impl Ahead {
+impl ShardRead {
     fn read(feed: &dyn Feed, shard: ShardId, after: LogIndex) -> Result<Self> {
         let mut entries = Vec::new();
         let read_to = feed.read(shard, after, &mut entries)?;
@@ -71,14 +71,14 @@ impl Ahead {
 }
 
 /// The shards with unread entries, each with the log index up to which this step reads.
-type Behind = SmallVec<[(ShardId, LogIndex); 16]>;
+type LaggingShards = SmallVec<[(ShardId, LogIndex); 16]>;
 
 /// Applies the feed's entries to a projection store.
 #[derive(Debug)]
 pub(crate) struct Follower {
     feed: Arc<dyn Feed>,
     fold: Fold<Batched<Store>>,
-    historian: Historian,
+    history_writer: HistoryWriter,
     // The position read in each shard, and the position up to which every entry is applied.
     read_to: Positions,
     positions: Positions,
@@ -91,12 +91,12 @@ pub(crate) struct Follower {
     open: PartialTransactions,
     held: WaitingEntries,
     // The buffered reads of each shard, in log order.
-    ahead: BTreeMap<ShardId, VecDeque<Ahead>>,
+    ahead: BTreeMap<ShardId, VecDeque<ShardRead>>,
     // The entries to apply in the next batch.
     gathered: Vec<CommittedEntry>,
     gathered_events: usize,
     gathered_bytes: usize,
-    together_min: usize,
+    bulk_events_min: usize,
     batch_bytes_max: usize,
     // For each shard, the decision time of the last entry read.
     decided: Vec<Timestamp>,
@@ -123,7 +123,7 @@ pub struct Folded {
 impl Follower {
     /// Creates a follower that resumes at the store's positions.
     pub(crate) fn open(store: Store, feed: Arc<dyn Feed>, retention: Retention) -> Result<Self> {
-        let historian = Historian::open(&store, retention)?;
+        let history_writer = HistoryWriter::open(&store, retention)?;
         let positions = read_positions(&store)?;
         let newest = read_newest(&store)?;
         let (open, held) = (PartialTransactions::read(&store)?, WaitingEntries::read(&store)?);
@@ -132,7 +132,7 @@ impl Follower {
         Ok(Self {
             feed,
             fold,
-            historian,
+            history_writer,
             read_to: positions.clone(),
             positions,
             newest,
@@ -145,7 +145,7 @@ impl Follower {
             gathered: Vec::new(),
             gathered_events: 0,
             gathered_bytes: 0,
-            together_min: TOGETHER_EVENTS_MIN,
+            bulk_events_min: BULK_EVENTS_MIN,
             batch_bytes_max: BATCH_BYTES_MAX,
             decided,
             behind: false,
@@ -167,7 +167,7 @@ impl Follower {
     /// Sets the clock that caps the current time for retention. The newest event's timestamp alone is unsafe, because
     /// it may come from a clock that ran ahead.
     #[must_use]
-    pub(crate) fn by_clock(self, clock: Option<Arc<dyn Clock>>) -> Self {
+    pub(crate) fn with_clock(self, clock: Option<Arc<dyn Clock>>) -> Self {
         Self { clock, ..self }
     }
 
@@ -179,11 +179,11 @@ impl Follower {
     /// Like [`Self::step`], but if more than `events_max` events were read, leaves them to the next step and returns
     /// false.
     pub(crate) fn step_up_to(&mut self, events_max: usize) -> Result<bool> {
-        if self.is_whole() && !self.unwritten {
+        if self.is_publishable() && !self.unwritten {
             self.oldest = Timestamp(u64::MAX);
         }
         // Entries committed from now on are left to the next step.
-        let mut behind: Behind = (0..self.feed.shards())
+        let mut behind: LaggingShards = (0..self.feed.shards())
             .map(ShardId)
             .map(|shard| (shard, self.feed.committed(shard)))
             .collect();
@@ -212,7 +212,7 @@ impl Follower {
     /// Reads from the shard whose last read entry is oldest, and returns whether there was anything to read. The two
     /// halves of a leg's move are in different shards but decided at about the same time, and this order puts them in
     /// one batch. It also keeps a busy shard from starving the others.
-    fn read_oldest(&mut self, behind: &mut Behind) -> Result<bool> {
+    fn read_oldest(&mut self, behind: &mut LaggingShards) -> Result<bool> {
         loop {
             behind.retain(|(shard, committed)| self.read_to.get(*shard).index() < *committed);
             let oldest =
@@ -231,7 +231,7 @@ impl Follower {
     }
 
     /// Reads ahead in all lagging shards in parallel, because decoding takes a quarter of the time of a large batch.
-    fn read_ahead(&mut self, behind: &Behind) -> Result<()> {
+    fn read_ahead(&mut self, behind: &LaggingShards) -> Result<()> {
         let mut unread = Vec::new();
         for (shard, committed) in behind {
             let ahead = self.ahead.get(shard);
@@ -242,7 +242,7 @@ impl Follower {
             }
         }
         let feed = &*self.feed;
-        let read = |(shard, after)| (shard, Ahead::read(feed, shard, after));
+        let read = |(shard, after)| (shard, ShardRead::read(feed, shard, after));
         for (shard, ahead) in Parallelism::all_cores().each(unread, read) {
             self.ahead.entry(shard).or_default().push_back(ahead?);
         }
@@ -250,7 +250,7 @@ impl Follower {
     }
 
     /// Takes the shard's next buffered read, if it starts right after index `after`.
-    fn take_ahead(&mut self, shard: ShardId, after: LogIndex) -> Option<Ahead> {
+    fn take_ahead(&mut self, shard: ShardId, after: LogIndex) -> Option<ShardRead> {
         let mut ahead = self.ahead.remove(&shard)?;
         let next = ahead.pop_front().filter(|next| next.after == after)?;
         if !ahead.is_empty() {
@@ -265,7 +265,7 @@ impl Follower {
     }
 
     /// Takes the new violations collected since the last call.
-    pub(super) fn take_appeared(&mut self) -> Vec<Finding> {
+    pub(super) fn take_new_violations(&mut self) -> Vec<Finding> {
         std::mem::take(&mut self.appeared)
     }
 
@@ -279,7 +279,7 @@ impl Follower {
     }
 
     /// Returns whether the store may be published, which requires that no transaction is partially applied.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub(crate) fn is_publishable(&self) -> bool {
         self.open.is_empty()
     }
 
@@ -304,7 +304,7 @@ impl Follower {
         &self.positions
     }
 
-    /// Returns the oldest timestamp applied since the last step that started with a [publishable](Self::is_whole)
+    /// Returns the oldest timestamp applied since the last step that started with a [publishable](Self::is_publishable)
     /// store.
     pub(crate) fn oldest(&self) -> Timestamp {
         self.oldest
@@ -318,8 +318,8 @@ impl Follower {
 
     /// Overrides the minimum number of events for the bulk fold.
     #[cfg(test)]
-    pub(crate) fn together_from(self, together_min: usize) -> Self {
-        Self { together_min, ..self }
+    pub(crate) fn with_bulk_threshold(self, bulk_events_min: usize) -> Self {
+        Self { bulk_events_min, ..self }
     }
 
     /// Overrides the memory limit for held entries of incomplete transactions.
@@ -350,18 +350,18 @@ impl Follower {
         &self.fold.rows.base
     }
 
-    /// Returns a snapshot of the last write. Publish it only if [`Self::is_whole`] is true.
+    /// Returns a snapshot of the last write. Publish it only if [`Self::is_publishable`] is true.
     pub(crate) fn snapshot(&self) -> Snapshot {
         let feed = Arc::clone(&self.feed);
         let snapshot =
             Snapshot::new(self.store().snapshot(), self.positions.clone(), self.newest, feed);
-        self.until.map_or_else(|| snapshot.clone(), |until| snapshot.said_to_be(until))
+        self.until.map_or_else(|| snapshot.clone(), |until| snapshot.labelled_as_of(until))
     }
 
     /// Returns whether every committed entry has been read and written, and no transaction is partially applied.
     pub(crate) fn is_caught_up(&self) -> bool {
         let folded = |shard| self.read_to.get(shard).index() >= self.feed.committed(shard);
-        self.is_whole() && !self.unwritten && (0..self.feed.shards()).map(ShardId).all(folded)
+        self.is_publishable() && !self.unwritten && (0..self.feed.shards()).map(ShardId).all(folded)
     }
 
     /// Returns whether the last step stopped reading because its batch was full.
@@ -378,8 +378,8 @@ impl Follower {
     fn read(&mut self, shard: ShardId) -> Result<bool> {
         let after = self.read_to.get(shard).index();
         let ahead = self.take_ahead(shard, after);
-        let Ahead { entries, read_to, .. } =
-            ahead.map_or_else(|| Ahead::read(&*self.feed, shard, after), Ok)?;
+        let ShardRead { entries, read_to, .. } =
+            ahead.map_or_else(|| ShardRead::read(&*self.feed, shard, after), Ok)?;
         let mut last = after;
         for entry in entries {
             // The fold relies on the order within a shard, and on no other order.
@@ -449,11 +449,11 @@ impl Follower {
         self.gathered_bytes = 0;
         self.folded.entries += u64::try_from(entries.len()).unwrap_or(u64::MAX);
         self.folded.events += u64::try_from(events).unwrap_or(u64::MAX);
-        if events >= self.together_min {
-            self.fold.apply_together(entries, &mut self.historian)?;
+        if events >= self.bulk_events_min {
+            self.fold.apply_bulk(entries, &mut self.history_writer)?;
         } else {
             for entry in &entries {
-                self.fold.apply_entry(entry, &mut self.historian)?;
+                self.fold.apply_entry(entry, &mut self.history_writer)?;
             }
         }
         Ok(())
@@ -482,12 +482,12 @@ impl Follower {
         self.fold.settle()?;
         let now = self.clock.as_ref().map(|clock| clock.now_microseconds());
         let now = now.map_or(self.newest, |now| self.newest.min(Timestamp::from_microseconds(now)));
-        self.historian.end_batch(&mut self.fold.rows, now, self.open.is_empty())?;
+        self.history_writer.end_batch(&mut self.fold.rows, now, self.open.is_empty())?;
         self.fold.rows.put(Key::newest(), &self.newest.0.to_be_bytes());
         self.open.store(&mut self.fold.rows);
         let Batched { base, batch } = &mut self.fold.rows;
         if self.watching {
-            let room = APPEARED_KEPT_MAX.saturating_sub(self.appeared.len());
+            let room = BUFFERED_VIOLATIONS_MAX.saturating_sub(self.appeared.len());
             self.appeared.extend(new_violations(base, batch)?.into_iter().take(room));
         }
         base.write_batch(batch)?;

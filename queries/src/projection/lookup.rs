@@ -13,13 +13,13 @@ use super::count::Count;
 use super::flown::{FlownRotation, flown_by};
 use super::fold::designators::Sharing;
 use super::key::{DESIGNATOR_BYTES, Key, REGISTRATION_BYTES, in_order, table};
-use super::parallel::{pieces, sort_shared, threads_for};
+use super::parallel::{pieces, sort_parallel, threads_for};
 use super::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg, RotationRow, corrupted};
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
 /// The number of keys per work item in a parallel lookup.
-const LOOKED_UP_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 14 };
+const LOOKUP_BATCH: usize = if cfg!(test) { 8 } else { 1 << 14 };
 
 impl Snapshot {
     /// Returns the latest applied version of an aggregate, or 0 if it has no events.
@@ -174,16 +174,16 @@ impl Snapshot {
             .zip(designators)
             .map(|(at, designator)| (fixed(&Key::designator(designator)), at))
             .collect();
-        sort_shared(&mut keys, |it| (in_order(&it.0), it.1));
+        sort_parallel(&mut keys, |it| (in_order(&it.0), it.1));
         let found = Mutex::new(vec![DesignatorLegs::None; designators.len()]);
-        let keys_of = pieces(&keys, LOOKED_UP_AT_ONCE, |a, b| a.0 == b.0);
+        let keys_of = pieces(&keys, LOOKUP_BATCH, |a, b| a.0 == b.0);
         let mut legs = Vec::with_capacity(keys.len());
         for of_piece in crew.each(keys_of, |keys| self.legs_of_keys(keys, &found)) {
             legs.append(&mut of_piece?);
         }
         drop(keys);
-        sort_shared(&mut legs, |it| (in_order(&it.0), it.1));
-        let legs_of = pieces(&legs, LOOKED_UP_AT_ONCE, |a, b| a.0 == b.0);
+        sort_parallel(&mut legs, |it| (in_order(&it.0), it.1));
+        let legs_of = pieces(&legs, LOOKUP_BATCH, |a, b| a.0 == b.0);
         let read = crew.each(legs_of, |legs| self.rows_of_legs(legs, &found));
         read.into_iter().collect::<Result<()>>()?;
         Ok(found.into_inner())

@@ -1,6 +1,6 @@
 //! Merges sorted streams of row changes, so that a large batch can be written without first being assembled in memory.
 
-use super::batch::Changed;
+use super::batch::RowChange;
 use super::sorted_changes::SortedChanges;
 
 /// A cursor over row changes in ascending key order.
@@ -42,7 +42,7 @@ impl Source for SortedSource<'_> {
     }
 }
 
-impl Source for std::slice::Iter<'_, Changed<'_>> {
+impl Source for std::slice::Iter<'_, RowChange<'_>> {
     fn key(&self) -> Option<&[u8]> {
         self.as_slice().first().map(|changed| changed.key)
     }

@@ -44,7 +44,11 @@ pub(super) fn new_violations<B: ReadRows>(base: &B, batch: &Batch) -> Result<Vec
 }
 
 /// Notifies a listener of new violations, using `snapshot` to render them.
-pub(super) fn tell(listener: &dyn ViolationListener, found: &[Finding], snapshot: &Snapshot) {
+pub(super) fn notify_listener(
+    listener: &dyn ViolationListener,
+    found: &[Finding],
+    snapshot: &Snapshot,
+) {
     let shown = &found[..found.len().min(NEW_VIOLATIONS_MAX)];
     // While one shard is ahead of another, a violation may refer to a leg that is missing. It counts as omitted.
     let told: Vec<String> = shown.iter().filter_map(|it| it.json(snapshot).ok()).collect();
@@ -94,14 +98,14 @@ mod tests {
             let feed = MemoryFeed::new(3, 100);
             let store = Store::open(directory.path(), feed.shards(), &DbOptions::default()).unwrap();
             let follower = Follower::open(store, feed.as_feed(), super::super::history::Retention::default()).unwrap();
-            let mut follower = follower.together_from(together);
+            let mut follower = follower.with_bulk_threshold(together);
             follower.watch(true);
             for happened in Model::of(&actions).happened.chunks(batch) {
                 let before = subjects(follower.store());
                 feed.append(happened);
                 follower.step().unwrap();
                 let after = subjects(follower.store());
-                let appeared = follower.take_appeared();
+                let appeared = follower.take_new_violations();
                 let told: BTreeSet<Subject> = appeared.iter().map(Finding::subject).collect();
                 prop_assert_eq!(told.len(), appeared.len());
                 prop_assert_eq!(told, after.difference(&before).copied().collect());

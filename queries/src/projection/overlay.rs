@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use super::key::Key;
-use super::rows::{Direction, Range, ReadRows, Result, Rows, Visitor};
+use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 
 /// The location of a value in the value buffer.
 type Span = std::ops::Range<usize>;
@@ -12,7 +12,7 @@ type Span = std::ops::Range<usize>;
 /// Row changes, sorted by key. All values share one buffer, so a value needs no allocation of its own.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pending {
-    changes: BTreeMap<Key, Option<Span>>, // None: the row is removed.
+    changes: BTreeMap<Key, Option<Span>>, // `None` marks a deletion.
     values: Vec<u8>,
 }
 
@@ -165,7 +165,7 @@ impl<B: ReadRows> ReadRows for Overlay<B> {
     }
 }
 
-impl<B: ReadRows> Rows for Overlay<B> {
+impl<B: ReadRows> WriteRows for Overlay<B> {
     fn put(&mut self, key: Key, value: &[u8]) {
         self.pending.put(key, value);
     }

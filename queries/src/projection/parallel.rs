@@ -3,11 +3,11 @@
 use rotabase_engine::parallel::Parallelism;
 
 /// The minimum number of events or keys for parallel work. Below it, starting threads takes as long as the work.
-const SHARED_FROM: usize = if cfg!(test) { 4 } else { 1 << 15 };
+const PARALLEL_MIN: usize = if cfg!(test) { 4 } else { 1 << 15 };
 
 /// Returns the parallelism to use for `size` events or keys.
 pub(crate) fn threads_for(size: usize) -> Parallelism {
-    if size < SHARED_FROM { Parallelism::single() } else { Parallelism::all_cores() }
+    if size < PARALLEL_MIN { Parallelism::single() } else { Parallelism::all_cores() }
 }
 
 /// Splits a sorted slice into pieces of about `size` items, without separating neighbours for which `belong_together`
@@ -30,7 +30,7 @@ pub(crate) fn pieces<T>(
 }
 
 /// Sorts a slice, in parallel if it is large. The keys must be unique, because the sort is unstable.
-pub(crate) fn sort_shared<T: Send, K: Ord>(all: &mut [T], key: impl Fn(&T) -> K + Sync) {
+pub(crate) fn sort_parallel<T: Send, K: Ord>(all: &mut [T], key: impl Fn(&T) -> K + Sync) {
     let crew = threads_for(all.len());
     let part = all.len().div_ceil(crew.threads()).max(1);
     let parts: Vec<&mut [T]> = all.chunks_mut(part).collect();
@@ -63,7 +63,7 @@ mod tests {
         let mut all: Vec<u64> = (0..40_000).map(|it| it * 7919 % 65_537).collect();
         let mut expected = all.clone();
         expected.sort_unstable();
-        sort_shared(&mut all, |it| *it);
+        sort_parallel(&mut all, |it| *it);
         assert_eq!(all, expected);
     }
 }

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::key::{Key, table};
 use super::row::{Fields, corrupted};
-use super::rows::{Direction, Range, ReadRows, Result, Rows};
+use super::rows::{Direction, Range, ReadRows, Result, WriteRows};
 
 /// The partially applied transactions and their missing entries. Their number is bounded by the transactions that the
 /// shards had in flight at one time.
@@ -103,7 +103,7 @@ impl PartialTransactions {
     }
 
     /// Writes the current set to `rows`, and deletes the rows of completed transactions.
-    pub(crate) fn store(&mut self, rows: &mut impl Rows) {
+    pub(crate) fn store(&mut self, rows: &mut impl WriteRows) {
         let closed: Vec<Attempt> =
             self.stored.iter().filter(|it| !self.missing.contains_key(it)).copied().collect();
         for attempt in closed {

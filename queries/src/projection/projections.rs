@@ -6,7 +6,7 @@
 //! the newest one. Stores of other versions are removed once the current one is complete. [`Projections::rebuild`]
 //! builds a new generation in the background, and switches to it when it has caught up.
 
-mod here;
+mod inline_step;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ use super::count::{Count, Estimates};
 use super::fold_pacing::FoldPacing;
 use super::follower::{Folded, Follower};
 use super::history::Retention;
-use super::new_violations::{ViolationListener, tell};
+use super::new_violations::{ViolationListener, notify_listener};
 use super::past::{self, PAST_BYTES_DEFAULT, Past, PastError};
 use super::rows::Result;
 use super::snapshot::Snapshot;
@@ -37,7 +37,7 @@ use super::waiters::{Ready, TooManyWaiters, WaitGuard, Waiters};
 const IDLE_WAIT: Duration = Duration::from_millis(100);
 
 /// The number of consecutive idle steps after which the memtable may be flushed: about a second.
-const RESTED_STEPS: u32 = 10;
+const IDLE_STEPS_BEFORE_FLUSH: u32 = 10;
 
 /// A callback for projection failures.
 pub type OnFailure = Box<dyn Fn(&StoreError) + Send + Sync>;
@@ -118,7 +118,7 @@ impl ProjectionStatus {
 /// The projections of one node. Follows the feed and provides snapshots to readers.
 #[derive(Debug)]
 pub struct Projections {
-    shared: Arc<Shared>,
+    shared: Arc<ProjectionState>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -138,11 +138,11 @@ impl Stepped {
 }
 
 /// The state shared by the [`Projections`] handle and its threads.
-struct Shared {
+struct ProjectionState {
     root: PathBuf,
     options: ProjectionOptions,
     feed: Arc<dyn Feed>,
-    current: RwLock<Current>,
+    current: RwLock<Published>,
     past: Past,
     estimates: Arc<Estimates>,
     waiters: Arc<Waiters>,
@@ -158,7 +158,7 @@ struct Shared {
 }
 
 /// The result of one step of the projection thread.
-struct Stepping {
+struct StepOutcome {
     // Cumulative since opening, including steps that readers ran.
     folded: Folded,
     is_behind: bool,
@@ -167,7 +167,7 @@ struct Stepping {
 
 /// The published snapshot and its status.
 #[derive(Clone, Debug)]
-struct Current {
+struct Published {
     snapshot: Snapshot,
     store: Store,
     folded: Folded,
@@ -176,25 +176,29 @@ struct Current {
     awaited: Vec<(ShardId, u32)>,
 }
 
-impl Current {
+impl Published {
     /// Returns the initial state for a store. If a crash left a transaction partially applied, the snapshot is empty
     /// and the state is not complete.
     fn open(follower: &Follower, complete: bool) -> Self {
         let (open_transactions, awaited) = follower.waiting();
         Self {
-            snapshot: if follower.is_whole() { follower.snapshot() } else { Snapshot::empty() },
+            snapshot: if follower.is_publishable() {
+                follower.snapshot()
+            } else {
+                Snapshot::empty()
+            },
             store: follower.store().clone(),
             folded: follower.folded(),
-            complete: complete && follower.is_whole(),
+            complete: complete && follower.is_publishable(),
             open_transactions,
             awaited: awaited.into_iter().collect(),
         }
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for ProjectionState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared")
+        f.debug_struct("ProjectionState")
             .field("root", &self.root)
             .field("waiters", &self.waiters)
             .finish_non_exhaustive()
@@ -224,17 +228,17 @@ impl Projections {
             remove_others(root, store.path())?;
         }
         let mut follower = Follower::open(store, Arc::clone(&feed), options.retention)?
-            .by_clock(options.clock.clone());
+            .with_clock(options.clock.clone());
         // Finish any transaction that a crash left partially applied. Its other entries are usually available.
-        while !follower.is_whole() && follower.step()? {}
-        let waiters = Arc::new(Waiters::new(feed.shards(), follower.is_whole()));
-        if follower.is_whole() {
+        while !follower.is_publishable() && follower.step()? {}
+        let waiters = Arc::new(Waiters::new(feed.shards(), follower.is_publishable()));
+        if follower.is_publishable() {
             waiters.advance(follower.positions());
         }
-        let current = Current::open(&follower, complete);
+        let current = Published::open(&follower, complete);
         let past = Past::open(past_directory(root), options.past_bytes_max, Arc::clone(&feed))?
-            .sparing(options.db.reserve.clone());
-        let shared = Arc::new(Shared {
+            .with_reserve(options.db.reserve.clone());
+        let shared = Arc::new(ProjectionState {
             root: root.to_owned(),
             options,
             feed,
@@ -300,7 +304,7 @@ impl Projections {
         if planted::has(Bug::ReadOlder) || reached() {
             return true;
         }
-        self.shared.fold_here();
+        self.shared.apply_inline();
         reached()
     }
 
@@ -312,7 +316,7 @@ impl Projections {
         ready: Ready,
     ) -> Result<WaitGuard, TooManyWaiters> {
         if !self.shared.waiters.reached(positions) {
-            self.shared.fold_here();
+            self.shared.apply_inline();
         }
         self.shared.waiters.wait_for(positions, ready)
     }
@@ -392,7 +396,7 @@ impl Drop for Projections {
 }
 
 /// The work of the projection and rebuild threads.
-impl Shared {
+impl ProjectionState {
     fn follow(&self) {
         let followed = self.follow_until_stopped();
         // Taking the lock waits for any reader that is running a step.
@@ -408,12 +412,12 @@ impl Shared {
         let (mut rested, mut before) = (0, Folded::default());
         while !self.stop.load(Ordering::Acquire) {
             let seen = self.feed.generation();
-            let Some(Stepping { folded, is_behind, store }) = self.step_of_thread()? else {
+            let Some(StepOutcome { folded, is_behind, store }) = self.step_of_thread()? else {
                 return Ok(());
             };
             let is_idle = folded == before;
-            rested = if is_idle { RESTED_STEPS.min(rested + 1) } else { 0 };
-            store.begin_flush(rested == RESTED_STEPS)?;
+            rested = if is_idle { IDLE_STEPS_BEFORE_FLUSH.min(rested + 1) } else { 0 };
+            store.begin_flush(rested == IDLE_STEPS_BEFORE_FLUSH)?;
             if is_idle {
                 self.feed.wait(seen, IDLE_WAIT);
                 continue;
@@ -447,9 +451,9 @@ impl Shared {
         let any = follower.step_up_to(events_max)?;
         if any {
             self.publish(follower)?;
-            if let Some(listener) = listener.filter(|_| follower.is_whole()) {
+            if let Some(listener) = listener.filter(|_| follower.is_publishable()) {
                 let snapshot = self.current.read().snapshot.clone();
-                tell(listener, &follower.take_appeared(), &snapshot);
+                notify_listener(listener, &follower.take_new_violations(), &snapshot);
             }
         }
         self.complete(follower)?;
@@ -458,7 +462,7 @@ impl Shared {
 
     /// Publishes a new snapshot, unless a transaction is partially applied. In that case readers keep the previous one.
     fn publish(&self, follower: &Follower) -> Result<()> {
-        let snapshot = follower.is_whole().then(|| follower.snapshot());
+        let snapshot = follower.is_publishable().then(|| follower.snapshot());
         let whole = snapshot.is_some();
         {
             let (waiting, awaited) = follower.waiting();
@@ -510,17 +514,17 @@ impl Shared {
     }
 
     fn replace(&self, follower: &mut Follower, mut replacement: Follower) -> Result<()> {
-        while !(replacement.is_whole() && replacement.read_to().covers(follower.read_to())) {
+        while !(replacement.is_publishable() && replacement.read_to().covers(follower.read_to())) {
             if self.stop.load(Ordering::Acquire) {
-                replacement.store().give_up();
+                replacement.store().discard();
                 return Ok(());
             }
             replacement.step_or_wait(IDLE_WAIT)?;
         }
         replacement.store().complete()?;
         let before = std::mem::replace(follower, replacement);
-        before.store().give_up();
-        *self.current.write() = Current::open(follower, true);
+        before.store().discard();
+        *self.current.write() = Published::open(follower, true);
         self.publish(follower)?;
         drop(before);
         self.rebuilding.store(false, Ordering::Release);
@@ -547,16 +551,16 @@ impl Shared {
         let store =
             Store::open(&directory(&self.root, generation), self.feed.shards(), &self.options.db)?;
         let mut follower = Follower::open(store, Arc::clone(&self.feed), self.options.retention)?
-            .by_clock(self.options.clock.clone());
+            .with_clock(self.options.clock.clone());
         while !self.stop.load(Ordering::Acquire) {
             // Aim at the current positions, because continuous writes could otherwise keep this loop from ending.
             let committed = self.feed.committed_positions();
             follower.step_or_wait(IDLE_WAIT)?;
-            if follower.is_whole() && follower.read_to().covers(&committed) {
+            if follower.is_publishable() && follower.read_to().covers(&committed) {
                 return Ok(Some(follower));
             }
         }
-        follower.store().give_up();
+        follower.store().discard();
         Ok(None)
     }
 

@@ -8,7 +8,7 @@ use rotabase_engine::schedule::{
     AirportCode, FlightDesignator, LegId, MinimumGroundTime, Registration, RotationId, UtcTime,
 };
 
-use super::flown::{FlownRotation, OVERLAPS_TOLD_MAX};
+use super::flown::{FlownRotation, OVERLAPS_REPORTED_MAX};
 use super::key::{Key, table};
 use super::row::{AirplaneRow, AirportRow, LegRow, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
@@ -31,13 +31,13 @@ pub struct Violations {
 }
 
 /// The sort key of a violation between two legs: the first leg's rotation, departure and id, then the airplane.
-type Place = (RotationId, UtcTime, LegId, Option<Registration>);
+type PairKey = (RotationId, UtcTime, LegId, Option<Registration>);
 
 /// The violations between consecutive legs found so far.
 #[derive(Debug, Default)]
-struct Found {
-    continuity: BTreeMap<Place, ContinuityViolation>,
-    ground_time: BTreeMap<Place, GroundTimeViolation>,
+struct PairViolations {
+    continuity: BTreeMap<PairKey, ContinuityViolation>,
+    ground_time: BTreeMap<PairKey, GroundTimeViolation>,
 }
 
 /// The minimum ground times of all airports and airplanes.
@@ -71,7 +71,7 @@ pub fn recompute(
     for legs in rotations.values_mut() {
         legs.sort_by_key(|leg| (leg.departure, leg.id));
     }
-    let (mut found, mut violations) = (Found::default(), Violations::default());
+    let (mut found, mut violations) = (PairViolations::default(), Violations::default());
     for (rotation, legs) in &rotations {
         for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
             found.check_continuity(leg, next, None);
@@ -108,7 +108,7 @@ pub fn recompute(
     violations
 }
 
-impl Found {
+impl PairViolations {
     /// Checks continuity between two legs. `registration` is set if they are in consecutive rotations of that airplane.
     fn check_continuity(
         &mut self,
@@ -143,7 +143,7 @@ fn check_airplane(
     registration: Registration,
     mut own: Vec<(RotationLeg, RotationLeg, bool)>,
     minimums: &Minimums,
-    found: &mut Found,
+    found: &mut PairViolations,
     violations: &mut Vec<AirplaneViolation>,
 ) {
     own.sort_by_key(|(first, ..)| (first.departure, first.rotation));
@@ -160,7 +160,7 @@ fn check_airplane(
         .enumerate()
         .flat_map(|(at, one)| own[at + 1..].iter().map(move |other| (one, other)));
     let overlapping = pairs.filter(|((_, last, _), (next, ..))| next.departure < last.arrival);
-    let overlapping = overlapping.take(OVERLAPS_TOLD_MAX);
+    let overlapping = overlapping.take(OVERLAPS_REPORTED_MAX);
     violations.extend(overlapping.map(|((first, ..), (next, ..))| violation(first, Some(next.id))));
     for ((_, last, _), (next, ..)) in own.iter().zip(own.iter().skip(1)) {
         if next.departure >= last.arrival {

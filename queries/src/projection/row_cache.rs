@@ -21,17 +21,17 @@ use super::key::table;
 const BUCKETS: usize = 64;
 
 /// The number of slots per bucket.
-const PLACES: usize = 2048;
+const BUCKET_SLOTS: usize = 2048;
 
 /// The associativity: the number of slots that a row may occupy. A full set evicts its oldest row.
 const SET: usize = 4;
 
-/// The maximum size of a cached key and value. With [`BUCKETS`] and [`PLACES`], it bounds the cache to 33 MiB. Typical
+/// The maximum size of a cached key and value. With [`BUCKETS`] and [`BUCKET_SLOTS`], it bounds the cache to 33 MiB. Typical
 /// use is half of that.
 const ROW_BYTES_MAX: usize = 208;
 
 /// A write that changes more rows than this invalidates the whole cache instead of individual rows.
-const FORGOTTEN_SINGLY_MAX: usize = 1 << 14;
+const INVALIDATED_ROWS_MAX: usize = 1 << 14;
 
 /// The tables whose rows are cached.
 pub(super) const TABLES: [u8; 4] =
@@ -58,18 +58,18 @@ struct Row {
     hash: u64,
     /// The last write contained in the snapshot that the row was read from.
     shows: u64,
-    found: Found,
+    found: CachedRow,
 }
 
 /// A cached key and value.
 #[derive(Clone, Debug)]
-pub(super) struct Found {
+pub(super) struct CachedRow {
     /// The key, followed by the value.
     bytes: Arc<[u8]>,
     key_bytes: usize,
 }
 
-impl Found {
+impl CachedRow {
     fn key(&self) -> &[u8] {
         &self.bytes[..self.key_bytes]
     }
@@ -93,7 +93,7 @@ impl Default for RowCache {
 
 impl RowCache {
     /// Returns the cached row, if it is valid for a snapshot that contains all writes up to `shows`.
-    pub(super) fn get(&self, key: &[u8], shows: u64) -> Option<Found> {
+    pub(super) fn get(&self, key: &[u8], shows: u64) -> Option<CachedRow> {
         if !self.any.load(Ordering::Relaxed) {
             return None;
         }
@@ -112,7 +112,7 @@ impl RowCache {
         }
         self.any.store(true, Ordering::SeqCst);
         let hash = hash(key);
-        let found = Found { bytes: [key, value].concat().into(), key_bytes: key.len() };
+        let found = CachedRow { bytes: [key, value].concat().into(), key_bytes: key.len() };
         let mut part = self.part(hash).lock();
         // Check while the bucket is locked, so that a write that starts later finds the row and invalidates it.
         if self.begun.load(Ordering::SeqCst) == shows {
@@ -126,7 +126,7 @@ impl RowCache {
         if !self.any.load(Ordering::SeqCst) {
             return;
         }
-        if rows > FORGOTTEN_SINGLY_MAX {
+        if rows > INVALIDATED_ROWS_MAX {
             self.since.store(number, Ordering::Release);
             return;
         }
@@ -156,13 +156,13 @@ impl RowCache {
 impl Bucket {
     /// Returns the slots that a row with this hash may occupy, or `None` if the bucket is not yet allocated.
     fn set(&mut self, hash: u64) -> Option<&mut [Option<Row>]> {
-        let first = bits(hash, 32) % (PLACES / SET) * SET;
+        let first = bits(hash, 32) % (BUCKET_SLOTS / SET) * SET;
         self.0.get_mut(first..first + SET)
     }
 
     fn put(&mut self, row: Row) {
         if self.0.is_empty() {
-            self.0.resize(PLACES, None);
+            self.0.resize(BUCKET_SLOTS, None);
         }
         let Some(set) = self.set(row.hash) else { return };
         let same = set
@@ -217,7 +217,7 @@ mod tests {
         rows.put(&key(1), b"uno", 1);
         assert_eq!(rows.get(&key(1), 1).unwrap().value(), b"uno");
         assert!(rows.get(&key(1), 0).is_none(), "an older snapshot shows another row");
-        rows.begin(2, FORGOTTEN_SINGLY_MAX + 1, std::iter::empty());
+        rows.begin(2, INVALIDATED_ROWS_MAX + 1, std::iter::empty());
         assert!(rows.get(&key(1), 1).is_none() && rows.get(&key(2), 2).is_none());
     }
 

@@ -153,7 +153,7 @@ pub(crate) trait ReadRows {
 }
 
 /// Write access to an ordered map of rows.
-pub(crate) trait Rows: ReadRows {
+pub(crate) trait WriteRows: ReadRows {
     /// Sets the value at `key`.
     fn put(&mut self, key: Key, value: &[u8]);
 
@@ -192,7 +192,7 @@ impl ReadRows for MemoryRows {
     }
 }
 
-impl Rows for MemoryRows {
+impl WriteRows for MemoryRows {
     fn put(&mut self, key: Key, value: &[u8]) {
         self.insert(key, value.to_vec());
     }

@@ -20,10 +20,10 @@ use super::store::StoreSnapshot;
 /// A consistent state of all projections: every relation reflects the same feed positions. Cloning is cheap. A snapshot
 /// pins old row versions, so it should not outlive its statement.
 #[derive(Clone)]
-pub struct Snapshot(Arc<Shown>);
+pub struct Snapshot(Arc<SnapshotInner>);
 
 #[derive(Clone)]
-struct Shown {
+struct SnapshotInner {
     base: Base,
     // Changes on top of `base`: an open transaction's writes, or the reversals for a past state.
     pending: Pending,
@@ -52,7 +52,7 @@ impl Snapshot {
     /// Returns a snapshot of an empty database, without a feed.
     pub fn empty() -> Self {
         let positions = Positions::default();
-        Self(Arc::new(Shown {
+        Self(Arc::new(SnapshotInner {
             base: Base::Nothing,
             pending: Pending::default(),
             positions,
@@ -69,7 +69,7 @@ impl Snapshot {
         newest: Timestamp,
         feed: Arc<dyn Feed>,
     ) -> Self {
-        Self(Arc::new(Shown {
+        Self(Arc::new(SnapshotInner {
             base: Base::Store(rows),
             pending: Pending::default(),
             positions,
@@ -85,8 +85,8 @@ impl Snapshot {
         if self.0.pending.is_empty() || self.0.as_of.is_some() {
             return self.clone();
         }
-        let Shown { base, positions, newest, feed, .. } = &*self.0;
-        Self(Arc::new(Shown {
+        let SnapshotInner { base, positions, newest, feed, .. } = &*self.0;
+        Self(Arc::new(SnapshotInner {
             base: base.clone(),
             pending: Pending::default(),
             positions: positions.clone(),
@@ -113,7 +113,8 @@ impl Snapshot {
         timestamp: Timestamp,
         events: &[(AggregateId, Version, Event)],
     ) -> Result<Self> {
-        let mut state = Arc::try_unwrap(self.0).unwrap_or_else(|shared| Shown::clone(&shared));
+        let mut state =
+            Arc::try_unwrap(self.0).unwrap_or_else(|shared| SnapshotInner::clone(&shared));
         let pending = std::mem::take(&mut state.pending);
         let mut fold = Fold::new(Overlay { base: state.base.clone(), pending });
         let mut aggregate = Vec::new();
@@ -144,7 +145,7 @@ impl Snapshot {
     /// Returns this snapshot with rows overwritten, or deleted where the value is `None`.
     #[cfg(test)]
     pub(crate) fn with_rows(&self, rows: impl Iterator<Item = (Key, Option<Key>)>) -> Self {
-        let mut state = Shown::clone(&self.0);
+        let mut state = SnapshotInner::clone(&self.0);
         for (key, value) in rows {
             match value {
                 Some(value) => state.pending.put(key, &value),
@@ -170,13 +171,14 @@ impl Snapshot {
         if !restore(&mut fold, self, &**feed, at, stopped)? {
             return Ok(None);
         }
-        let state = Shown { pending: fold.rows.pending, as_of: Some(at), ..(*self.0).clone() };
+        let state =
+            SnapshotInner { pending: fold.rows.pending, as_of: Some(at), ..(*self.0).clone() };
         Ok(Some(Self(Arc::new(state))))
     }
 
     /// Labels this snapshot as the state at `as_of`. The caller must ensure that its rows are that state.
-    pub(crate) fn said_to_be(&self, as_of: Timestamp) -> Self {
-        Self(Arc::new(Shown { as_of: Some(as_of), ..(*self.0).clone() }))
+    pub(crate) fn labelled_as_of(&self, as_of: Timestamp) -> Self {
+        Self(Arc::new(SnapshotInner { as_of: Some(as_of), ..(*self.0).clone() }))
     }
 
     /// Returns the point in time of a past snapshot, or `None` for a current one.
@@ -230,12 +232,12 @@ impl ReadRows for Base {
 
 impl ReadRows for Snapshot {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
-        let Shown { base, pending, .. } = &*self.0;
+        let SnapshotInner { base, pending, .. } = &*self.0;
         if pending.is_empty() { base.get(key, read) } else { pending.get_above(base, key, read) }
     }
 
     fn walk<K: AsRef<[u8]>>(&self, keys: &[K], read: &mut Walker<'_>) -> Result<()> {
-        let Shown { base, pending, .. } = &*self.0;
+        let SnapshotInner { base, pending, .. } = &*self.0;
         if pending.is_empty() {
             return base.walk(keys, read);
         }
@@ -246,7 +248,7 @@ impl ReadRows for Snapshot {
     }
 
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
-        let Shown { base, pending, .. } = &*self.0;
+        let SnapshotInner { base, pending, .. } = &*self.0;
         if pending.is_empty() {
             base.visit(range, direction, visitor)
         } else {

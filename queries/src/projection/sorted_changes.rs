@@ -3,14 +3,14 @@
 /// Row changes with unique keys, in ascending key order. The total size must stay below 4 GB.
 #[derive(Debug, Default)]
 pub(crate) struct SortedChanges {
-    changes: Vec<Change>,
+    changes: Vec<ChangeHeader>,
     /// The concatenated keys and values, in the order of `changes`.
     bytes: Vec<u8>,
 }
 
 /// The offset and key length of a change. Its value extends to the start of the next change.
 #[derive(Clone, Copy, Debug)]
-struct Change {
+struct ChangeHeader {
     start: u32,
     key: u16,
     is_removal: bool,
@@ -18,7 +18,7 @@ struct Change {
 
 impl SortedChanges {
     /// Creates an empty list with capacity for `changes` changes and `bytes` bytes of keys and values.
-    pub(crate) fn with_room(changes: usize, bytes: usize) -> Self {
+    pub(crate) fn with_capacity(changes: usize, bytes: usize) -> Self {
         Self { changes: Vec::with_capacity(changes), bytes: Vec::with_capacity(bytes) }
     }
 
@@ -42,7 +42,7 @@ impl SortedChanges {
         let start = u32::try_from(self.bytes.len()).expect("a batch is below 4 GB");
         let length = u16::try_from(key.len()).expect("keys are short");
         self.bytes.extend_from_slice(key);
-        self.changes.push(Change { start, key: length, is_removal });
+        self.changes.push(ChangeHeader { start, key: length, is_removal });
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -34,14 +34,14 @@ pub const PROJECTION_VERSION: u32 = 9;
 const FAMILY: &str = "rows";
 
 /// The minimum number of changes for which a batch is ingested as SST files, bypassing the memtable.
-const INGESTED_FROM: usize = 1 << 16;
+const INGEST_CHANGES_MIN: usize = 1 << 16;
 
 /// The number of rows that the fold may read and write before the memtable is flushed. Recovery from a crash repeats
 /// that work, at about a million rows per second.
 const UNFLUSHED_ROWS_MAX: u64 = 1 << 19;
 
 /// The lower flush threshold that applies while the projections are idle.
-const RESTED_ROWS_MIN: u64 = 1 << 14;
+const IDLE_FLUSH_ROWS_MIN: u64 = 1 << 14;
 
 /// The keys of the `META` table.
 mod meta {
@@ -54,29 +54,29 @@ mod meta {
 /// A cloneable handle to an open projection store.
 #[derive(Clone, Debug)]
 pub(crate) struct Store {
-    home: Arc<Home>,
+    inner: Arc<StoreInner>,
     family: Family,
     ingested_from: usize,
 }
 
 /// The open database and its caches. If the store was discarded, dropping this removes its directory.
 #[derive(Debug)]
-struct Home {
-    db: Option<Arc<Db>>, // None only while it is dropped.
+struct StoreInner {
+    db: Option<Arc<Db>>, // `None` only during `drop`.
     path: PathBuf,
-    given_up: AtomicBool,
+    discarded: AtomicBool,
     legs: Columns,
-    remembered: RowCache,
+    cached_rows: RowCache,
     time_zones: ZoneTable,
     // The number of rows that the fold has read and written since the last flush.
     unflushed: AtomicU64,
 }
 
-impl Drop for Home {
+impl Drop for StoreInner {
     fn drop(&mut self) {
         // This closes the database, because snapshots drop their own database reference before this struct.
         self.db = None;
-        if self.given_up.load(Ordering::Acquire) {
+        if self.discarded.load(Ordering::Acquire) {
             // If the removal fails, the next startup retries it.
             let _ = std::fs::remove_dir_all(&self.path);
         }
@@ -90,16 +90,16 @@ impl Store {
             .map_err(|error| StoreError::Io(format!("\"{}\": {error}", path.display())))?;
         let db = Db::open(path, &[FamilyOptions::new(FAMILY).bloom().merged_late()], options)?;
         let family = db.family(FAMILY);
-        let home = Home {
+        let inner = StoreInner {
             db: Some(db),
             path: path.to_owned(),
-            given_up: AtomicBool::new(false),
+            discarded: AtomicBool::new(false),
             legs: Columns::new(Limits::default()),
-            remembered: RowCache::default(),
+            cached_rows: RowCache::default(),
             time_zones: ZoneTable::default(),
             unflushed: AtomicU64::new(0),
         };
-        let store = Self { home: Arc::new(home), family, ingested_from: INGESTED_FROM };
+        let store = Self { inner: Arc::new(inner), family, ingested_from: INGEST_CHANGES_MIN };
         match store.meta(meta::VERSION)? {
             None => {
                 let version = u64::from(PROJECTION_VERSION).to_be_bytes();
@@ -172,33 +172,33 @@ impl Store {
             // Finish this file here, while the other half is still being written.
             file.complete()
         });
-        self.home.unflushed.store(0, Ordering::Relaxed);
+        self.inner.unflushed.store(0, Ordering::Relaxed);
         ingestion.finish(files.into_iter().collect::<Result<_>>()?)
     }
 
     /// Counts rows read or written by the fold toward the flush threshold.
     fn note(&self, rows: usize) {
-        self.home.unflushed.fetch_add(u64::try_from(rows).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.inner.unflushed.fetch_add(u64::try_from(rows).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
     /// Starts a background flush if a crash would repeat too much work. The threshold is lower when `is_resting` is
     /// true.
     pub(crate) fn begin_flush(&self, is_resting: bool) -> Result<()> {
-        let much = if is_resting { RESTED_ROWS_MIN } else { UNFLUSHED_ROWS_MAX };
-        if self.home.unflushed.load(Ordering::Relaxed) < much {
+        let much = if is_resting { IDLE_FLUSH_ROWS_MIN } else { UNFLUSHED_ROWS_MAX };
+        if self.inner.unflushed.load(Ordering::Relaxed) < much {
             return Ok(());
         }
-        self.home.unflushed.store(0, Ordering::Relaxed);
+        self.inner.unflushed.store(0, Ordering::Relaxed);
         self.db().begin_flush(&[self.family], 0)
     }
 
     /// Announces a write of about `rows` rows to the column, row and time zone caches, so that they invalidate `keys`.
     fn begin<'a>(&self, rows: usize, keys: impl Iterator<Item = &'a [u8]> + Clone) -> Writing<'_> {
-        let writing = self.home.legs.begin(keys.clone().filter_map(leg_number));
+        let writing = self.inner.legs.begin(keys.clone().filter_map(leg_number));
         if keys.clone().any(|key| key.first() == Some(&table::AIRPORTS)) {
-            self.home.time_zones.begin(writing.number());
+            self.inner.time_zones.begin(writing.number());
         }
-        self.home.remembered.begin(writing.number(), rows, keys);
+        self.inner.cached_rows.begin(writing.number(), rows, keys);
         writing
     }
 
@@ -211,10 +211,10 @@ impl Store {
     pub(crate) fn snapshot(&self) -> StoreSnapshot {
         StoreSnapshot {
             // Read this before taking the snapshot, so that the snapshot contains at least this write.
-            shows: self.home.legs.ended(),
+            shows: self.inner.legs.ended(),
             snapshot: self.db().snapshot(),
             family: self.family,
-            home: Arc::clone(&self.home),
+            inner: Arc::clone(&self.inner),
         }
     }
 
@@ -230,13 +230,13 @@ impl Store {
     }
 
     /// Marks the store for deletion. Its directory is removed when the last handle or snapshot is dropped.
-    pub(crate) fn give_up(&self) {
-        self.home.given_up.store(true, Ordering::Release);
+    pub(crate) fn discard(&self) {
+        self.inner.discarded.store(true, Ordering::Release);
     }
 
     /// Returns the store's directory.
     pub(crate) fn path(&self) -> &Path {
-        &self.home.path
+        &self.inner.path
     }
 
     /// Returns a description of the corruption that a read has detected, if any.
@@ -251,13 +251,13 @@ impl Store {
 
     /// Returns the size of the block cache and the row cache, in bytes.
     pub(crate) fn cache_bytes(&self) -> u64 {
-        let remembered = self.home.remembered.bytes();
-        self.db().block_cache_bytes().0 + u64::try_from(remembered).unwrap_or(u64::MAX)
+        let cached_rows = self.inner.cached_rows.bytes();
+        self.db().block_cache_bytes().0 + u64::try_from(cached_rows).unwrap_or(u64::MAX)
     }
 
     /// Returns the size of the column cache, in bytes.
     pub(crate) fn columns_bytes(&self) -> u64 {
-        u64::try_from(self.home.legs.bytes()).unwrap_or(u64::MAX)
+        u64::try_from(self.inner.legs.bytes()).unwrap_or(u64::MAX)
     }
 
     /// Returns the approximate disk size of the given tables, in bytes.
@@ -269,8 +269,8 @@ impl Store {
     /// Overrides the limits of the column cache.
     #[cfg(test)]
     pub(crate) fn keeping_columns(mut self, limits: Limits) -> Self {
-        let home = Arc::get_mut(&mut self.home).expect("nobody reads it yet");
-        home.legs = Columns::new(limits);
+        let inner = Arc::get_mut(&mut self.inner).expect("the store is not shared yet");
+        inner.legs = Columns::new(limits);
         self
     }
 
@@ -290,7 +290,7 @@ impl Store {
     }
 
     fn db(&self) -> &Arc<Db> {
-        self.home.db.as_ref().expect("taken only while it is dropped")
+        self.inner.db.as_ref().expect("taken only while it is dropped")
     }
 }
 
@@ -364,13 +364,13 @@ pub(crate) struct StoreSnapshot {
     snapshot: DbSnapshot,
     family: Family,
     // Declared last so that it is dropped last. It keeps the directory alive while the snapshot exists.
-    home: Arc<Home>,
+    inner: Arc<StoreInner>,
 }
 
 impl StoreSnapshot {
     /// Returns the column cache of `legs`.
     pub(crate) fn leg_columns(&self) -> &Columns {
-        &self.home.legs
+        &self.inner.legs
     }
 
     /// Returns the number of the last write that the snapshot is guaranteed to contain.
@@ -380,7 +380,7 @@ impl StoreSnapshot {
 
     /// Returns the time zones of all airports, from the cache if possible.
     pub(super) fn time_zones(&self) -> Result<Arc<Zones>> {
-        self.home.time_zones.of(self.shows, || read_zones(self))
+        self.inner.time_zones.of(self.shows, || read_zones(self))
     }
 }
 
@@ -395,13 +395,13 @@ fn leg_number(key: &[u8]) -> Option<u128> {
 
 impl ReadRows for StoreSnapshot {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
-        let remembered = &self.home.remembered;
-        if let Some(row) = remembered.get(key, self.shows) {
+        let cached_rows = &self.inner.cached_rows;
+        if let Some(row) = cached_rows.get(key, self.shows) {
             return read(row.value()).map(Some);
         }
         let read = |value: &[u8]| {
             let value = unseal(key, value)?;
-            remembered.put(key, value, self.shows);
+            cached_rows.put(key, value, self.shows);
             read(value)
         };
         self.snapshot.get_with(self.family, key, read)?.transpose()

@@ -130,12 +130,12 @@ proptest! {
         let store = Store::open(&path, feed.shards(), &DbOptions::default()).unwrap();
         let store = store.ingesting_from(if ingests { 0 } else { usize::MAX });
         let together = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-        let mut together = together.together_from(0);
-        let mut singly = open("singly").together_from(usize::MAX);
+        let mut together = together.with_bulk_threshold(0);
+        let mut singly = open("singly").with_bulk_threshold(usize::MAX);
         for (number, span) in cuts.windows(2).enumerate() {
             feed.append(&happened[span[0]..span[1]]);
             let min = if alternate && number % 2 == 1 { usize::MAX } else { 0 };
-            together = together.together_from(min);
+            together = together.with_bulk_threshold(min);
             catch_up(&mut together);
             catch_up(&mut singly);
             prop_assert_eq!(contents(together.store()), contents(singly.store()));
@@ -157,7 +157,7 @@ fn rotation_recreated_within_a_batch_counts_its_readded_legs() {
 
     let directory = tempfile::tempdir().unwrap();
     let feed = MemoryFeed::new(3, 1000);
-    let mut together = follower(directory.path(), &feed).together_from(0);
+    let mut together = follower(directory.path(), &feed).with_bulk_threshold(0);
     feed.append(&planned);
     catch_up(&mut together);
     feed.append(&happened[planned.len()..]);

@@ -156,12 +156,12 @@ proptest! {
         batch_bytes in prop_oneof![Just(1usize), Just(2000), Just(usize::MAX)],
         held_bytes in prop_oneof![Just(0usize), Just(800), Just(usize::MAX)],
         read_max in 1usize..5,
-        together_from in prop_oneof![Just(0usize), Just(usize::MAX)],
+        with_bulk_threshold in prop_oneof![Just(0usize), Just(usize::MAX)],
     ) {
         let directory = tempfile::tempdir().unwrap();
         let feed = MemoryFeed::new(SHARDS, read_max);
         let open = |path: &Path, feed: &Arc<MemoryFeed>, batch_bytes, held_bytes| {
-            open(path, feed, batch_bytes, held_bytes).together_from(together_from)
+            open(path, feed, batch_bytes, held_bytes).with_bulk_threshold(with_bulk_threshold)
         };
         let parts = shuffled(parts_of(&feed, &Model::of(&actions).happened, split), &swaps);
         let mut queues: BTreeMap<ShardId, Vec<Part>> = BTreeMap::new();
@@ -184,7 +184,7 @@ proptest! {
             }
             kept.step().unwrap();
             turn += 1;
-            if kept.is_whole() {
+            if kept.is_publishable() {
                 let seen = folded_parts(&appended, &kept);
                 assert_all_or_nothing(&seen);
                 let snapshot = kept.snapshot();
@@ -228,7 +228,7 @@ proptest! {
         prop_assert_eq!(kept.waiting().0, 0, "nothing waits once everything has come");
         prop_assert_eq!(shown, contents(&kept.snapshot()), "the last published state is final");
         let mut anew = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
-            .together_from(usize::MAX);
+            .with_bulk_threshold(usize::MAX);
         while anew.step().unwrap() {}
         prop_assert!(anew.is_caught_up());
         prop_assert_eq!(contents(kept.store()), contents(anew.store()), "a rebuild gives the same rows");
@@ -262,7 +262,7 @@ fn append(feed: &MemoryFeed, part: &Part) {
 
 fn rotations(follower: &mut Follower) -> u64 {
     while follower.step().unwrap() {}
-    assert!(follower.is_whole());
+    assert!(follower.is_publishable());
     follower.snapshot().count(super::Count::Rotations).unwrap()
 }
 

@@ -48,7 +48,7 @@ impl fmt::Debug for Waiters {
 
 /// A waiter's registration. Dropping it cancels the wait.
 #[derive(Debug)]
-#[must_use = "dropping it gives the place up"]
+#[must_use = "dropping the guard cancels the wait"]
 pub struct WaitGuard {
     waiters: Arc<Waiters>,
     number: Option<u64>,

@@ -21,7 +21,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use super::key::{Key, table};
 use super::partial_transactions::PartialTransactions;
 use super::row::Fields;
-use super::rows::{Direction, Range, ReadRows, Result, Rows};
+use super::rows::{Direction, Range, ReadRows, Result, WriteRows};
 
 /// The memory limit for all held entries, in bytes. Beyond it, their transactions are applied in parts.
 const WAITING_BYTES_MAX: usize = 16 << 20;
@@ -230,7 +230,7 @@ impl WaitingEntries {
     }
 
     /// Writes the read index and the held indexes of a shard to `rows`, or deletes the row if no entry is held.
-    pub(crate) fn store(&mut self, rows: &mut impl Rows, shard: ShardId, read_to: LogIndex) {
+    pub(crate) fn store(&mut self, rows: &mut impl WriteRows, shard: ShardId, read_to: LogIndex) {
         let key = || Key::table(table::HELD).bytes(&shard.0.to_be_bytes());
         if self.before.get(&shard).is_some_and(|before| before.read_to <= read_to) {
             self.before.remove(&shard);

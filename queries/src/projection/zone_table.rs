@@ -95,7 +95,7 @@ mod tests {
         table.begin(5);
         assert_eq!(count(4, 0), 0, "an older snapshot may or may not contain the write in flight");
         assert_eq!(count(5, 2), 2);
-        assert_eq!(count(4, 1), 1, "an older snapshot has what there was");
+        assert_eq!(count(4, 1), 1, "an older snapshot reads its own zones");
         assert_eq!(count(6, 3), 2);
     }
 }

@@ -7,12 +7,12 @@ use rotabase_engine::schedule::{
     AggregateId, BlockTime, Command, Filing, FlightId, Leg, LegId, RotationId,
 };
 
-use super::done::check;
-use super::fields::{Airplane, Airport, Placed, Rotation};
+use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
 use super::state::{State, aggregate};
 use super::statements::statement_between;
-use super::{Statement, Stopped, Undoing, Work, Works};
+use super::subject_change::check;
+use super::{Statement, Stopped, SubjectUndo, SubjectUndos, UndoPlan};
 use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::projection::history::{Record, Subject};
@@ -24,9 +24,9 @@ use crate::tables::{CommandRequest, Target};
 /// Builds the commands for `works`, or returns the first obstacle to executing them.
 pub(super) fn commands(
     snapshot: &Snapshot,
-    works: &Works,
+    works: &SubjectUndos,
     stopped: Stopped<'_>,
-) -> Result<std::result::Result<Undoing, Obstacle>> {
+) -> Result<std::result::Result<UndoPlan, Obstacle>> {
     let mut plan = Plan::default();
     for (subject, work) in works.iter().filter(|(_, work)| work.now != work.back) {
         if let Err(what) = plan.take(*subject, work) {
@@ -59,7 +59,7 @@ struct Plan {
 }
 
 impl Plan {
-    fn take(&mut self, subject: Subject, work: &Work) -> std::result::Result<(), String> {
+    fn take(&mut self, subject: Subject, work: &SubjectUndo) -> std::result::Result<(), String> {
         let (target, statement) = statement_between(&work.now, &work.back);
         self.statements.insert((target, statement));
         if target != Target::Legs {
@@ -140,8 +140,8 @@ impl Plan {
 
     fn leg(
         &mut self,
-        now: Option<&Placed>,
-        back: Option<&Placed>,
+        now: Option<&PlacedLeg>,
+        back: Option<&PlacedLeg>,
     ) -> std::result::Result<(), String> {
         let Some(back) = back else {
             let gone = now.map(|now| remove_leg(&now.leg, now.rotation));
@@ -178,7 +178,7 @@ impl Plan {
     fn obstacle(
         &self,
         snapshot: &Snapshot,
-        works: &Works,
+        works: &SubjectUndos,
         stopped: Stopped<'_>,
     ) -> Result<Option<Changed>> {
         let mut staying: BTreeMap<RotationId, Vec<(BlockTime, LegId)>> = BTreeMap::new();
@@ -195,7 +195,7 @@ impl Plan {
                 Some(missing) => Some(missing),
                 None => {
                     let staying = staying.remove(rotation).unwrap_or_default();
-                    in_the_way(snapshot, works, (*rotation, legs), staying)?
+                    overlap_conflict(snapshot, works, (*rotation, legs), staying)?
                 }
             };
             if found.is_some() {
@@ -226,7 +226,7 @@ impl Plan {
         Ok(None)
     }
 
-    fn finish(mut self, snapshot: &Snapshot) -> Result<Undoing> {
+    fn finish(mut self, snapshot: &Snapshot) -> Result<UndoPlan> {
         let order = arrange(&mut self.legs.iter_mut().collect::<Vec<_>>());
         let mut commands = self.first;
         match order {
@@ -246,7 +246,7 @@ impl Plan {
                 break;
             }
         }
-        Ok(Undoing { commands, statements: self.statements })
+        Ok(UndoPlan { commands, statements: self.statements })
     }
 }
 
@@ -256,7 +256,7 @@ fn revise(id: AggregateId, revision: Option<i64>) -> CommandRequest {
 }
 
 /// Builds the restored leg. Fails if a later change to one of its times would make it arrive no later than it departs.
-fn leg_of(back: &Placed) -> std::result::Result<Leg, String> {
+fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
     let leg = back.leg;
     let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
         let leg = obstacle::leg(&leg);
@@ -274,7 +274,7 @@ fn leg_of(back: &Placed) -> std::result::Result<Leg, String> {
 /// Returns a conflict if rotation `id` will not exist after the undo. `what` names the leg or airplane that needs it.
 fn missing(
     snapshot: &Snapshot,
-    works: &Works,
+    works: &SubjectUndos,
     id: RotationId,
     what: &str,
 ) -> Result<Option<Changed>> {
@@ -293,9 +293,9 @@ fn missing(
 
 /// Returns a conflict if restored legs would overlap another leg of the rotation. `staying` holds the target times of
 /// the rotation's legs that the undone changes touched.
-fn in_the_way(
+fn overlap_conflict(
     snapshot: &Snapshot,
-    works: &Works,
+    works: &SubjectUndos,
     (rotation, legs): (RotationId, &[Leg]),
     staying: Vec<(BlockTime, LegId)>,
 ) -> Result<Option<Changed>> {
@@ -326,7 +326,7 @@ fn in_the_way(
 /// Returns a conflict if a rotation that the undo removes would still have legs or an airplane.
 fn still_used(
     snapshot: &Snapshot,
-    works: &Works,
+    works: &SubjectUndos,
     id: RotationId,
     now: &State,
 ) -> Result<Option<Changed>> {

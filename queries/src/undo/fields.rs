@@ -8,7 +8,7 @@ use rotabase_engine::schedule::{
 
 /// A leg and its rotation. Departure and arrival are separate fields here, so that each can be undone independently.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Placed {
+pub(super) struct PlacedLeg {
     /// `None` for an open leg.
     pub(super) rotation: Option<RotationId>,
     pub(super) departure: UtcTime,
@@ -16,7 +16,7 @@ pub(super) struct Placed {
     pub(super) leg: Leg,
 }
 
-impl Placed {
+impl PlacedLeg {
     pub(super) fn of(leg: &Leg, rotation: Option<RotationId>) -> Self {
         let (departure, arrival) = (leg.block.departure(), leg.block.arrival());
         Self { rotation, departure, arrival, leg: *leg }
@@ -52,11 +52,11 @@ pub(super) struct Field<T> {
     pub(super) name: &'static str,
     pub(super) is_same: fn(&T, &T) -> bool,
     /// Reverts the field in the second argument. Returns false if the field has changed again since.
-    take_back: fn(&Change<'_, T>, &mut T) -> bool,
+    revert: fn(&RowVersions<'_, T>, &mut T) -> bool,
 }
 
 /// A row's state before a change (`found`), after it (`left`), and now.
-struct Change<'a, T> {
+struct RowVersions<'a, T> {
     found: &'a T,
     left: &'a T,
     now: &'a T,
@@ -72,7 +72,7 @@ macro_rules! field {
         Field {
             name: $name,
             is_same: |one, other| one$(.$field)+ == other$(.$field)+,
-            take_back: |change, back| {
+            revert: |change, back| {
                 back$(.$field)+.clone_from(&change.found$(.$field)+);
                 change.left$(.$field)+ == change.now$(.$field)+
             },
@@ -92,7 +92,7 @@ impl Fields for Airplane {
         Field {
             name: "rotation_id",
             is_same: |one, other| one.rotations == other.rotations,
-            take_back: take_rotations_back,
+            revert: revert_rotations,
         },
     ];
 }
@@ -101,7 +101,7 @@ impl Fields for Rotation {
     const FIELDS: &'static [Field<Self>] = &[field!("name".name)];
 }
 
-impl Fields for Placed {
+impl Fields for PlacedLeg {
     const FIELDS: &'static [Field<Self>] = &[
         field!("rotation_id".rotation),
         field!("carrier".leg.designator.flight.carrier),
@@ -124,7 +124,7 @@ impl Fields for Placed {
 
 /// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each
 /// assignment is reverted independently.
-fn take_rotations_back(change: &Change<'_, Airplane>, back: &mut Airplane) -> bool {
+fn revert_rotations(change: &RowVersions<'_, Airplane>, back: &mut Airplane) -> bool {
     let [found, left, now] = [change.found, change.left, change.now].map(|it| &it.rotations);
     if [found, left, now].iter().all(|rotations| rotations.len() < 2) {
         back.rotations.clone_from(found);
@@ -139,38 +139,38 @@ fn take_rotations_back(change: &Change<'_, Airplane>, back: &mut Airplane) -> bo
 
 /// A conflict between the change being undone and a later change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Clash {
+pub(super) enum Conflict {
     /// The named field, which the change set, has a different value now.
     Field(&'static str),
     /// The row has been deleted since.
-    Gone,
+    Deleted,
     /// The change deleted the row, but it has been recreated since.
-    There,
+    Recreated,
 }
 
 /// Undoes the change from `found` to `left` on the current state `now`. Fields that the change did not set keep their
 /// current values. `None` means that the row does not exist.
-pub(super) fn take_back<T: Fields>(
+pub(super) fn revert<T: Fields>(
     found: Option<&T>,
     left: Option<&T>,
     now: Option<&T>,
-) -> Result<Option<T>, Clash> {
+) -> Result<Option<T>, Conflict> {
     let (left, now) = match (left, now) {
         (None, None) => return Ok(found.cloned()),
         (None, Some(now)) if found.is_none() => return Ok(Some(now.clone())),
-        (None, Some(_)) => return Err(Clash::There),
-        (Some(_), None) => return Err(Clash::Gone),
+        (None, Some(_)) => return Err(Conflict::Recreated),
+        (Some(_), None) => return Err(Conflict::Deleted),
         (Some(left), Some(now)) => (left, now),
     };
     let mut back = now.clone();
     for field in T::FIELDS {
         let is_taken_back = match found {
             Some(found) if (field.is_same)(found, left) => true,
-            Some(found) => (field.take_back)(&Change { found, left, now }, &mut back),
+            Some(found) => (field.revert)(&RowVersions { found, left, now }, &mut back),
             None => (field.is_same)(left, now),
         };
         if !is_taken_back {
-            return Err(Clash::Field(field.name));
+            return Err(Conflict::Field(field.name));
         }
     }
     Ok(found.map(|_| back))

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{Filing, Leg, LegId};
 
-use super::fields::Clash;
+use super::fields::Conflict;
 
 /// One leg of a filing, with its encoded SSIM attributes.
-type Said = (Leg, Arc<[u8]>);
+type FiledLeg = (Leg, Arc<[u8]>);
 
-fn by_leg(filing: &Filing) -> BTreeMap<LegId, Said> {
+fn by_leg(filing: &Filing) -> BTreeMap<LegId, FiledLeg> {
     let runs = filing.legs().expect("checked when it was read");
     let dated =
         runs.iter().flat_map(|run| run.dated().map(|leg| (leg, Arc::clone(&run.attributes))));
@@ -19,7 +19,7 @@ fn by_leg(filing: &Filing) -> BTreeMap<LegId, Said> {
 }
 
 /// Undoes the change from `found` to `left` on the current filing `now`.
-pub(super) fn take_back(found: &Filing, left: &Filing, now: &Filing) -> Result<Filing, Clash> {
+pub(super) fn revert(found: &Filing, left: &Filing, now: &Filing) -> Result<Filing, Conflict> {
     if left == now {
         return Ok(found.clone());
     }
@@ -34,11 +34,11 @@ pub(super) fn take_back(found: &Filing, left: &Filing, now: &Filing) -> Result<F
     if left.iter().any(|(leg, said)| back.get(leg) != Some(said))
         || found.keys().any(|leg| !left.contains_key(leg) && back.contains_key(leg))
     {
-        return Err(Clash::Field("filing"));
+        return Err(Conflict::Field("filing"));
     }
     back.retain(|leg, _| !left.contains_key(leg));
     back.append(&mut found);
-    let mut legs: Vec<Said> = back.into_values().collect();
+    let mut legs: Vec<FiledLeg> = back.into_values().collect();
     legs.sort_by_key(|(leg, _)| (leg.designator.day_of_origin, leg.leg_sequence, leg.id));
     Ok(Filing::of_dated(legs.iter().map(|(leg, attributes)| (leg, attributes))))
 }

@@ -13,12 +13,12 @@
 //! of undoing the newer ones.
 
 mod commands;
-mod done;
 mod fields;
 mod filing;
 mod obstacle;
 mod state;
 mod statements;
+mod subject_change;
 #[cfg(test)]
 mod tests;
 
@@ -31,12 +31,12 @@ use crate::error::Result;
 use crate::projection::Snapshot;
 use crate::projection::history::{Change, Record, Subject};
 use crate::tables::{CommandRequest, Target};
-use done::{Done, done_by};
-use fields::{Clash, take_back};
+use fields::{Conflict, revert};
 use obstacle::differs;
 pub use obstacle::{Changed, Culprit, Obstacle};
 use state::State;
 pub use statements::reversing_statements;
+use subject_change::{SubjectChange, subject_changes};
 
 /// The maximum number of events in a change that can be undone.
 pub const SUBJECTS_MAX: usize = 4_000_000;
@@ -46,7 +46,7 @@ pub type Stopped<'a> = &'a dyn Fn() -> bool;
 
 /// The plan for undoing a set of changes.
 #[derive(Clone, Debug, Default)]
-pub struct Undoing {
+pub struct UndoPlan {
     /// The commands, in execution order.
     pub commands: Vec<CommandRequest>,
     /// The tables and statement kinds that the commands are equivalent to. The caller needs the privileges for all of
@@ -66,19 +66,19 @@ pub enum Statement {
 }
 
 /// A subject's current state and its target state after the undo.
-struct Work {
+struct SubjectUndo {
     now: State,
     back: State,
 }
 
-type Works = BTreeMap<Subject, Work>;
+type SubjectUndos = BTreeMap<Subject, SubjectUndo>;
 
 /// Plans one atomic undo of the changes `ids` against `snapshot`, or returns the obstacle that prevents it.
 pub fn undo(
     snapshot: &Snapshot,
     ids: &[Uuid],
     stopped: Stopped<'_>,
-) -> Result<Result<Undoing, Obstacle>> {
+) -> Result<Result<UndoPlan, Obstacle>> {
     let mut changes = Vec::with_capacity(ids.len());
     for id in ids.iter().copied().collect::<BTreeSet<_>>() {
         match snapshot.change(id)? {
@@ -87,7 +87,7 @@ pub fn undo(
         }
     }
     changes.sort_by_key(|change| Reverse((change.timestamp, change.id)));
-    let mut works = Works::new();
+    let mut works = SubjectUndos::new();
     for (place, change) in changes.iter().enumerate() {
         let id = change.id;
         if let Some(by) = snapshot.undone_by(id)?
@@ -95,11 +95,11 @@ pub fn undo(
         {
             return Ok(Err(Obstacle::Undone { change: id, by }));
         }
-        let done = done_by(snapshot, change, stopped)?;
+        let done = subject_changes(snapshot, change, stopped)?;
         let unknown: Vec<Subject> =
             done.keys().filter(|subject| !works.contains_key(subject)).copied().collect();
         for (subject, now) in state::now(snapshot, &unknown)? {
-            works.insert(subject, Work { back: now.clone(), now });
+            works.insert(subject, SubjectUndo { back: now.clone(), now });
         }
         for (subject, done) in done {
             let Some(work) = works.get_mut(&subject) else { continue };
@@ -120,23 +120,23 @@ pub fn undo(
 }
 
 /// Returns the state that results from undoing `done` on the state `now`.
-fn back(done: &Done, now: &State) -> Result<State, Clash> {
+fn back(done: &SubjectChange, now: &State) -> Result<State, Conflict> {
     Ok(match (&done.found, &done.left, now) {
         (State::Airport(found), State::Airport(left), State::Airport(now)) => {
-            State::Airport(take_back(found.as_ref(), left.as_ref(), now.as_ref())?)
+            State::Airport(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
         }
         (State::Airplane(found), State::Airplane(left), State::Airplane(now)) => {
-            State::Airplane(take_back(found.as_ref(), left.as_ref(), now.as_ref())?)
+            State::Airplane(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
         }
         (State::Rotation(found), State::Rotation(left), State::Rotation(now)) => {
-            State::Rotation(take_back(found.as_ref(), left.as_ref(), now.as_ref())?)
+            State::Rotation(revert(found.as_ref(), left.as_ref(), now.as_ref())?)
         }
         (State::Leg(found), State::Leg(left), State::Leg(now)) => {
-            let back = take_back(found.as_deref(), left.as_deref(), now.as_deref())?;
+            let back = revert(found.as_deref(), left.as_deref(), now.as_deref())?;
             State::Leg(back.map(Box::new))
         }
         (State::Filing(found), State::Filing(left), State::Filing(now)) => {
-            State::Filing(filing::take_back(found, left, now)?)
+            State::Filing(filing::revert(found, left, now)?)
         }
         _ => unreachable!("a subject stays of its kind"),
     })
@@ -146,15 +146,15 @@ fn back(done: &Done, now: &State) -> Result<State, Clash> {
 fn changed(
     snapshot: &Snapshot,
     subject: Subject,
-    done: &Done,
-    clash: Clash,
+    done: &SubjectChange,
+    clash: Conflict,
     since: &dyn Fn(&Record) -> bool,
 ) -> Result<Changed> {
     let name = obstacle::name(subject, &[&done.left, &done.found]);
     let (what, field) = match clash {
-        Clash::Field(field) => (format!("The {field} of {name} has changed since"), field),
-        Clash::Gone => (format!("There is no {name} any more"), ""),
-        Clash::There => (format!("There is {name} again"), ""),
+        Conflict::Field(field) => (format!("The {field} of {name} has changed since"), field),
+        Conflict::Deleted => (format!("There is no {name} any more"), ""),
+        Conflict::Recreated => (format!("There is {name} again"), ""),
     };
     let is_other = |was: &State, is: &State| match (was, is) {
         (State::Airport(was), State::Airport(is)) => differs(was.as_ref(), is.as_ref(), field),

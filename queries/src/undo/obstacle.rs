@@ -7,7 +7,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Leg, RotationId, UtcTime};
 use uuid::Uuid;
 
-use super::fields::{Fields, Placed};
+use super::fields::{Fields, PlacedLeg};
 use super::state::State;
 use crate::projection::Snapshot;
 use crate::projection::history::read::{own_rows, records};
@@ -120,13 +120,13 @@ pub(super) fn culprit(
         return Ok(found);
     }
     while !range.is_empty() {
-        follow(&snapshot.chunk(&mut range, ROWS_TOGETHER, Row::decode)?)?;
+        follow(&snapshot.chunk(&mut range, HISTORY_BATCH, Row::decode)?)?;
     }
     Ok(found)
 }
 
 /// The number of history rows to read at a time.
-const ROWS_TOGETHER: usize = 1 << 12;
+const HISTORY_BATCH: usize = 1 << 12;
 
 /// Returns whether the named field differs, or exactly one of the rows exists.
 pub(super) fn differs<T: Fields>(one: Option<&T>, other: Option<&T>, field: &str) -> bool {
@@ -143,7 +143,7 @@ pub(super) fn differs<T: Fields>(one: Option<&T>, other: Option<&T>, field: &str
 pub(super) fn is_moved(was: &State, is: &State, _: &Record) -> bool {
     let place = |state: &State| match state {
         State::Leg(Some(placed)) => {
-            let Placed { rotation, departure, arrival, .. } = **placed;
+            let PlacedLeg { rotation, departure, arrival, .. } = **placed;
             Some((rotation, departure, arrival))
         }
         _ => None,

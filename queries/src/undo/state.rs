@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Filing, LegId, RotationId};
 
-use super::fields::{Airplane, Airport, Placed, Rotation};
+use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
 use crate::projection::history::Subject;
 use crate::projection::history::state::{FlyingAirplane, NamedRotation, Then, newest};
 use crate::projection::rows::Result;
@@ -17,7 +17,7 @@ pub(super) enum State {
     Airport(Option<Airport>),
     Airplane(Option<Airplane>),
     Rotation(Option<Rotation>),
-    Leg(Option<Box<Placed>>),
+    Leg(Option<Box<PlacedLeg>>),
     Filing(Filing),
 }
 
@@ -31,7 +31,8 @@ impl State {
                 row.map(|NamedRotation { name, revision }| Rotation { name, revision }),
             ),
             Then::Leg(claims) => Self::Leg(
-                newest(&claims).map(|(owner, _, leg)| Box::new(Placed::of(&leg, owner.rotation()))),
+                newest(&claims)
+                    .map(|(owner, _, leg)| Box::new(PlacedLeg::of(&leg, owner.rotation()))),
             ),
             Then::Filing(filing) => Self::Filing(filing),
         }
@@ -101,7 +102,7 @@ pub(super) fn now(snapshot: &Snapshot, subjects: &[Subject]) -> Result<Vec<(Subj
             }
             Subject::Leg(_) => {
                 let row = legs.next().flatten();
-                State::Leg(row.map(|it| Box::new(Placed::of(&it.leg, it.owner.rotation()))))
+                State::Leg(row.map(|it| Box::new(PlacedLeg::of(&it.leg, it.owner.rotation()))))
             }
             Subject::Filing(flight) => State::Filing(snapshot.filing(flight)?),
         })

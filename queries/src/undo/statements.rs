@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::done::done_by;
 use super::state::State;
+use super::subject_change::subject_changes;
 use super::{Statement, Stopped};
 use crate::error::Result;
 use crate::projection::Snapshot;
@@ -20,7 +20,7 @@ pub fn reversing_statements(
     let mut statements = BTreeSet::new();
     for id in ids {
         let Some(change) = snapshot.change(*id)? else { continue };
-        let done = done_by(snapshot, &change, stopped)?;
+        let done = subject_changes(snapshot, &change, stopped)?;
         let changed = done.values().filter(|done| done.left != done.found);
         statements.extend(changed.map(|done| statement_between(&done.left, &done.found)));
     }

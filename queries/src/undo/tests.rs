@@ -86,7 +86,7 @@ impl World {
     }
 
     /// Returns whether an airplane is assigned to a missing rotation. The model allows that, but SQL statements do not.
-    fn is_odd(&self) -> bool {
+    fn has_dangling_assignment(&self) -> bool {
         let snapshot = self.follower.snapshot();
         let flown = |it| snapshot.rotations_of_airplane(registration(it)).unwrap();
         let mut flown = (0..3).flat_map(flown).map(|flown| flown.rotation);
@@ -113,16 +113,16 @@ proptest! {
         let mut world = World::of(Model::of(&before));
         for action in last {
             let shown = world.shown();
-            let (count, was_odd) = (world.model.happened.len(), world.is_odd());
+            let (count, was_odd) = (world.model.happened.len(), world.has_dangling_assignment());
             world.model.act(action);
             world.follow();
-            if world.model.happened.len() == count || was_odd || world.is_odd() {
+            if world.model.happened.len() == count || was_odd || world.has_dangling_assignment() {
                 continue;
             }
             let statement = *world.statements().last().unwrap();
             let after = world.shown();
             let is_undone = world.undo(statement);
-            prop_assert!(is_undone || world.is_odd());
+            prop_assert!(is_undone || world.has_dangling_assignment());
             if !is_undone {
                 continue;
             }
@@ -139,7 +139,7 @@ proptest! {
     fn an_older_statement_is_undone_or_refused(actions in actions(20..80), which in any::<prop::sample::Index>()) {
         let mut world = World::of(Model::of(&actions));
         let statements = world.statements();
-        prop_assume!(!statements.is_empty() && !world.is_odd());
+        prop_assume!(!statements.is_empty() && !world.has_dangling_assignment());
         let shown = world.shown();
         if !world.undo(statements[which.index(statements.len())]) {
             prop_assert_eq!(world.shown(), shown);
@@ -175,10 +175,10 @@ fn filing(legs: &[Leg]) -> Filing {
 fn undoing_an_import_keeps_days_filed_by_later_imports() {
     let found = filing(&[filed(1, 10), filed(2, 10)]);
     let left = filing(&[filed(1, 20), filed(3, 20)]);
-    assert_eq!(filing::take_back(&found, &left, &left), Ok(found.clone()));
+    assert_eq!(filing::revert(&found, &left, &left), Ok(found.clone()));
     let with_others = filing(&[filed(1, 20), filed(3, 20), filed(4, 30)]);
-    let back = filing::take_back(&found, &left, &with_others).unwrap();
+    let back = filing::revert(&found, &left, &with_others).unwrap();
     assert_eq!(back, filing(&[filed(1, 10), filed(2, 10), filed(4, 30)]));
     let changed = filing(&[filed(1, 30), filed(3, 20)]);
-    assert_eq!(filing::take_back(&found, &left, &changed), Err(Clash::Field("filing")));
+    assert_eq!(filing::revert(&found, &left, &changed), Err(Conflict::Field("filing")));
 }

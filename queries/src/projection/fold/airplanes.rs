@@ -6,10 +6,10 @@ use super::super::count::Count;
 use super::super::flown::{FlownRotation, flown_by};
 use super::super::key::Key;
 use super::super::row::AirplaneRow;
-use super::super::rows::{Result, Rows};
+use super::super::rows::{Result, WriteRows};
 use super::Fold;
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     pub(super) fn register_airplane(
         &mut self,
         registration: Registration,
@@ -36,7 +36,7 @@ impl<R: Rows> Fold<R> {
                 let (was, is) = (Some(minimums.0), Some(minimums.1));
                 self.set_rotation_airplane(flown.rotation, registration, was, is)?;
             }
-            self.airplane_is_due(registration);
+            self.mark_airplane_due(registration);
         }
         Ok(())
     }
@@ -46,7 +46,7 @@ impl<R: Rows> Fold<R> {
             return Ok(());
         }
         for flown in flown_by(&self.rows, registration)? {
-            self.take_rotation(registration, flown.rotation)?;
+            self.unassign_rotation(registration, flown.rotation)?;
         }
         self.rows.delete(Key::airplane(registration));
         self.count(Count::Airplanes, -1);
@@ -54,7 +54,7 @@ impl<R: Rows> Fold<R> {
     }
 
     /// Assigns a rotation to an airplane.
-    pub(super) fn give_rotation(
+    pub(super) fn assign_rotation(
         &mut self,
         registration: Registration,
         rotation: RotationId,
@@ -64,13 +64,13 @@ impl<R: Rows> Fold<R> {
         let flown = FlownRotation { registration, rotation, ends: None, is_taken: false };
         self.rows.put(flown.key(), &flown.encode());
         self.count(Count::AirplaneRotations, 1);
-        self.rotation_is_due(rotation);
+        self.mark_rotation_due(rotation);
         let minimum = Some(row.minimum_ground_time);
         self.set_rotation_airplane(rotation, registration, None, minimum)
     }
 
     /// Unassigns a rotation from an airplane.
-    pub(super) fn take_rotation(
+    pub(super) fn unassign_rotation(
         &mut self,
         registration: Registration,
         rotation: RotationId,
@@ -78,8 +78,8 @@ impl<R: Rows> Fold<R> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         self.rows.delete(Key::flown_rotation(registration, rotation));
         self.count(Count::AirplaneRotations, -1);
-        self.airplane_is_due(registration);
-        self.rotation_is_due(rotation);
+        self.mark_airplane_due(registration);
+        self.mark_rotation_due(rotation);
         let minimum = Some(row.minimum_ground_time);
         self.set_rotation_airplane(rotation, registration, minimum, None)
     }

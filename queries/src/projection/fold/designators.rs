@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{FlightDesignator, LegId};
 use super::super::count::Count;
 use super::super::key::Key;
 use super::super::row::{Fields, corrupted};
-use super::super::rows::{Direction, Range, Result, Rows};
+use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 
 /// The value of a row in the designator index.
@@ -36,7 +36,7 @@ impl Sharing {
     }
 }
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     pub(super) fn add_designator(
         &mut self,
         designator: &FlightDesignator,

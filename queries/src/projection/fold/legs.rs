@@ -7,10 +7,10 @@ use rotabase_engine::schedule::{Leg, LegId};
 use super::super::count::Count;
 use super::super::key::Key;
 use super::super::row::{LegOwner, LegRow};
-use super::super::rows::{Direction, Range, Result, Rows};
+use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     /// Records that `owner` acquired the leg at time `claimed`. The newest claim is visible. One statement can produce
     /// equal timestamps, so the greater owner wins a tie.
     pub(super) fn claim(&mut self, owner: LegOwner, claimed: Timestamp, leg: &Leg) -> Result<()> {

@@ -36,12 +36,12 @@ use rotabase_engine::schedule::{
 use super::count::{COUNTS, Count};
 use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationRow, corrupted};
-use super::rows::{Result, Rows};
-use order::Orders;
-use steps::Due;
+use super::rows::{Result, WriteRows};
+use order::LegOrderCache;
+use steps::PendingRecomputation;
 
 /// The maximum number of rotations in each of the fold's caches.
-const ROTATIONS_REMEMBERED_MAX: usize = 1 << 16;
+const CACHED_ROTATIONS_MAX: usize = 1 << 16;
 
 /// The number of index rows read at a time while the rows that they refer to are updated.
 const CHUNK_ROWS_MAX: usize = 1024;
@@ -51,7 +51,7 @@ type Airplanes = SmallVec<[(Registration, MinimumGroundTime); 1]>;
 
 /// A cache of the airplanes assigned to each rotation.
 #[derive(Debug, Default)]
-struct KnownAirplanes {
+struct AirplaneCache {
     by_rotation: FxHashMap<RotationId, Airplanes>,
     // Whether the cache is complete, so that a missing rotation has no airplanes.
     are_all: bool,
@@ -68,30 +68,30 @@ pub(crate) struct Fold<R> {
     counts: [i64; COUNTS],
     // A cache of airports, with `None` for unregistered codes. The 26^3 possible codes bound its size.
     airports: FxHashMap<AirportCode, Option<AirportRow>>,
-    airplanes: KnownAirplanes,
+    airplanes: AirplaneCache,
     rotations: FxHashMap<RotationId, RotationRow>,
-    orders: Orders,
+    orders: LegOrderCache,
     remembers_orders: bool,
     // The number of neighbour lookups in each rotation whose legs are not cached.
     lookups: FxHashMap<RotationId, usize>,
     // The airplanes and rotations whose derived rows must be recomputed.
-    due: Due,
+    due: PendingRecomputation,
     value: Vec<u8>,
 }
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     /// Creates a fold that continues from the state in `rows`.
     pub(crate) fn new(rows: R) -> Self {
         Self {
             rows,
             counts: [0; COUNTS],
             airports: FxHashMap::default(),
-            airplanes: KnownAirplanes::default(),
+            airplanes: AirplaneCache::default(),
             rotations: FxHashMap::default(),
-            orders: Orders::default(),
+            orders: LegOrderCache::default(),
             remembers_orders: false,
             lookups: FxHashMap::default(),
-            due: Due::default(),
+            due: PendingRecomputation::default(),
             value: Vec::new(),
         }
     }
@@ -130,12 +130,12 @@ impl<R: Rows> Fold<R> {
             Event::RotationAssigned { rotation, beside: _ } => {
                 let registration = airplane(aggregate)?;
                 self.change_airplane(registration, |row| row.change(event))?;
-                self.give_rotation(registration, *rotation)
+                self.assign_rotation(registration, *rotation)
             }
             Event::RotationUnassigned { rotation } => {
                 let registration = airplane(aggregate)?;
                 self.change_airplane(registration, |row| row.change(event))?;
-                self.take_rotation(registration, *rotation)
+                self.unassign_rotation(registration, *rotation)
             }
             Event::Revised { revision } => self.revise(aggregate, event, *revision),
             Event::AirplaneRemoved => self.remove_airplane(airplane(aggregate)?),
@@ -320,7 +320,7 @@ impl<R: Rows> Fold<R> {
     /// Caches a rotation's row, because a change to one of its legs is usually followed by changes to others.
     fn remember_rotation(&mut self, row: RotationRow) {
         if self.remembers_orders {
-            if self.rotations.len() >= ROTATIONS_REMEMBERED_MAX {
+            if self.rotations.len() >= CACHED_ROTATIONS_MAX {
                 self.rotations.clear();
             }
             self.rotations.insert(row.id, row);

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use super::super::row::RotationLeg;
 
 /// The maximum number of cached legs over all rotations: 64 MB.
-const LEGS_REMEMBERED_MAX: usize = 1 << 20;
+const CACHED_LEGS_MAX: usize = 1 << 20;
 
 /// The maximum number of legs in a cached rotation. Longer ones are too expensive to keep sorted.
 pub(super) const ROTATION_LEGS_MAX: usize = 4096;
@@ -17,21 +17,21 @@ const MISSES_MAX: usize = 16;
 
 /// The legs of cached rotations, sorted by departure and id.
 #[derive(Debug, Default)]
-pub(super) struct Orders {
+pub(super) struct LegOrderCache {
     by_rotation: FxHashMap<RotationId, Vec<RotationLeg>>,
     legs: usize,
     misses: usize,
 }
 
-impl Orders {
+impl LegOrderCache {
     /// Returns the legs of a rotation, if it is cached.
     pub(super) fn get(&self, rotation: RotationId) -> Option<&[RotationLeg]> {
         self.by_rotation.get(&rotation).map(Vec::as_slice)
     }
 
     /// Returns whether another rotation can be cached. If not, counts a miss and may clear the cache.
-    pub(super) fn has_room(&mut self) -> bool {
-        if self.legs < LEGS_REMEMBERED_MAX && self.by_rotation.len() < LEGS_REMEMBERED_MAX {
+    pub(super) fn has_capacity(&mut self) -> bool {
+        if self.legs < CACHED_LEGS_MAX && self.by_rotation.len() < CACHED_LEGS_MAX {
             return true;
         }
         self.misses += 1;
@@ -49,7 +49,7 @@ impl Orders {
 
     /// Caches the sorted legs of a rotation, unless it is too long or the cache is full.
     pub(super) fn take(&mut self, rotation: RotationId, legs: Vec<RotationLeg>) {
-        if legs.len() < ROTATION_LEGS_MAX && self.has_room() {
+        if legs.len() < ROTATION_LEGS_MAX && self.has_capacity() {
             self.remember(rotation, legs);
         }
     }

@@ -8,21 +8,21 @@ use rotabase_engine::schedule::{
 use super::super::count::Count;
 use super::super::key::{Key, table};
 use super::super::row::{self, Fields, RotationLeg};
-use super::super::rows::{Direction, Range, Result, Rows};
+use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::super::violation::{
     ContinuityViolation, GroundTimeViolation, check_continuity, check_ground_time,
 };
 use super::order::{self, ROTATION_LEGS_MAX};
-use super::{Airplanes, CHUNK_ROWS_MAX, Fold, ROTATIONS_REMEMBERED_MAX};
+use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
 
 /// Whether two legs become consecutive or stop being consecutive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Change {
+enum PairChange {
     Begins,
     Ends,
 }
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     /// Inserts a leg into a rotation's order, and updates the violations and the rotation's row.
     pub(super) fn enter_rotation(&mut self, rotation: RotationId, leg: &Leg) -> Result<()> {
         let leg = RotationLeg::of(rotation, leg);
@@ -30,13 +30,13 @@ impl<R: Rows> Fold<R> {
         self.rows.put(leg.key(), &leg.encode());
         self.orders.insert(&leg);
         if let (Some(previous), Some(next)) = (&previous, &next) {
-            self.pair(previous, next, Change::Ends)?;
+            self.pair(previous, next, PairChange::Ends)?;
         }
         if let Some(previous) = &previous {
-            self.pair(previous, &leg, Change::Begins)?;
+            self.pair(previous, &leg, PairChange::Begins)?;
         }
         if let Some(next) = &next {
-            self.pair(&leg, next, Change::Begins)?;
+            self.pair(&leg, next, PairChange::Begins)?;
         }
         if previous.is_none() || next.is_none() {
             self.ends_changed(rotation)?;
@@ -60,13 +60,13 @@ impl<R: Rows> Fold<R> {
         self.rows.delete(leg.key());
         self.orders.remove(&leg);
         if let Some(previous) = &previous {
-            self.pair(previous, &leg, Change::Ends)?;
+            self.pair(previous, &leg, PairChange::Ends)?;
         }
         if let Some(next) = &next {
-            self.pair(&leg, next, Change::Ends)?;
+            self.pair(&leg, next, PairChange::Ends)?;
         }
         if let (Some(previous), Some(next)) = (&previous, &next) {
-            self.pair(previous, next, Change::Begins)?;
+            self.pair(previous, next, PairChange::Begins)?;
         }
         if previous.is_none() || next.is_none() {
             self.ends_changed(rotation)?;
@@ -121,7 +121,7 @@ impl<R: Rows> Fold<R> {
             })?;
             for (key, registration) in legs.into_iter().flatten() {
                 if let Some(registration) = registration {
-                    self.airplane_is_due(registration);
+                    self.mark_airplane_due(registration);
                     continue;
                 }
                 let leg = self.rows.get(&key, |value| RotationLeg::decode(&key, value))?;
@@ -187,22 +187,25 @@ impl<R: Rows> Fold<R> {
     }
 
     /// Adds or removes the violations between two legs that become, or stop being, consecutive.
-    fn pair(&mut self, leg: &RotationLeg, next: &RotationLeg, change: Change) -> Result<()> {
+    fn pair(&mut self, leg: &RotationLeg, next: &RotationLeg, change: PairChange) -> Result<()> {
         let airplanes = self.checked_airplanes(leg.rotation)?;
         if let Some(violation) = check_continuity(leg, next) {
             let key = Key::continuity(leg.rotation, leg.departure, leg.id, None);
             match change {
-                Change::Begins => self.rows.put(key, &violation.encode()),
-                Change::Ends => self.rows.delete(key),
+                PairChange::Begins => self.rows.put(key, &violation.encode()),
+                PairChange::Ends => self.rows.delete(key),
             }
-            self.count(Count::ContinuityViolations, if change == Change::Begins { 1 } else { -1 });
+            self.count(
+                Count::ContinuityViolations,
+                if change == PairChange::Begins { 1 } else { -1 },
+            );
         }
         let airport = self.airport(leg.arrival_airport)?;
         for airplane in airplanes.iter().copied() {
             let violation = check_ground_time(leg, next, airport, airplane);
             let (was, is) = match change {
-                Change::Begins => (None, violation),
-                Change::Ends => (violation, None),
+                PairChange::Begins => (None, violation),
+                PairChange::Ends => (violation, None),
             };
             self.set_ground_time(leg, airplane.map(|it| it.0), was, is);
         }
@@ -245,7 +248,7 @@ impl<R: Rows> Fold<R> {
         if self.remembers_orders {
             return true;
         }
-        if self.lookups.len() >= ROTATIONS_REMEMBERED_MAX {
+        if self.lookups.len() >= CACHED_ROTATIONS_MAX {
             self.lookups.clear();
         }
         let lookups = self.lookups.entry(rotation).or_default();
@@ -254,7 +257,7 @@ impl<R: Rows> Fold<R> {
     }
 
     fn remember_order(&mut self, rotation: RotationId) -> Result<()> {
-        if !self.orders.has_room() {
+        if !self.orders.has_capacity() {
             return Ok(());
         }
         let key = Key::rotation(rotation);
@@ -310,7 +313,7 @@ impl<R: Rows> Fold<R> {
     fn read_all_airplanes(&mut self) -> Result<()> {
         self.airplanes.were_asked = true;
         let mut range = Range::prefix(Key::table(table::ROTATION_AIRPLANES));
-        let all = self.rows.chunk(&mut range, ROTATIONS_REMEMBERED_MAX, |key, value| {
+        let all = self.rows.chunk(&mut range, CACHED_ROTATIONS_MAX, |key, value| {
             let rotation = RotationId(Fields(&key[1..]).uuid()?);
             Ok((rotation, (Fields(&key[17..]).code(10)?, Fields(value).minimum()?)))
         })?;
@@ -335,7 +338,7 @@ impl<R: Rows> Fold<R> {
             },
         )?;
         let known = &mut self.airplanes;
-        if known.by_rotation.len() >= ROTATIONS_REMEMBERED_MAX {
+        if known.by_rotation.len() >= CACHED_ROTATIONS_MAX {
             known.by_rotation.clear();
             known.are_all = false;
         }

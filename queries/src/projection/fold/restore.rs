@@ -13,10 +13,10 @@ use super::super::flown::flown_by;
 use super::super::history::state::{Claims, FlyingAirplane, NamedRotation};
 use super::super::key::Key;
 use super::super::row::{AirportRow, LegOwner, LegRow};
-use super::super::rows::{Direction, Range, Result, Rows};
+use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     /// Replaces all claims on a leg with `then`.
     pub(crate) fn restore_leg(&mut self, id: LegId, then: &Claims) -> Result<()> {
         let now = self.holders(id)?;
@@ -58,10 +58,10 @@ impl<R: Rows> Fold<R> {
         let mut missing: BTreeSet<RotationId> = rotations.into_iter().collect();
         for flown in flown_by(&self.rows, registration)? {
             if !missing.remove(&flown.rotation) {
-                self.take_rotation(registration, flown.rotation)?;
+                self.unassign_rotation(registration, flown.rotation)?;
             }
         }
-        missing.into_iter().try_for_each(|rotation| self.give_rotation(registration, rotation))
+        missing.into_iter().try_for_each(|rotation| self.assign_rotation(registration, rotation))
     }
 
     /// Creates a rotation if needed, and sets its name and revision. Call this before restoring its legs.

@@ -15,12 +15,12 @@ use super::super::flown::{
 };
 use super::super::key::{Key, table};
 use super::super::row::{RotationLeg, corrupted};
-use super::super::rows::{Direction, Range, Result, Rows};
+use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 
 /// The airplanes and rotations to recompute in the next [`Fold::settle`].
 #[derive(Debug, Default)]
-pub(super) struct Due {
+pub(super) struct PendingRecomputation {
     /// Airplanes whose violations between rotations may have changed.
     airplanes: BTreeSet<Registration>,
     /// Rotations whose first leg, last leg or set of airplanes changed.
@@ -29,7 +29,7 @@ pub(super) struct Due {
     ends: FxHashMap<RotationId, Option<Ends>>,
 }
 
-impl Due {
+impl PendingRecomputation {
     /// Returns whether there is nothing to recompute.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
@@ -37,21 +37,21 @@ impl Due {
     }
 }
 
-impl<R: Rows> Fold<R> {
+impl<R: WriteRows> Fold<R> {
     /// Marks the violations between an airplane's rotations for recomputation.
-    pub(super) fn airplane_is_due(&mut self, registration: Registration) {
+    pub(super) fn mark_airplane_due(&mut self, registration: Registration) {
         self.due.airplanes.insert(registration);
     }
 
     /// Marks a rotation's assignments for recomputation.
-    pub(super) fn rotation_is_due(&mut self, rotation: RotationId) {
+    pub(super) fn mark_rotation_due(&mut self, rotation: RotationId) {
         self.due.rotations.insert(rotation);
     }
 
     /// Marks a rotation whose first or last leg changed, if it has an airplane.
     pub(super) fn ends_changed(&mut self, rotation: RotationId) -> Result<()> {
         if !self.airplanes_of(rotation)?.is_empty() {
-            self.rotation_is_due(rotation);
+            self.mark_rotation_due(rotation);
         }
         Ok(())
     }
@@ -67,7 +67,7 @@ impl<R: Rows> Fold<R> {
         if !self.airplanes_of(rotation)?.is_empty() {
             self.due.ends.insert(rotation, after);
             if before != after {
-                self.rotation_is_due(rotation);
+                self.mark_rotation_due(rotation);
             }
         }
         Ok(())
@@ -77,14 +77,14 @@ impl<R: Rows> Fold<R> {
     /// departure airport changes.
     pub(super) fn step_may_change(&mut self, next: &RotationLeg) -> Result<()> {
         for (registration, _) in self.airplanes_of(next.rotation)? {
-            self.airplane_is_due(registration);
+            self.mark_airplane_due(registration);
         }
         Ok(())
     }
 
     /// Recomputes the assignments of the marked rotations, and then the violations of the affected airplanes.
     pub(super) fn settle_airplanes(&mut self) -> Result<()> {
-        let Due { mut airplanes, rotations, ends } = std::mem::take(&mut self.due);
+        let PendingRecomputation { mut airplanes, rotations, ends } = std::mem::take(&mut self.due);
         for rotation in rotations {
             let ends = match ends.get(&rotation) {
                 Some(ends) => *ends,

@@ -6,12 +6,12 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 
 use super::super::overlay::Overlay;
 use super::super::recompute::{maintained, recomputed};
-use super::super::rows::{MemoryRows, Rows};
+use super::super::rows::{MemoryRows, WriteRows};
 use super::super::testing::{Action, Happened, Model, actions};
 use super::super::verify::check;
 use super::Fold;
 
-fn apply<R: Rows>(fold: &mut Fold<R>, happened: &Happened) {
+fn apply<R: WriteRows>(fold: &mut Fold<R>, happened: &Happened) {
     fold.apply(&happened.aggregate, happened.timestamp, &happened.event).unwrap();
     let mut aggregate = Vec::new();
     Schedule::encode_id(&happened.aggregate, &mut aggregate);

@@ -15,11 +15,11 @@ use super::super::row::{Fields, corrupted};
 use super::super::rows::{Direction, Range, ReadRows, Result};
 use super::super::snapshot::Snapshot;
 use super::transactions::{
-    Countings, EARLY, LATE, Touched, TransactionRow, count, made_at, undone,
+    EARLY, LATE, Touched, TransactionRow, TransactionTallies, count, made_at, undone,
 };
 
 /// The number of a change's entry locations read at a time.
-const PLACES_TOGETHER: usize = 1024;
+const LOCATION_BATCH: usize = 1024;
 
 /// A committed transaction: its id, timestamp and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl Change {
 
 /// A row of the changes table: the timestamp and location of a log entry.
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct EntryLocation {
     timestamp: Timestamp,
     shard: ShardId,
     index: LogIndex,
@@ -51,7 +51,7 @@ struct Place {
     of: Option<Uuid>,
 }
 
-impl Place {
+impl EntryLocation {
     fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
         let mut fields = Fields(&key[1..]);
         Ok(Self {
@@ -111,7 +111,7 @@ impl Snapshot {
         let Some(feed) = self.feed() else { return Ok(None) };
         let mut found = None;
         self.visit(&range, Direction::Forward, &mut |key, value| {
-            let place = Place::decode(key, value)?;
+            let place = EntryLocation::decode(key, value)?;
             if place.of.is_some() {
                 // Skip it: a large transaction would have been found through its own row.
                 return Ok(ControlFlow::Continue(()));
@@ -143,7 +143,7 @@ impl Snapshot {
         let Some(feed) = self.feed() else { return Ok(()) };
         let mut left = between(change.timestamp, Some(Timestamp(change.timestamp.0 + 1)));
         while !left.is_empty() {
-            let places = self.chunk(&mut left, PLACES_TOGETHER, Place::decode)?;
+            let places = self.chunk(&mut left, LOCATION_BATCH, EntryLocation::decode)?;
             for place in places.iter().filter(|it| it.of.is_none_or(|of| of == change.id)) {
                 let committed = place.read(&**feed)?;
                 if committed.entry.metadata.iter().any(|it| it.transaction == Some(change.id)) {
@@ -161,9 +161,9 @@ impl Snapshot {
         left: &mut Range,
         direction: Direction,
     ) -> Result<Vec<(Change, Touched)>> {
-        let mut places: Vec<Place> = Vec::new();
+        let mut places: Vec<EntryLocation> = Vec::new();
         self.visit(left, direction, &mut |key, value| {
-            let place = Place::decode(key, value)?;
+            let place = EntryLocation::decode(key, value)?;
             if places.last().is_some_and(|last| last.timestamp != place.timestamp) {
                 return Ok(ControlFlow::Break(()));
             }
@@ -179,7 +179,7 @@ impl Snapshot {
             Direction::Backward => left.to = Some(between(timestamp, None).from),
         }
         let Some(feed) = self.feed() else { return Ok(Vec::new()) };
-        let (mut large, mut countings) = (BTreeSet::new(), Countings::new());
+        let (mut large, mut countings) = (BTreeSet::new(), TransactionTallies::new());
         for place in &places {
             match place.of {
                 Some(id) => drop(large.insert(id)),

@@ -14,7 +14,7 @@
 //! - The *changes* table indexes every log entry by timestamp. It finds the events of a transaction ([`Change`]), and
 //!   the entries that time travel must revert within the [`Retention`] period.
 //!
-//! [`Historian`] writes these rows in the same batch as the projection rows. The events themselves are stored only in
+//! [`HistoryWriter`] writes these rows in the same batch as the projection rows. The events themselves are stored only in
 //! the log: [`read`](mod@read) fetches them in batches, and [`state`] replays them.
 
 mod change;
@@ -34,4 +34,4 @@ pub(crate) use subject::Subject;
 pub use transactions::Touched;
 pub(crate) use verify::verify;
 pub use write::Retention;
-pub(crate) use write::{Historian, changes_after, read_kept_after};
+pub(crate) use write::{HistoryWriter, changes_after, read_kept_after};

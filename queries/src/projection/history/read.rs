@@ -33,7 +33,7 @@ pub(crate) struct Record {
 impl Record {
     pub(crate) fn of(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
         let entry = &committed.entry;
-        let stored = entry.events.get(ordinal).ok_or_else(misled)?;
+        let stored = entry.events.get(ordinal).ok_or_else(missing_event)?;
         let undecoded = |error: DecodeError| StoreError::Corrupted(error.to_string());
         let metadata = entry.metadata.get(usize::from(stored.metadata)).cloned();
         Ok(Self {
@@ -47,7 +47,7 @@ impl Record {
     }
 }
 
-fn misled() -> StoreError {
+fn missing_event() -> StoreError {
     corrupted("a history names an event that is not in the log")
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn records(feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Recor
     let mut records: Vec<Option<Record>> = places.iter().map(|_| None).collect();
     for of_entry in wanted.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
         let (shard, index, ..) = of_entry[0];
-        let entry = feed.entry(shard, index)?.ok_or_else(misled)?;
+        let entry = feed.entry(shard, index)?.ok_or_else(missing_event)?;
         for (.., ordinal, slot) in of_entry {
             records[*slot] = Some(Record::of(&entry, *ordinal)?);
         }

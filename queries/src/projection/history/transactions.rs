@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use super::super::key::{Key, table};
 use super::super::row::{Fields, corrupted, undecoded};
-use super::super::rows::{ReadRows, Result, Rows};
+use super::super::rows::{ReadRows, Result, WriteRows};
 
 /// A transaction needs no index row if it commits between `EARLY` microseconds before and `LATE` microseconds after the
 /// time in its id.
@@ -30,7 +30,7 @@ const LARGE_EVENTS: usize = 2048;
 
 /// The maximum number of leg ids per transaction that are deduplicated. Beyond it, a leg changed twice may be counted
 /// twice.
-const LEGS_TOLD_APART_MAX: usize = 1 << 22;
+const DISTINCT_LEGS_MAX: usize = 1 << 22;
 
 /// The offset from the Unix epoch, which UUIDs use, to the year 2000 epoch of timestamps.
 const UNIX_TO_2000_MILLISECONDS: i64 = 946_684_800_000;
@@ -77,7 +77,7 @@ impl TransactionRow {
         })
     }
 
-    fn write(&self, rows: &mut impl Rows, id: Uuid) {
+    fn write(&self, rows: &mut impl WriteRows, id: Uuid) {
         let mut value = Key::default().uint8(self.timestamp.0);
         if let Some((touched, metadata)) = &self.large {
             let Touched { legs, rotations, airplanes, airports } = *touched;
@@ -114,7 +114,7 @@ fn is_near(id: Uuid, timestamp: Timestamp) -> bool {
 
 /// An accumulator for the rows that one transaction affects.
 #[derive(Debug, Default)]
-pub(super) struct Counting {
+pub(super) struct TransactionTally {
     timestamp: Timestamp,
     metadata: Metadata,
     events: usize,
@@ -128,10 +128,10 @@ pub(super) struct Counting {
 }
 
 /// Accumulators by transaction id.
-pub(super) type Countings = BTreeMap<Uuid, Counting>;
+pub(super) type TransactionTallies = BTreeMap<Uuid, TransactionTally>;
 
 /// Adds an entry's events to the accumulators of their transactions.
-pub(super) fn count(committed: &CommittedEntry, countings: &mut Countings) -> Result<()> {
+pub(super) fn count(committed: &CommittedEntry, countings: &mut TransactionTallies) -> Result<()> {
     let entry = &committed.entry;
     let metadata = |ordinal: usize| entry.events.at(ordinal).metadata;
     for of_aggregate in entry.events.by_aggregate() {
@@ -145,10 +145,10 @@ pub(super) fn count(committed: &CommittedEntry, countings: &mut Countings) -> Re
             left.start = end;
             let Some(metadata) = entry.metadata.get(usize::from(number)) else { continue };
             let Some(id) = metadata.transaction else { continue };
-            let counting = countings.entry(id).or_insert_with(|| Counting {
+            let counting = countings.entry(id).or_insert_with(|| TransactionTally {
                 timestamp: entry.timestamp,
                 metadata: metadata.clone(),
-                ..Counting::default()
+                ..TransactionTally::default()
             });
             counting.events += of_one.len();
             if !matches!(aggregate, AggregateId::Flight(_)) {
@@ -163,13 +163,13 @@ pub(super) fn count(committed: &CommittedEntry, countings: &mut Countings) -> Re
     Ok(())
 }
 
-impl Counting {
+impl TransactionTally {
     fn bound(&mut self) {
-        if self.legs.len() <= LEGS_TOLD_APART_MAX {
+        if self.legs.len() <= DISTINCT_LEGS_MAX {
             return;
         }
-        self.tell_apart();
-        if self.legs.len() > LEGS_TOLD_APART_MAX / 2 {
+        self.deduplicate();
+        if self.legs.len() > DISTINCT_LEGS_MAX / 2 {
             self.more_legs += number(self.legs.len());
             self.legs.clear();
         }
@@ -177,9 +177,9 @@ impl Counting {
 
     #[expect(
         clippy::stable_sort_primitive,
-        reason = "a stable sort finds what it has sorted before, and merges the rest"
+        reason = "a stable sort reuses the sorted prefix and merges the rest"
     )]
-    fn tell_apart(&mut self) {
+    fn deduplicate(&mut self) {
         self.legs.sort();
         self.legs.dedup();
     }
@@ -191,7 +191,7 @@ impl Counting {
 
     /// Returns the counts accumulated so far.
     pub(super) fn touched(&mut self) -> Touched {
-        self.tell_apart();
+        self.deduplicate();
         let mut touched = self.before.unwrap_or_default();
         touched.legs += self.more_legs + number(self.legs.len());
         for id in &self.aggregates {
@@ -221,7 +221,7 @@ fn number(number: usize) -> u64 {
 #[derive(Debug, Default)]
 pub(super) struct Transactions {
     // The large and multi-entry transactions of this batch, and those continued from earlier batches.
-    countings: Countings,
+    countings: TransactionTallies,
 }
 
 impl Transactions {
@@ -229,7 +229,7 @@ impl Transactions {
     /// transaction.
     pub(super) fn note(
         &mut self,
-        rows: &mut impl Rows,
+        rows: &mut impl WriteRows,
         committed: &CommittedEntry,
     ) -> Result<Option<Uuid>> {
         let entry = &committed.entry;
@@ -252,9 +252,13 @@ impl Transactions {
         Ok(first.filter(|_| is_large && ids.all(|id| id == first)))
     }
 
-    /// Writes the counts of large transactions at the end of a batch. `is_whole` means that no transaction continues in
+    /// Writes the counts of large transactions at the end of a batch. `is_publishable` means that no transaction continues in
     /// the next batch.
-    pub(super) fn end_batch(&mut self, rows: &mut impl Rows, is_whole: bool) -> Result<()> {
+    pub(super) fn end_batch(
+        &mut self,
+        rows: &mut impl WriteRows,
+        is_publishable: bool,
+    ) -> Result<()> {
         for (id, counting) in &mut self.countings {
             if counting.events < LARGE_EVENTS {
                 continue;
@@ -266,7 +270,7 @@ impl Transactions {
             let large = Some((counting.touched(), counting.metadata.clone()));
             TransactionRow { timestamp: counting.timestamp, large }.write(rows, *id);
         }
-        if is_whole {
+        if is_publishable {
             self.countings.clear();
         }
         Ok(())

@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{AggregateId, Event, RotationId};
 
 use super::super::key::{Key, REGISTRATION_BYTES, table};
 use super::super::row::{Fields, corrupted};
-use super::super::rows::{Direction, Range, ReadRows, Result, Rows};
+use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
 use super::row::{EventPlace, of_legs};
 use super::subject::Subject;
 use super::transactions::Transactions;
@@ -30,7 +30,7 @@ pub struct Retention {
 
 /// Writes the history rows for the events that the fold applies.
 #[derive(Debug)]
-pub(crate) struct Historian {
+pub(crate) struct HistoryWriter {
     retention: Retention,
     // The retention boundary: entries after this timestamp can be reverted.
     kept_after: Timestamp,
@@ -39,7 +39,7 @@ pub(crate) struct Historian {
     transactions: Transactions,
 }
 
-impl Historian {
+impl HistoryWriter {
     /// Creates a writer that resumes at the store's retention boundary.
     pub(crate) fn open(rows: &impl ReadRows, retention: Retention) -> Result<Self> {
         let kept_after = read_kept_after(rows)?.unwrap_or(retention.after);
@@ -49,7 +49,7 @@ impl Historian {
     /// Writes the history rows for the event at index `at` of an entry.
     pub(crate) fn note(
         &mut self,
-        rows: &mut impl Rows,
+        rows: &mut impl WriteRows,
         entry: &CommittedEntry,
         at: usize,
         aggregate: &AggregateId,
@@ -71,7 +71,7 @@ impl Historian {
     }
 
     /// Extends the current run of a rotation's leg events, or starts a new run.
-    fn note_leg(&mut self, rows: &mut impl Rows, rotation: RotationId, place: EventPlace) {
+    fn note_leg(&mut self, rows: &mut impl WriteRows, rotation: RotationId, place: EventPlace) {
         if let Some((of, first, events)) = &mut self.legs
             && *of == rotation
             && first.further(*events) == place
@@ -83,14 +83,18 @@ impl Historian {
         self.legs = Some((rotation, place, 1));
     }
 
-    fn end_legs(&mut self, rows: &mut impl Rows) {
+    fn end_legs(&mut self, rows: &mut impl WriteRows) {
         if let Some((rotation, first, events)) = self.legs.take() {
             rows.put(first.key(Subject::Rotation(rotation)), &of_legs(events));
         }
     }
 
     /// Finishes an entry: indexes it by timestamp, and indexes its transactions.
-    pub(crate) fn end_entry(&mut self, rows: &mut impl Rows, entry: &CommittedEntry) -> Result<()> {
+    pub(crate) fn end_entry(
+        &mut self,
+        rows: &mut impl WriteRows,
+        entry: &CommittedEntry,
+    ) -> Result<()> {
         self.end_legs(rows);
         let of = self.transactions.note(rows, entry)?;
         let key = Key::table(table::CHANGES).uint8(entry.entry.timestamp.0);
@@ -99,15 +103,15 @@ impl Historian {
         Ok(())
     }
 
-    /// Finishes a batch and advances the retention boundary. `is_whole` means that no transaction continues in the next
+    /// Finishes a batch and advances the retention boundary. `is_publishable` means that no transaction continues in the next
     /// batch.
     pub(crate) fn end_batch(
         &mut self,
-        rows: &mut impl Rows,
+        rows: &mut impl WriteRows,
         newest: Timestamp,
-        is_whole: bool,
+        is_publishable: bool,
     ) -> Result<()> {
-        self.transactions.end_batch(rows, is_whole)?;
+        self.transactions.end_batch(rows, is_publishable)?;
         if let Some(retention) = self.retention.microseconds {
             let until =
                 Timestamp(newest.0.saturating_sub(retention.saturating_mul(1 << LOGICAL_BITS)));

@@ -7,14 +7,14 @@
 //! - If no applied event is newer than the timestamp, the current snapshot is used.
 //! - If little has changed since, [`restore`](mod@restore) uses the histories to revert those changes on top of the
 //!   current snapshot. The cost depends on the changes, not on the size of the schedule.
-//! - Otherwise the feed is replayed into a [`PrivateStore`], a projection store in its own directory. Clients often
+//! - Otherwise the feed is replayed into a [`ReplayStore`], a projection store in its own directory. Clients often
 //!   query one timestamp repeatedly, so the most recently used stores are kept ([`PAST_STORES_MAX`]). A kept store
 //!   catches up before each use, because an event with an older timestamp may have arrived since.
 //!
 //! A replay takes time proportional to the log, so it must run on a thread that may block. It stops when the statement
 //! is cancelled, and the next request resumes from that point.
 
-mod private;
+mod replay_store;
 mod restore;
 mod restored;
 #[cfg(test)]
@@ -31,7 +31,7 @@ use rotabase_engine::feed::Feed;
 
 use super::rows::Result;
 use super::snapshot::Snapshot;
-use private::PrivateStore;
+use replay_store::ReplayStore;
 pub(crate) use restore::restore;
 use restored::Restored;
 
@@ -100,7 +100,7 @@ struct Slot {
     used: u64,
     bytes: u64,
     // `None` while a statement has leased the store.
-    store: Option<PrivateStore>,
+    store: Option<ReplayStore>,
 }
 
 impl Past {
@@ -114,7 +114,7 @@ impl Past {
 
     /// Sets the disk reserve that replays must leave free.
     #[must_use]
-    pub(crate) fn sparing(self, reserve: Option<Arc<Reserve>>) -> Self {
+    pub(crate) fn with_reserve(self, reserve: Option<Arc<Reserve>>) -> Self {
         Self { reserve, ..self }
     }
 
@@ -144,7 +144,7 @@ impl Past {
         let batches = self.restored.batches();
         let now = now();
         if now.newest() <= at {
-            return Ok(Some(now.said_to_be(at)));
+            return Ok(Some(now.labelled_as_of(at)));
         }
         let restored = now.restored(at, stopped)?;
         if let Some(restored) = &restored {
@@ -168,7 +168,7 @@ impl Past {
         let committed = self.feed.committed_positions();
         let result = lease.store()?.advance(&committed, stopped, &mut |bytes| self.grow(at, bytes));
         if !matches!(result, Ok(_) | Err(PastError::Stopped)) {
-            lease.spoil();
+            lease.discard();
         }
         result
     }
@@ -224,7 +224,7 @@ impl Slots {
         let oldest = idle.filter(|(_, slot)| slot.at != except).min_by_key(|(_, slot)| slot.used);
         let Some((oldest, _)) = oldest else { return false };
         if let Some(store) = self.slots.swap_remove(oldest).store {
-            store.give_up();
+            store.discard();
         }
         true
     }
@@ -235,15 +235,15 @@ struct Lease<'a> {
     past: &'a Past,
     at: Timestamp,
     // `None` before the store is opened, and after it is discarded.
-    store: Option<PrivateStore>,
+    store: Option<ReplayStore>,
     name: u64,
 }
 
 impl Lease<'_> {
-    fn store(&mut self) -> Result<&mut PrivateStore, PastError> {
+    fn store(&mut self) -> Result<&mut ReplayStore, PastError> {
         let store = match self.store.take() {
             Some(store) => store,
-            None => PrivateStore::open(
+            None => ReplayStore::open(
                 &self.past.directory.join(self.name.to_string()),
                 Arc::clone(&self.past.feed),
                 self.at,
@@ -254,9 +254,9 @@ impl Lease<'_> {
     }
 
     /// Discards the store instead of returning it to the cache.
-    fn spoil(&mut self) {
+    fn discard(&mut self) {
         if let Some(store) = self.store.take() {
-            store.give_up();
+            store.discard();
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) const RESTORED_BYTES_MAX: usize = 64 << 20;
 
 /// The subjects, aggregates and number of events that changed after a point in time.
 #[derive(Debug, Default)]
-struct Changed {
+struct RecentChanges {
     subjects: BTreeSet<Subject>,
     /// Each changed aggregate with its version before the changes.
     versions: BTreeMap<AggregateId, u64>,
@@ -93,8 +93,12 @@ pub(crate) fn restore<B: ReadRows>(
 }
 
 /// Returns the changes after `at`, or `None` if they are too many to revert.
-fn changed_since(rows: &impl ReadRows, feed: &dyn Feed, at: Timestamp) -> Result<Option<Changed>> {
-    let mut changed = Changed::default();
+fn changed_since(
+    rows: &impl ReadRows,
+    feed: &dyn Feed,
+    at: Timestamp,
+) -> Result<Option<RecentChanges>> {
+    let mut changed = RecentChanges::default();
     let all = changes_after(rows, feed, at, &mut |committed| {
         changed.add(committed)?;
         Ok(if changed.subjects.len() > RESTORED_SUBJECTS_MAX {
@@ -106,7 +110,7 @@ fn changed_since(rows: &impl ReadRows, feed: &dyn Feed, at: Timestamp) -> Result
     Ok((all && changed.subjects.len() <= RESTORED_SUBJECTS_MAX).then_some(changed))
 }
 
-impl Changed {
+impl RecentChanges {
     fn add(&mut self, committed: &CommittedEntry) -> Result<()> {
         let events = &committed.entry.events;
         self.events += u64::try_from(events.len()).unwrap_or(u64::MAX);

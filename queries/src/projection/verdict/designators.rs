@@ -4,8 +4,8 @@ use rotabase_engine::schedule::{FlightDesignator, LegId};
 
 use super::super::finding::{Finding, SharedDesignator};
 use super::super::violation::DesignatorViolation;
+use super::change_view::{ChangeView, LEG_BYTES};
 use super::limits::PeakReservation;
-use super::scene::{LEG_BYTES, Scene};
 use super::sides::{Side, Sides};
 use crate::error::Result;
 use crate::exec::Reservation;
@@ -21,12 +21,12 @@ pub(super) struct DesignatorDifferences {
 
 impl DesignatorDifferences {
     /// Compares the holders of each designator that a leg gains or loses. The result is charged to `memory`.
-    pub(super) fn of(scene: &Scene, memory: &mut Reservation) -> Result<Self> {
-        let histories = &scene.histories;
+    pub(super) fn of(change_view: &ChangeView, memory: &mut Reservation) -> Result<Self> {
+        let histories = &change_view.histories;
         let mut list_memory =
             PeakReservation::new(&histories.limits, size_of::<FlightDesignator>());
         let mut designators = Vec::new();
-        for leg in &scene.touched_states {
+        for leg in &change_view.touched_states {
             let own = Sides::from_fn(|side| leg[side].map(|it| it.designator));
             if own.differ() {
                 designators.extend(own.before.into_iter().chain(own.after));
@@ -43,10 +43,10 @@ impl DesignatorDifferences {
                 candidates.push(leg);
                 batch_memory.cover(candidates.len())
             })?;
-            if candidates.len() >= scene.batch_size() || at + 1 == designators.len() {
+            if candidates.len() >= change_view.batch_size() || at + 1 == designators.len() {
                 candidates.sort_unstable();
                 candidates.dedup();
-                differences.compare(scene, &designators[start..=at], &candidates, memory)?;
+                differences.compare(change_view, &designators[start..=at], &candidates, memory)?;
                 candidates.clear();
                 start = at + 1;
             }
@@ -57,12 +57,12 @@ impl DesignatorDifferences {
     /// Compares the holders of `designators`, all of which are among `candidates`.
     fn compare(
         &mut self,
-        scene: &Scene,
+        change_view: &ChangeView,
         designators: &[FlightDesignator],
         candidates: &[LegId],
         memory: &mut Reservation,
     ) -> Result<()> {
-        let states = scene.legs(candidates)?;
+        let states = change_view.legs(candidates)?;
         let holders = Sides::from_fn(|side| {
             let legs = candidates.iter().zip(&states);
             let mut holders: Vec<DesignatorViolation> = legs

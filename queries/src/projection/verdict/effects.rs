@@ -7,11 +7,11 @@ use super::super::history::Change;
 use super::super::row::corrupted;
 use super::super::rows;
 use super::super::snapshot::Snapshot;
+use super::change_view::{ChangeView, LEG_BYTES, LegSides};
 use super::designators::DesignatorDifferences;
 use super::fleet::Fleet;
 use super::identity::Identity;
 use super::limits::Limits;
-use super::scene::{LEG_BYTES, LegSides, Scene};
 use super::sides::{Side, Sides};
 use super::turns;
 use crate::error::Result;
@@ -48,7 +48,7 @@ impl Effect {
 /// The difference between the violations immediately before and immediately after a change.
 #[derive(Debug)]
 pub(crate) struct Effects {
-    scene: Scene,
+    change_view: ChangeView,
     fleet: Fleet,
     turns: Sides<Vec<Finding>>,
     designators: DesignatorDifferences,
@@ -58,11 +58,11 @@ pub(crate) struct Effects {
 impl Effects {
     /// Computes the effects of a change. Fails with 54000 if the change has too many events.
     pub(crate) fn of(snapshot: &Snapshot, change: &Change, limits: &Limits) -> Result<Self> {
-        let scene = Scene::of(snapshot, change, limits)?;
+        let change_view = ChangeView::of(snapshot, change, limits)?;
         let (mut fleet, mut memory) = (Fleet::new(limits), limits.reservation());
-        let turns = turns::differences(&scene, &mut fleet, &mut memory)?;
-        let designators = DesignatorDifferences::of(&scene, &mut memory)?;
-        Ok(Self { scene, fleet, turns, designators, _memory: memory })
+        let turns = turns::differences(&change_view, &mut fleet, &mut memory)?;
+        let designators = DesignatorDifferences::of(&change_view, &mut memory)?;
+        Ok(Self { change_view, fleet, turns, designators, _memory: memory })
     }
 
     /// The number of violations that appeared, or ended.
@@ -72,7 +72,7 @@ impl Effects {
 
     /// The number of violations to describe at a time.
     pub(crate) fn batch_size(&self) -> usize {
-        self.scene.batch_size() / 4
+        self.change_view.batch_size() / 4
     }
 
     /// Calls `describe` for up to `count` violations from number `start` on, with the state in which they exist.
@@ -82,7 +82,7 @@ impl Effects {
         (start, count): (usize, usize),
         describe: impl Fn(&Finding, &SideContext<'_>) -> rows::Result<T>,
     ) -> Result<Vec<T>> {
-        let (side, histories) = (effect.side(), &self.scene.histories);
+        let (side, histories) = (effect.side(), &self.change_view.histories);
         // The kinds are in the order of their tables: continuity, ground time, designator, airplane.
         let turns = &self.turns[side];
         let (pairs, airplanes) =
@@ -95,7 +95,7 @@ impl Effects {
         ids.dedup();
         let mut memory = histories.limits.reservation();
         memory.grow(ids.len() * LEG_BYTES)?;
-        let states = self.scene.legs(&ids)?;
+        let states = self.change_view.legs(&ids)?;
         self.fleet.load_rotations(histories, states.iter().filter_map(|it| it[side]?.rotation))?;
         let context = SideContext { effects: self, side, ids, states };
         Ok(findings.iter().map(|it| describe(it, &context)).collect::<rows::Result<_>>()?)
@@ -119,8 +119,8 @@ impl FindingContext for SideContext<'_> {
     }
 
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
-        let Effects { fleet, scene, .. } = self.effects;
-        let assigned = fleet.assigned(rotation, &mut scene.probe(self.side));
+        let Effects { fleet, change_view, .. } = self.effects;
+        let assigned = fleet.assigned(rotation, &mut change_view.probe(self.side));
         Ok(assigned.first().map(|(registration, _)| *registration))
     }
 

@@ -9,6 +9,7 @@
 
 mod airports;
 mod causes;
+mod change_view;
 mod designators;
 mod effects;
 mod fleet;
@@ -16,7 +17,6 @@ mod histories;
 mod identity;
 mod inputs;
 mod limits;
-mod scene;
 mod sequence;
 mod sides;
 mod timeline;

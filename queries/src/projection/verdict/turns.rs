@@ -18,10 +18,10 @@ use super::super::violation::{
     AirplaneViolation, ContinuityViolation, check_continuity, check_ground_time,
 };
 use super::airports::Airports;
+use super::change_view::{ChangeView, ends_of};
 use super::fleet::Fleet;
 use super::identity::Identity;
 use super::limits::{PeakReservation, map_entry_bytes};
-use super::scene::{Scene, ends_of};
 use super::sides::{Side, Sides};
 use crate::error::Result;
 use crate::exec::Reservation;
@@ -33,34 +33,35 @@ const STEP_BYTES: usize = size_of::<(FlownRotation, Ends, [Key; 4])>();
 const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
 
 /// The number of rows of the departures index to read at a time.
-const DEPARTURES_TOGETHER: usize = 1024;
+const DEPARTURES_BATCH: usize = 1024;
 
 /// Returns the violations that exist only before, or only after, the change, ordered by kind, rotation and departure.
 pub(super) fn differences(
-    scene: &Scene,
+    change_view: &ChangeView,
     fleet: &mut Fleet,
     memory: &mut Reservation,
 ) -> Result<Sides<Vec<Finding>>> {
-    let limits = &scene.histories.limits;
+    let limits = &change_view.histories.limits;
     let mut comparison = Comparison {
-        scene,
+        change_view,
         fleet,
         airports: Airports::new(limits),
         found: Sides::default(),
-        found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, Found>()),
-        airplanes: scene.touched.airplanes.clone(),
+        found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, TimedFinding>()),
+        airplanes: change_view.touched.airplanes.clone(),
         ends: BTreeMap::new(),
         memory: limits.reservation(),
     };
     let rotations = comparison.affected_rotations()?;
-    comparison.fleet.load_rotations(&scene.histories, rotations.iter().copied())?;
-    scene.rotations(rotations.into_iter(), &mut |id, legs| comparison.check_rotation(id, legs))?;
+    comparison.fleet.load_rotations(&change_view.histories, rotations.iter().copied())?;
+    change_view
+        .rotations(rotations.into_iter(), &mut |id, legs| comparison.check_rotation(id, legs))?;
     comparison.check_steps()?;
     let mut differences: Sides<Vec<Finding>> = Sides::default();
     for side in Side::BOTH {
         let (own, other) = (&comparison.found[side], &comparison.found[side.other()]);
         let only = own.iter().filter(|(identity, _)| !other.contains_key(identity));
-        let mut only: Vec<&Found> = only.map(|(_, found)| found).collect();
+        let mut only: Vec<&TimedFinding> = only.map(|(_, found)| found).collect();
         memory.grow(only.len() * size_of::<Finding>())?;
         only.sort_by_key(|found| found.order());
         differences[side] = only.into_iter().map(|found| found.finding).collect();
@@ -71,12 +72,12 @@ pub(super) fn differences(
 
 /// A violation with the departure of its first leg.
 #[derive(Clone, Copy, Debug)]
-struct Found {
+struct TimedFinding {
     finding: Finding,
     departure: UtcTime,
 }
 
-impl Found {
+impl TimedFinding {
     fn order(&self) -> (u8, Option<RotationId>, UtcTime) {
         let (kind, rotation) = match self.finding {
             Finding::Continuity(it) => (table::CONTINUITY, Some(it.rotation)),
@@ -89,10 +90,10 @@ impl Found {
 }
 
 struct Comparison<'a> {
-    scene: &'a Scene,
+    change_view: &'a ChangeView,
     fleet: &'a mut Fleet,
     airports: Airports,
-    found: Sides<BTreeMap<Identity, Found>>,
+    found: Sides<BTreeMap<Identity, TimedFinding>>,
     found_memory: PeakReservation,
     /// The airplanes whose violations between rotations the change can affect.
     airplanes: BTreeSet<Registration>,
@@ -119,30 +120,32 @@ impl RotationSet<'_> {
 impl Comparison<'_> {
     /// The rotations whose turns or number of airplanes the change can affect.
     fn affected_rotations(&mut self) -> Result<BTreeSet<RotationId>> {
-        let (scene, histories) = (self.scene, &self.scene.histories);
+        let (change_view, histories) = (self.change_view, &self.change_view.histories);
         let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
-        for leg in scene.touched_states.iter().filter(|leg| leg.differ()) {
+        for leg in change_view.touched_states.iter().filter(|leg| leg.differ()) {
             let mut own = Side::BOTH.into_iter().filter_map(|side| leg[side]?.rotation);
             own.try_for_each(|rotation| rotations.insert(rotation))?;
         }
-        self.fleet.load_airplanes(histories, scene.touched.airplanes.iter().copied())?;
-        for registration in &scene.touched.airplanes {
+        self.fleet.load_airplanes(histories, change_view.touched.airplanes.iter().copied())?;
+        for registration in &change_view.touched.airplanes {
             let airplane = self.fleet.airplane(*registration);
-            let minimum = Sides::from_fn(|side| scene.probe(side).read(Some(&airplane.minimum)));
+            let minimum =
+                Sides::from_fn(|side| change_view.probe(side).read(Some(&airplane.minimum)));
             for (rotation, timeline) in &airplane.assignments {
-                let assigned = Sides::from_fn(|side| scene.probe(side).read(Some(timeline)));
+                let assigned = Sides::from_fn(|side| change_view.probe(side).read(Some(timeline)));
                 if assigned.differ() || (assigned.after && minimum.differ()) {
                     rotations.insert(*rotation)?;
                 }
             }
         }
-        let mut airports = scene.touched.airports.clone();
+        let mut airports = change_view.touched.airports.clone();
         self.airports.load(histories, airports.iter().copied())?;
         airports.retain(|code| {
-            Sides::from_fn(|side| self.airports.minimum(*code, &mut scene.probe(side))).differ()
+            Sides::from_fn(|side| self.airports.minimum(*code, &mut change_view.probe(side)))
+                .differ()
         });
         if !airports.is_empty() {
-            add_rotations_at(scene, &airports, &mut rotations)?;
+            add_rotations_at(change_view, &airports, &mut rotations)?;
             // No index finds the connections between rotations at an airport, so check every airplane.
             histories.subjects(table::AIRPLANE_HISTORY, |subject| {
                 if let Subject::Airplane(registration) = subject {
@@ -156,11 +159,11 @@ impl Comparison<'_> {
 
     /// Checks the turns of a rotation, and whether it has several airplanes.
     fn check_rotation(&mut self, id: RotationId, legs: &Sides<Vec<RotationLeg>>) -> Result<()> {
-        let (scene, ends) = (self.scene, ends_of(legs));
+        let (change_view, ends) = (self.change_view, ends_of(legs));
         let arrivals = legs.before.iter().chain(&legs.after).map(|leg| leg.arrival_airport);
-        self.airports.load(&scene.histories, arrivals)?;
+        self.airports.load(&change_view.histories, arrivals)?;
         for side in Side::BOTH {
-            let assigned = self.fleet.assigned(id, &mut scene.probe(side));
+            let assigned = self.fleet.assigned(id, &mut change_view.probe(side));
             if ends.differ() {
                 self.airplanes.extend(assigned.iter().map(|(registration, _)| *registration));
             }
@@ -173,11 +176,12 @@ impl Comparison<'_> {
                 self.add_unique(side, Finding::Airplane(shared), first)?;
             }
             for (leg, next) in legs[side].iter().zip(legs[side].iter().skip(1)) {
-                scene.histories.limits.check()?;
+                change_view.histories.limits.check()?;
                 if let Some(violation) = check_continuity(leg, next) {
                     self.add_unique(side, Finding::Continuity(violation), leg)?;
                 }
-                let airport = self.airports.minimum(leg.arrival_airport, &mut scene.probe(side));
+                let airport =
+                    self.airports.minimum(leg.arrival_airport, &mut change_view.probe(side));
                 let check = |airplane| check_ground_time(leg, next, Some(airport), airplane);
                 let violation = assigned.iter().find_map(|airplane| check(Some(*airplane)));
                 if let Some(violation) = violation.or_else(|| check(None)) {
@@ -193,10 +197,10 @@ impl Comparison<'_> {
         if self.found[side.other()].remove(&Identity::of(&finding)).is_some() {
             return Ok(());
         }
-        self.add(side, Found { finding, departure: leg.departure })
+        self.add(side, TimedFinding { finding, departure: leg.departure })
     }
 
-    fn add(&mut self, side: Side, found: Found) -> Result<()> {
+    fn add(&mut self, side: Side, found: TimedFinding) -> Result<()> {
         self.found[side].entry(Identity::of(&found.finding)).or_insert(found);
         self.found_memory.cover(self.found.before.len() + self.found.after.len())
     }
@@ -204,20 +208,20 @@ impl Comparison<'_> {
     /// Checks the connections between the rotations of the affected airplanes. Also checks airplanes that share a
     /// rotation with one of them, because those may have the same violation both before and after the change.
     fn check_steps(&mut self) -> Result<()> {
-        let (scene, histories) = (self.scene, &self.scene.histories);
+        let (change_view, histories) = (self.change_view, &self.change_view.histories);
         let mut airplanes = std::mem::take(&mut self.airplanes);
         self.fleet.load_airplanes(histories, airplanes.iter().copied())?;
         let rotations = self.rotations_of(&airplanes)?;
         self.fleet.load_rotations(histories, rotations.iter().copied())?;
         for rotation in rotations {
             histories.limits.check()?;
-            let assigned = self.fleet.assigned(rotation, &mut scene.probe(Side::Before));
+            let assigned = self.fleet.assigned(rotation, &mut change_view.probe(Side::Before));
             airplanes.extend(assigned.into_iter().map(|(registration, _)| registration));
         }
         let mut missing = self.rotations_of(&airplanes)?;
         missing.retain(|rotation| !self.ends.contains_key(rotation));
         self.memory.grow(missing.len() * ENDS_BYTES)?;
-        scene.ends(missing.into_iter(), &mut |id, ends| {
+        change_view.ends(missing.into_iter(), &mut |id, ends| {
             self.ends.insert(id, ends);
         })?;
         let ends = self.ends.values().flat_map(|ends| ends.before.iter().chain(&ends.after));
@@ -235,10 +239,10 @@ impl Comparison<'_> {
     fn rotations_of(&mut self, airplanes: &BTreeSet<Registration>) -> Result<BTreeSet<RotationId>> {
         let mut rotations = RotationSet { ids: BTreeSet::new(), memory: &mut self.memory };
         for registration in airplanes {
-            self.scene.histories.limits.check()?;
+            self.change_view.histories.limits.check()?;
             for side in Side::BOTH {
                 let mut flown =
-                    self.fleet.airplane(*registration).rotations(self.scene.probe(side));
+                    self.fleet.airplane(*registration).rotations(self.change_view.probe(side));
                 flown.try_for_each(|rotation| rotations.insert(rotation))?;
             }
         }
@@ -246,14 +250,15 @@ impl Comparison<'_> {
     }
 
     fn check_airplane(&mut self, registration: Registration, side: Side) -> Result<()> {
-        let (airplane, mut probe) = (self.fleet.airplane(registration), self.scene.probe(side));
+        let (airplane, mut probe) =
+            (self.fleet.airplane(registration), self.change_view.probe(side));
         let flown = airplane.rotations(probe).map(|rotation| {
             let ends = self.ends.get(&rotation).and_then(|ends| ends[side]);
             // `check_rotation` reports rotations that have several airplanes.
             FlownRotation { registration, rotation, ends, is_taken: false }
         });
         let flown: Vec<FlownRotation> = flown.collect();
-        let mut memory = self.scene.histories.limits.reservation();
+        let mut memory = self.change_view.histories.limits.reservation();
         memory.grow(flown.len() * STEP_BYTES)?;
         let minimum = probe.read(Some(&airplane.minimum));
         let mut airport = |code| Ok(Some(self.airports.minimum(code, &mut probe)));
@@ -263,7 +268,7 @@ impl Comparison<'_> {
                 Finding::Continuity(_) | Finding::GroundTime(_) => Fields(&key[17..]).int8()?,
                 Finding::Designator(_) | Finding::Airplane(_) => 0,
             };
-            self.add(side, Found { finding, departure: UtcTime(departure) })?;
+            self.add(side, TimedFinding { finding, departure: UtcTime(departure) })?;
         }
         Ok(())
     }
@@ -271,18 +276,18 @@ impl Comparison<'_> {
 
 /// Adds the rotations that may have had a turn at one of the airports when the change happened.
 fn add_rotations_at(
-    scene: &Scene,
+    change_view: &ChangeView,
     airports: &BTreeSet<AirportCode>,
     rotations: &mut RotationSet<'_>,
 ) -> Result<()> {
-    let histories = &scene.histories;
+    let histories = &change_view.histories;
     // The second leg of a turn departs from the airport, or else the turn is a continuity violation.
     for airport in airports {
         let decode = |key: &[u8], _: &[u8]| Ok(LegId(Fields(&key[1 + 3 + 8..]).uuid()?));
         let mut departures = Range::prefix(Key::departures_from(*airport));
         while !departures.is_empty() {
             histories.limits.check()?;
-            let ids = histories.snapshot.chunk(&mut departures, DEPARTURES_TOGETHER, decode)?;
+            let ids = histories.snapshot.chunk(&mut departures, DEPARTURES_BATCH, decode)?;
             let legs = histories.snapshot.legs(&ids)?.into_iter().flatten();
             legs.filter_map(|row| row.rotation()).try_for_each(|it| rotations.insert(it))?;
         }

@@ -15,9 +15,9 @@ use super::super::super::rows::{ReadRows, Result};
 use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::LegEvent;
-use super::designators::{DesignatorLegKey, Sharer, former_holder_key};
+use super::designators::{DesignatorChange, DesignatorLegKey, former_holder_key};
+use super::event_refs::{EventRef, EventRefs, PREFETCH_LEGS, by_subject, prefetch};
 use super::rotations::LegMove;
-use super::standing::{Standing, Standings, TOUCHED_TOGETHER, by_subject, touch};
 
 /// A key of the legs table.
 type LegKey = [u8; 17];
@@ -29,20 +29,20 @@ const EVENTS_AT_ONCE: usize = if cfg!(test) { 8 } else { 1 << 14 };
 
 /// The events of one leg in the batch.
 #[derive(Debug)]
-struct OfLeg<'a> {
+struct LegEvents<'a> {
     id: LegId,
     key: LegKey,
-    events: &'a [Standing],
+    events: &'a [EventRef],
 }
 
-impl<'a> OfLeg<'a> {
-    fn new(events: &'a [Standing]) -> Self {
+impl<'a> LegEvents<'a> {
+    fn new(events: &'a [EventRef]) -> Self {
         let id = LegId(events[0].subject());
         Self { id, key: leg_key(id), events }
     }
 }
 
-impl AsRef<[u8]> for OfLeg<'_> {
+impl AsRef<[u8]> for LegEvents<'_> {
     fn as_ref(&self) -> &[u8] {
         &self.key
     }
@@ -50,9 +50,9 @@ impl AsRef<[u8]> for OfLeg<'_> {
 
 /// The index changes that result from changed leg rows. A true flag marks an insertion, and a false flag a removal.
 #[derive(Debug, Default)]
-pub(super) struct Follows {
+pub(super) struct IndexChanges {
     pub(super) departures: Vec<(DepartureKey, bool)>,
-    pub(super) sharers: Vec<Sharer>,
+    pub(super) sharers: Vec<DesignatorChange>,
     pub(super) places: Vec<LegMove>,
     /// Rows of the index of former designators. A key may occur more than once.
     pub(super) former_holders: Vec<DesignatorLegKey>,
@@ -129,13 +129,13 @@ impl Claims {
 
 /// The row changes that one work item of leg events produces.
 #[derive(Debug, Default)]
-struct Claimed {
+struct ClaimChanges {
     legs: SortedChanges,
     rivals: SortedChanges,
     // The net change in the number of legs, and in the number of legs with name-based ids.
     more: i64,
     more_named: i64,
-    follows: Follows,
+    follows: IndexChanges,
 }
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
@@ -143,15 +143,16 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     pub(super) fn fold_claims(
         &mut self,
         entries: &[CommittedEntry],
-        events: &Standings,
-    ) -> Result<Follows> {
+        events: &EventRefs,
+    ) -> Result<IndexChanges> {
         let base = &self.rows.base;
         let pieces = events.pieces(EVENTS_AT_ONCE);
         let claimed =
-            threads_for(events.len()).each(pieces, |piece| Claimed::of(base, entries, piece));
-        let claimed = claimed.into_iter().collect::<Result<Vec<Claimed>>>()?;
-        let mut follows = Follows::with_room(claimed.iter().map(|claimed| &claimed.follows));
-        for Claimed { legs, rivals, more, more_named, follows: of_piece } in claimed {
+            threads_for(events.len()).each(pieces, |piece| ClaimChanges::of(base, entries, piece));
+        let claimed = claimed.into_iter().collect::<Result<Vec<ClaimChanges>>>()?;
+        let mut follows =
+            IndexChanges::with_capacity(claimed.iter().map(|claimed| &claimed.follows));
+        for ClaimChanges { legs, rivals, more, more_named, follows: of_piece } in claimed {
             self.rows.batch.push_run(legs);
             self.rows.batch.push_run(rivals);
             self.count(Count::Legs, more);
@@ -162,10 +163,10 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     }
 }
 
-impl Claimed {
-    fn of(rows: &impl ReadRows, entries: &[CommittedEntry], events: &[Standing]) -> Result<Self> {
-        let legs: Vec<OfLeg<'_>> = by_subject(events).map(OfLeg::new).collect();
-        let room = SortedChanges::with_room(
+impl ClaimChanges {
+    fn of(rows: &impl ReadRows, entries: &[CommittedEntry], events: &[EventRef]) -> Result<Self> {
+        let legs: Vec<LegEvents<'_>> = by_subject(events).map(LegEvents::new).collect();
+        let room = SortedChanges::with_capacity(
             legs.len(),
             legs.len() * (size_of::<LegKey>() + leg_row::BYTES),
         );
@@ -174,9 +175,9 @@ impl Claimed {
         let mut rivals = stored_rivals(rows, &stored)?.into_iter().peekable();
         let mut stored = stored.into_iter().peekable();
         for (number, leg) in legs.iter().enumerate() {
-            if number % TOUCHED_TOGETHER == 0 {
-                let few = &legs[number..legs.len().min(number + TOUCHED_TOGETHER)];
-                touch(entries, few.iter().flat_map(|leg| leg.events));
+            if number % PREFETCH_LEGS == 0 {
+                let few = &legs[number..legs.len().min(number + PREFETCH_LEGS)];
+                prefetch(entries, few.iter().flat_map(|leg| leg.events));
             }
             let row = stored.next_if(|(of, _)| *of == number).map(|(_, row)| row);
             let mut before = Claims { shown: row, rivals: SmallVec::new() };
@@ -197,7 +198,7 @@ impl Claimed {
         Ok(claimed)
     }
 
-    fn change(&mut self, leg: &OfLeg<'_>, before: &Claims, after: &Claims) {
+    fn change(&mut self, leg: &LegEvents<'_>, before: &Claims, after: &Claims) {
         let (was, is) = (before.row(), after.row());
         match &is {
             Some(is) if was.as_ref() != Some(is) => {
@@ -236,7 +237,7 @@ impl Claimed {
 }
 
 /// Reads the stored rows of `legs`, each with its index in `legs`.
-fn stored_legs(rows: &impl ReadRows, legs: &[OfLeg<'_>]) -> Result<Vec<(usize, LegRow)>> {
+fn stored_legs(rows: &impl ReadRows, legs: &[LegEvents<'_>]) -> Result<Vec<(usize, LegRow)>> {
     let mut stored = Vec::new();
     rows.walk(legs, &mut |number, value| {
         stored.push((number, LegRow::decode(&legs[number].key, value)?));
@@ -258,9 +259,9 @@ fn stored_rivals(rows: &impl ReadRows, stored: &[(usize, LegRow)]) -> Result<Vec
     Ok(rivals)
 }
 
-impl Follows {
+impl IndexChanges {
     /// Creates empty lists with enough capacity to append everything in `all`.
-    fn with_room<'f>(all: impl Iterator<Item = &'f Self> + Clone) -> Self {
+    fn with_capacity<'f>(all: impl Iterator<Item = &'f Self> + Clone) -> Self {
         Self {
             departures: Vec::with_capacity(all.clone().map(|it| it.departures.len()).sum()),
             sharers: Vec::with_capacity(all.clone().map(|it| it.sharers.len()).sum()),
@@ -282,14 +283,14 @@ impl Follows {
         differ(was.map(departure), is.map(departure), &mut self.departures);
         let sharer = |row: &LegRow| (row.leg.designator, row.leg.id);
         if was.map(sharer) != is.map(sharer) {
-            self.sharers.extend(was.map(|row| Sharer::of(&row.leg, false)));
-            self.sharers.extend(is.map(|row| Sharer::of(&row.leg, true)));
+            self.sharers.extend(was.map(|row| DesignatorChange::of(&row.leg, false)));
+            self.sharers.extend(is.map(|row| DesignatorChange::of(&row.leg, true)));
         }
         let place = |row: &LegRow| row.rotation().map(|it| RotationLeg::of(it, &row.leg));
         let (was, is) = (was.and_then(place), is.and_then(place));
         if was != is {
-            self.places.extend(was.map(|leg| LegMove { leg, is_taken: false }));
-            self.places.extend(is.map(|leg| LegMove { leg, is_taken: true }));
+            self.places.extend(was.map(|leg| LegMove { leg, is_insertion: false }));
+            self.places.extend(is.map(|leg| LegMove { leg, is_insertion: true }));
         }
     }
 }

@@ -13,7 +13,7 @@ use super::super::super::rows::{ReadRows, Result};
 use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::super::designators::Sharing;
-use super::claims::Follows;
+use super::claims::IndexChanges;
 use super::rotations::sort_moves;
 
 /// A key of the designator index.
@@ -32,13 +32,13 @@ const LOOKED_UP_MAX: usize = if cfg!(test) { 2 } else { 4096 };
 
 /// A leg that gains or loses a designator.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sharer {
+pub(super) struct DesignatorChange {
     key: DesignatorKey,
     has_it: bool,
     leg: LegId,
 }
 
-impl Sharer {
+impl DesignatorChange {
     pub(super) fn of(leg: &Leg, has_it: bool) -> Self {
         let mut key = [table::DESIGNATORS; DESIGNATOR_BYTES + 1];
         key[1..].copy_from_slice(&designator_bytes(&leg.designator));
@@ -56,14 +56,14 @@ impl Sharer {
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// Applies the index changes that result from the changed leg rows.
-    pub(super) fn follow(&mut self, follows: Follows) -> Result<()> {
-        let Follows { departures, mut sharers, mut places, former_holders } = follows;
+    pub(super) fn follow(&mut self, follows: IndexChanges) -> Result<()> {
+        let IndexChanges { departures, mut sharers, mut places, former_holders } = follows;
         let crew = threads_for(departures.len().max(places.len()));
         let sorted: Vec<Work<'_, Option<SortedChanges>>> = vec![
             Box::new(|| {
                 // Removals sort before insertions. The legs of a flight are already adjacent, which a stable sort
                 // exploits.
-                sharers.sort_by_key(Sharer::order);
+                sharers.sort_by_key(DesignatorChange::order);
                 None
             }),
             Box::new(|| {
@@ -81,12 +81,13 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         self.fold_moves(&places)
     }
 
-    fn fold_sharers(&mut self, sharers: &[Sharer]) -> Result<()> {
+    fn fold_sharers(&mut self, sharers: &[DesignatorChange]) -> Result<()> {
         let base = &self.rows.base;
         let pieces = pieces(sharers, SHARERS_AT_ONCE, |a, b| a.key == b.key);
-        let folded = threads_for(sharers.len()).each(pieces, |piece| Shared::of(base, piece));
+        let folded =
+            threads_for(sharers.len()).each(pieces, |piece| DesignatorRows::of(base, piece));
         for shared in folded {
-            let Shared { run, violations, by_several } = shared?;
+            let DesignatorRows { run, violations, by_several } = shared?;
             self.rows.batch.push_run(run);
             let more = i64::try_from(violations.len()).expect("a batch is below 4 GB");
             self.count(Count::DesignatorViolations, more);
@@ -98,7 +99,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         Ok(())
     }
 
-    fn fold_shared(&mut self, changes: &[Sharer]) -> Result<()> {
+    fn fold_shared(&mut self, changes: &[DesignatorChange]) -> Result<()> {
         for sharer in changes {
             let designator = sharer.designator()?;
             if sharer.has_it {
@@ -113,16 +114,16 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
 
 /// The row changes that one work item of designator changes produces.
 #[derive(Debug, Default)]
-struct Shared<'s> {
+struct DesignatorRows<'s> {
     run: SortedChanges,
     // The violation rows of legs that now share a designator.
     violations: SortedChanges,
     // The changes of shared designators that include a removal. These are applied one by one.
-    by_several: Vec<&'s [Sharer]>,
+    by_several: Vec<&'s [DesignatorChange]>,
 }
 
-impl<'s> Shared<'s> {
-    fn of(rows: &impl ReadRows, sharers: &'s [Sharer]) -> Result<Self> {
+impl<'s> DesignatorRows<'s> {
+    fn of(rows: &impl ReadRows, sharers: &'s [DesignatorChange]) -> Result<Self> {
         let keys: Vec<DesignatorKey> =
             sharers.chunk_by(|a, b| a.key == b.key).map(|shared| shared[0].key).collect();
         let mut stored = sharing_of(rows, &keys)?.into_iter().peekable();
@@ -134,7 +135,7 @@ impl<'s> Shared<'s> {
         Ok(shared)
     }
 
-    fn change(&mut self, sharing: Option<Sharing>, changes: &'s [Sharer]) {
+    fn change(&mut self, sharing: Option<Sharing>, changes: &'s [DesignatorChange]) {
         let run = &mut self.run;
         match (sharing, changes) {
             (None, [comes]) if comes.has_it => {
@@ -160,7 +161,7 @@ impl<'s> Shared<'s> {
 
     /// Adds a violation for each leg in `come`, and for `alone`, the designator's previous only leg. Keeps the keys in
     /// order.
-    fn violate(&mut self, mut alone: Option<LegId>, come: &[Sharer]) {
+    fn violate(&mut self, mut alone: Option<LegId>, come: &[DesignatorChange]) {
         let run = &mut self.violations;
         let mut put = |leg: LegId| run.put(&violation_key(&come[0].key, leg), &[]);
         for sharer in come {
@@ -204,7 +205,7 @@ fn violation_key(designator: &DesignatorKey, leg: LegId) -> DesignatorLegKey {
 
 /// Builds a leg's key under the prefix [`Key::former_holders`].
 pub(super) fn former_holder_key(leg: &Leg) -> DesignatorLegKey {
-    let mut key = violation_key(&Sharer::of(leg, false).key, leg.id);
+    let mut key = violation_key(&DesignatorChange::of(leg, false).key, leg.id);
     key[0] = table::FORMER_DESIGNATORS;
     key
 }
@@ -212,7 +213,7 @@ pub(super) fn former_holder_key(leg: &Leg) -> DesignatorLegKey {
 fn run_of_former_holders(mut keys: Vec<DesignatorLegKey>) -> SortedChanges {
     keys.sort_unstable_by_key(in_order);
     keys.dedup();
-    let mut run = SortedChanges::with_room(keys.len(), size_of_val(keys.as_slice()));
+    let mut run = SortedChanges::with_capacity(keys.len(), size_of_val(keys.as_slice()));
     for key in &keys {
         run.put(key, &[]);
     }
@@ -222,7 +223,7 @@ fn run_of_former_holders(mut keys: Vec<DesignatorLegKey>) -> SortedChanges {
 /// Sorts insertions (true) and deletions (false) of index rows that have no value.
 fn run_of_keys<const N: usize>(mut keys: Vec<([u8; N], bool)>) -> SortedChanges {
     keys.sort_unstable_by_key(|(key, comes)| (in_order(key), *comes));
-    let mut run = SortedChanges::with_room(keys.len(), keys.len() * N);
+    let mut run = SortedChanges::with_capacity(keys.len(), keys.len() * N);
     for (key, comes) in &keys {
         if *comes {
             run.put(key, &[]);

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::super::super::history::{EventPlace, of_legs};
 use super::super::super::key::table;
 use super::super::super::merge::Source;
-use super::standing::{Standing, Standings};
+use super::event_refs::{EventRef, EventRefs};
 
 /// The key length of a leg or rotation history row, in bytes.
 const KEY_BYTES: usize = 1 + 16 + 8 + 2 + 8;
@@ -19,8 +19,8 @@ const KEY_BYTES: usize = 1 + 16 + 8 + 2 + 8;
 pub(super) struct Histories {
     // The log location of the first event of each entry.
     entries: Vec<EventPlace>,
-    events: Standings,
-    of_rotations: Option<Standings>,
+    events: EventRefs,
+    of_rotations: Option<EventRefs>,
     // The index in `events` at which the next leg or rotation starts.
     next: usize,
     // The remaining events of the current leg or rotation, in reverse order.
@@ -35,8 +35,8 @@ impl Histories {
     /// Creates a cursor from all leg events sorted by leg, and the leg events of rotations sorted by rotation.
     pub(super) fn new(
         entries: &[CommittedEntry],
-        events: Standings,
-        of_rotations: Standings,
+        events: EventRefs,
+        of_rotations: EventRefs,
     ) -> Self {
         let mut histories = Self {
             entries: entries.iter().map(|entry| EventPlace::of(entry, 0)).collect(),
@@ -62,7 +62,7 @@ impl Histories {
         let Some(first) = events.first() else { return false };
         self.subject = first.subject();
         self.next += events.len();
-        let place = |event: &Standing| {
+        let place = |event: &EventRef| {
             let (entry, ordinal) = event.place();
             self.entries[entry].further(ordinal)
         };

@@ -25,14 +25,14 @@
 //! # Memory
 //!
 //! Larger batches read and compact less of the tables per event, so each event must take little memory. It stays
-//! encoded, and only a reference to it is sorted ([`standing`]). It is decoded when its leg is processed, a few
+//! encoded, and only a reference to it is sorted ([`event_refs`]). It is decoded when its leg is processed, a few
 //! thousand legs at a time. History rows are most of the output, and are generated while the batch is written.
 
 mod claims;
 mod designators;
+mod event_refs;
 mod histories;
 mod rotations;
-mod standing;
 mod violations;
 
 use rotabase_engine::domain::Domain as _;
@@ -43,27 +43,28 @@ use rustc_hash::FxHashMap;
 
 use super::super::batch::Batched;
 use super::super::count::Count;
-use super::super::history::Historian;
+use super::super::history::HistoryWriter;
 use super::super::key::Key;
 use super::super::parallel::threads_for;
 use super::super::row::{LegOwner, RotationRow, corrupted, undecoded};
 use super::super::rows::{ReadRows, Result};
 use super::Fold;
+use event_refs::EventRefs;
 use histories::Histories;
-use standing::Standings;
 
 /// The number of work items per thread when scanning entries. Several are needed because entries differ in size.
 const PIECES_OF_THREAD: usize = 8;
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// Applies entries, given in arrival order. No further events may be applied to this batch afterwards.
-    pub(crate) fn apply_together(
+    pub(crate) fn apply_bulk(
         &mut self,
         entries: Vec<CommittedEntry>,
-        historian: &mut Historian,
+        history_writer: &mut HistoryWriter,
     ) -> Result<()> {
-        let Gathered { mut legs, mut of_rotations, others, versions } = Gathered::of_all(&entries)?;
-        self.fold_others(&entries, others, historian)?;
+        let ClassifiedEvents { mut legs, mut of_rotations, others, versions } =
+            ClassifiedEvents::of_all(&entries)?;
+        self.fold_others(&entries, others, history_writer)?;
         self.count(Count::Events, i64::try_from(legs.len()).expect("a batch is below 4 GB"));
         for (aggregate, version) in versions.into_iter().collect::<Vec<_>>() {
             self.set_version(aggregate, version);
@@ -72,7 +73,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         of_rotations.sort();
         let follows = self.fold_claims(&entries, &legs)?;
         let changes = 2 * legs.len();
-        self.rows.batch.push_made(changes, Box::new(Histories::new(&entries, legs, of_rotations)));
+        self.rows.batch.push_lazy(changes, Box::new(Histories::new(&entries, legs, of_rotations)));
         // Free the entries early: they take most of the memory.
         drop(entries);
         self.follow(follows)
@@ -83,7 +84,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         &mut self,
         entries: &[CommittedEntry],
         others: Vec<(usize, usize)>,
-        historian: &mut Historian,
+        history_writer: &mut HistoryWriter,
     ) -> Result<()> {
         let mut others = others.into_iter().peekable();
         for (number, committed) in entries.iter().enumerate() {
@@ -95,9 +96,9 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
                 {
                     self.keep_order(*rotation)?;
                 }
-                historian.note(&mut self.rows, committed, ordinal, &id, &event)?;
+                history_writer.note(&mut self.rows, committed, ordinal, &id, &event)?;
             }
-            historian.end_entry(&mut self.rows, committed)?;
+            history_writer.end_entry(&mut self.rows, committed)?;
         }
         Ok(())
     }
@@ -116,18 +117,18 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
 
 /// The events of a list of entries, classified for the bulk fold.
 #[derive(Debug, Default)]
-struct Gathered<'e> {
+struct ClassifiedEvents<'e> {
     /// The leg events, keyed by leg.
-    legs: Standings,
+    legs: EventRefs,
     /// The leg events that rotations emitted, keyed by rotation.
-    of_rotations: Standings,
+    of_rotations: EventRefs,
     /// All other events, each as the entry's index and the event's index in it.
     others: Vec<(usize, usize)>,
     /// The latest version of each aggregate.
     versions: FxHashMap<&'e [u8], u64>,
 }
 
-impl<'e> Gathered<'e> {
+impl<'e> ClassifiedEvents<'e> {
     /// Classifies the events of all entries, in parallel.
     fn of_all(entries: &'e [CommittedEntry]) -> Result<Self> {
         let events = entries.iter().map(|committed| committed.entry.events.len()).sum();
@@ -135,8 +136,8 @@ impl<'e> Gathered<'e> {
         let piece = entries.len().div_ceil(crew.threads() * PIECES_OF_THREAD).max(1);
         let pieces = entries.chunks(piece).enumerate();
         let gathered =
-            crew.each(pieces.collect(), |(number, few)| Gathered::of(number * piece, few));
-        let mut all = Self { legs: Standings::with_room(events), ..Self::default() };
+            crew.each(pieces.collect(), |(number, few)| ClassifiedEvents::of(number * piece, few));
+        let mut all = Self { legs: EventRefs::with_capacity(events), ..Self::default() };
         for of_piece in gathered {
             let Self { legs, of_rotations, mut others, versions } = of_piece?;
             all.legs.append(legs);

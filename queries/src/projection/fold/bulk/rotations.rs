@@ -13,11 +13,11 @@ use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
 use super::violations::{Pair, Violations};
 
-/// The insertion of a leg into a rotation (`is_taken` is true) or its removal.
+/// The insertion of a leg into a rotation (`is_insertion` is true) or its removal.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LegMove {
     pub(super) leg: RotationLeg,
-    pub(super) is_taken: bool,
+    pub(super) is_insertion: bool,
 }
 
 /// The number of rotations per work item.
@@ -25,7 +25,7 @@ const ROTATIONS_AT_ONCE: usize = if cfg!(test) { 2 } else { 32 };
 
 /// The maximum number of changes for which the new leg orders are cached. Rotations from a bulk load rarely change
 /// again soon.
-const REMEMBERED_TOGETHER: usize = if cfg!(test) { 4 } else { 1 << 15 };
+const CACHED_CHANGES_MAX: usize = if cfg!(test) { 4 } else { 1 << 15 };
 
 /// The result of merging changes into one rotation. `ends` and `begins` are the removed and added pairs of consecutive
 /// legs.
@@ -74,7 +74,7 @@ impl Reordered {
                 self.next(Some(kept), Some(kept));
             }
             let was = before.next_if(|leg| order(leg) == here);
-            let is = at_place.iter().find(|place| place.is_taken).map(|place| place.leg);
+            let is = at_place.iter().find(|place| place.is_insertion).map(|place| place.leg);
             match &is {
                 Some(leg) => run.put(&leg.key(), &leg.encode()),
                 None => run.delete(&at_place[0].leg.key()),
@@ -97,7 +97,7 @@ pub(super) fn order(leg: &RotationLeg) -> (u128, i64, u128) {
 }
 
 pub(super) fn sort_moves(places: &mut [LegMove]) {
-    places.sort_unstable_by_key(|place| (order(&place.leg), place.is_taken));
+    places.sort_unstable_by_key(|place| (order(&place.leg), place.is_insertion));
 }
 
 /// The changes of one rotation, and its previous legs if they are cached.
@@ -113,7 +113,7 @@ struct AllReordered {
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// Applies the sorted insertions and removals of legs to their rotations.
     pub(super) fn fold_moves(&mut self, places: &[LegMove]) -> Result<()> {
-        let remembers = self.remembers_orders && places.len() <= REMEMBERED_TOGETHER;
+        let remembers = self.remembers_orders && places.len() <= CACHED_CHANGES_MAX;
         let by_rotation = places.chunk_by(|a, b| a.leg.rotation == b.leg.rotation);
         let mut changing: Vec<Vec<Changing<'_>>> = Vec::new();
         for changes in by_rotation {

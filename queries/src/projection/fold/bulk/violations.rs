@@ -17,7 +17,7 @@ use super::rotations::order;
 pub(super) type Pair = (RotationLeg, RotationLeg);
 
 /// A pair of legs, and the minimum ground time of the first leg's arrival airport, if it is registered.
-type Grounded<'p> = (&'p Pair, Option<MinimumGroundTime>);
+type PairWithMinimum<'p> = (&'p Pair, Option<MinimumGroundTime>);
 
 /// The changes to the two violation tables.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
             let was = self.with_minimum(was)?;
             let is = self.with_minimum(is)?;
             for airplane in airplanes.iter().copied() {
-                let check = |pair: Option<Grounded<'_>>| {
+                let check = |pair: Option<PairWithMinimum<'_>>| {
                     pair.and_then(|((leg, next), airport)| {
                         check_ground_time(leg, next, airport, airplane)
                     })
@@ -77,7 +77,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     }
 
     /// Looks up the minimum ground time at the arrival airport of the pair's first leg.
-    fn with_minimum<'p>(&mut self, pair: Option<&'p Pair>) -> Result<Option<Grounded<'p>>> {
+    fn with_minimum<'p>(&mut self, pair: Option<&'p Pair>) -> Result<Option<PairWithMinimum<'p>>> {
         pair.map(|pair| Ok((pair, self.airport(pair.0.arrival_airport)?))).transpose()
     }
 

@@ -3,15 +3,15 @@
 use rotabase_engine::entry::{CommittedEntry, StoredEvent};
 use uuid::Uuid;
 
-use super::super::super::parallel::{pieces, sort_shared};
+use super::super::super::parallel::{pieces, sort_parallel};
 
 /// The number of legs whose events are prefetched at a time: few enough to stay in the CPU cache until they are read.
-pub(super) const TOUCHED_TOGETHER: usize = 256;
+pub(super) const PREFETCH_LEGS: usize = 256;
 
 /// A reference to an event in a list of entries. Sorting groups references by subject (a leg or rotation id) and keeps
 /// each subject's events in arrival order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Standing {
+pub(super) struct EventRef {
     // Two `u64` halves avoid the alignment padding of a `u128`.
     subject: (u64, u64),
     entry: u32,
@@ -19,7 +19,7 @@ pub(super) struct Standing {
     ordinal: u32,
 }
 
-impl Standing {
+impl EventRef {
     /// Returns the id of the leg or rotation.
     pub(super) fn subject(&self) -> Uuid {
         Uuid::from_u64_pair(self.subject.0, self.subject.1)
@@ -40,11 +40,11 @@ impl Standing {
 
 /// A list of event references.
 #[derive(Debug, Default)]
-pub(super) struct Standings(Vec<Standing>);
+pub(super) struct EventRefs(Vec<EventRef>);
 
-impl Standings {
+impl EventRefs {
     /// Creates an empty list with capacity for `events` references.
-    pub(super) fn with_room(events: usize) -> Self {
+    pub(super) fn with_capacity(events: usize) -> Self {
         Self(Vec::with_capacity(events))
     }
 
@@ -57,11 +57,11 @@ impl Standings {
     pub(super) fn push(&mut self, subject: Uuid, entry: usize, ordinal: usize) {
         let entry = u32::try_from(entry).expect("fewer entries than bytes");
         let ordinal = u32::try_from(ordinal).expect("below ENTRY_EVENTS_MAX");
-        self.0.push(Standing { subject: subject.as_u64_pair(), entry, ordinal });
+        self.0.push(EventRef { subject: subject.as_u64_pair(), entry, ordinal });
     }
 
     pub(super) fn sort(&mut self) {
-        sort_shared(&mut self.0, |standing| *standing);
+        sort_parallel(&mut self.0, |event| *event);
     }
 
     pub(super) fn len(&self) -> usize {
@@ -69,32 +69,32 @@ impl Standings {
     }
 
     /// Splits the sorted list into pieces of about `events` references, without splitting a subject's events.
-    pub(super) fn pieces(&self, events: usize) -> Vec<&[Standing]> {
+    pub(super) fn pieces(&self, events: usize) -> Vec<&[EventRef]> {
         pieces(&self.0, events, |a, b| a.subject == b.subject)
     }
 
     /// Returns the references of the subject that starts at index `from`, or an empty slice at the end.
-    pub(super) fn of_subject_from(&self, from: usize) -> &[Standing] {
+    pub(super) fn of_subject_from(&self, from: usize) -> &[EventRef] {
         self.0[from..].chunk_by(|a, b| a.subject == b.subject).next().unwrap_or_default()
     }
 }
 
 /// Groups sorted references by subject.
-pub(super) fn by_subject(events: &[Standing]) -> impl Iterator<Item = &[Standing]> {
+pub(super) fn by_subject(events: &[EventRef]) -> impl Iterator<Item = &[EventRef]> {
     events.chunk_by(|a, b| a.subject == b.subject)
 }
 
 /// Loads events into the CPU cache before they are decoded. In subject order they are scattered in memory. These tight
 /// loops overlap the cache misses, which decoding would incur one at a time.
-pub(super) fn touch<'s>(
+pub(super) fn prefetch<'s>(
     entries: &[CommittedEntry],
-    events: impl Iterator<Item = &'s Standing> + Clone,
+    events: impl Iterator<Item = &'s EventRef> + Clone,
 ) {
-    let lengths = |event: &Standing| {
+    let lengths = |event: &EventRef| {
         let stored = event.stored(entries);
         stored.aggregate.len() ^ stored.payload.len()
     };
-    let bytes = |event: &Standing| {
+    let bytes = |event: &EventRef| {
         let StoredEvent { aggregate, payload, .. } = event.stored(entries);
         let byte = |byte: Option<&u8>| byte.copied().unwrap_or_default();
         byte(aggregate.first()) ^ byte(payload.first()) ^ byte(payload.last())

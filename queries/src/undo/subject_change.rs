@@ -23,17 +23,17 @@ use crate::projection::row::undecoded;
 use crate::projection::rows::ReadRows as _;
 
 /// A subject's state before (`found`) and after (`left`) a change.
-pub(super) struct Done {
+pub(super) struct SubjectChange {
     pub(super) found: State,
     pub(super) left: State,
 }
 
 /// Returns the states before and after a change, for each subject that it affected.
-pub(super) fn done_by(
+pub(super) fn subject_changes(
     snapshot: &Snapshot,
     change: &Change,
     stopped: Stopped<'_>,
-) -> Result<BTreeMap<Subject, Done>> {
+) -> Result<BTreeMap<Subject, SubjectChange>> {
     let events = events_of(snapshot, change, stopped)?;
     let of_subject = || events.chunk_by(|one, next| one.0 == next.0);
     let had_history = of_subject().filter(|events| !begin(events)).map(|events| events[0].0);
@@ -46,7 +46,7 @@ pub(super) fn done_by(
         for (_, record) in events {
             left.apply(record);
         }
-        done.insert(subject, Done { found, left: State::of(left) });
+        done.insert(subject, SubjectChange { found, left: State::of(left) });
     }
     Ok(done)
 }
@@ -123,7 +123,7 @@ fn begin(events: &[(Subject, Record)]) -> bool {
 }
 
 /// Replays the histories of subjects up to, but excluding, a change.
-struct Before<'a> {
+struct HistoryReplay<'a> {
     feed: &'a dyn Feed,
     change: Uuid,
     rows: Vec<Row>,
@@ -132,7 +132,7 @@ struct Before<'a> {
     found: BTreeMap<Subject, State>,
 }
 
-impl Before<'_> {
+impl HistoryReplay<'_> {
     /// Reads and applies the events of the buffered history rows.
     fn read(&mut self) -> Result<()> {
         for (row, record) in records(self.feed, &self.rows)? {
@@ -165,7 +165,8 @@ fn found_by(
 ) -> Result<BTreeMap<Subject, State>> {
     let Some(feed) = snapshot.feed() else { return Ok(BTreeMap::new()) };
     let (open, found) = (BTreeMap::new(), BTreeMap::new());
-    let mut before = Before { feed: &**feed, change: change.id, rows: Vec::new(), open, found };
+    let mut before =
+        HistoryReplay { feed: &**feed, change: change.id, rows: Vec::new(), open, found };
     for subject in subjects {
         before.open.insert(subject, (Then::unknown(subject), false));
         let mut range = until(subject, change.timestamp);

@@ -16,9 +16,9 @@ use super::{PastError, WAIT};
 
 /// The projections as of one timestamp, replayed into their own directory.
 #[derive(Debug)]
-pub(super) struct PrivateStore(Follower);
+pub(super) struct ReplayStore(Follower);
 
-impl PrivateStore {
+impl ReplayStore {
     /// Creates an empty store at `path` for the timestamp `at`.
     pub(super) fn open(
         path: &Path,
@@ -38,7 +38,7 @@ impl PrivateStore {
         stopped: &dyn Fn() -> bool,
         grow: &mut dyn FnMut(u64) -> Result<(), PastError>,
     ) -> Result<Snapshot, PastError> {
-        while !(self.0.is_whole() && self.0.read_to().covers(positions)) {
+        while !(self.0.is_publishable() && self.0.read_to().covers(positions)) {
             if stopped() {
                 return Err(PastError::Stopped);
             }
@@ -49,7 +49,7 @@ impl PrivateStore {
     }
 
     /// Marks the store for deletion. Its directory is removed when its last snapshot is dropped.
-    pub(super) fn give_up(self) {
-        self.0.store().give_up();
+    pub(super) fn discard(self) {
+        self.0.store().discard();
     }
 }

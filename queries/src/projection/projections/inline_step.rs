@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::{Result, Shared, Stepping};
+use super::{ProjectionState, Result, StepOutcome};
 
 /// The maximum number of missing log entries that a reader applies itself.
 const ENTRIES_MAX: u64 = 16;
@@ -11,9 +11,9 @@ const ENTRIES_MAX: u64 = 16;
 /// The maximum number of events in those entries. More would block the reader's thread, which other tasks need.
 const EVENTS_MAX: usize = 48;
 
-impl Shared {
+impl ProjectionState {
     /// Applies the missing entries on the calling thread, if they are few and no other thread is running a step.
-    pub(super) fn fold_here(&self) {
+    pub(super) fn apply_inline(&self) {
         if self.stop.load(Ordering::Acquire) {
             return;
         }
@@ -35,11 +35,11 @@ impl Shared {
     }
 
     /// Runs one step on the projection thread. Returns `None` if a failure has removed the follower.
-    pub(super) fn step_of_thread(&self) -> Result<Option<Stepping>> {
+    pub(super) fn step_of_thread(&self) -> Result<Option<StepOutcome>> {
         let mut following = self.following.lock();
         let Some(follower) = following.as_mut() else { return Ok(None) };
         self.step(follower, usize::MAX)?;
         let (folded, is_behind) = (follower.folded(), follower.is_behind());
-        Ok(Some(Stepping { folded, is_behind, store: follower.store().clone() }))
+        Ok(Some(StepOutcome { folded, is_behind, store: follower.store().clone() }))
     }
 }

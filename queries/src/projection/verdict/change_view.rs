@@ -93,7 +93,7 @@ fn too_large() -> SqlError {
 
 /// Reads the schedule as it was immediately before and after a change.
 #[derive(Debug)]
-pub(super) struct Scene {
+pub(super) struct ChangeView {
     pub(super) histories: Histories,
     pub(super) touched: TouchedSubjects,
     /// The states of `touched.legs`, in the same order.
@@ -101,7 +101,7 @@ pub(super) struct Scene {
     memory: Reservation,
 }
 
-impl Scene {
+impl ChangeView {
     /// Reads the events of a change and the legs that they refer to.
     pub(super) fn of(snapshot: &Snapshot, change: &Change, limits: &Limits) -> Result<Self> {
         let histories = Histories::around(snapshot, limits, change.timestamp);
@@ -112,13 +112,13 @@ impl Scene {
         })?;
         touched.legs.sort_unstable();
         touched.legs.dedup();
-        let mut scene = Self { histories, touched, touched_states: Vec::new(), memory };
-        let count = scene.touched.legs.len();
-        scene.memory.grow(count * size_of::<LegSides>())?;
+        let mut change_view = Self { histories, touched, touched_states: Vec::new(), memory };
+        let count = change_view.touched.legs.len();
+        change_view.memory.grow(count * size_of::<LegSides>())?;
         let mut states = vec![LegSides::default(); count];
-        scene.replay_legs(&scene.touched.legs, 0..count, &mut states)?;
-        scene.touched_states = states;
-        Ok(scene)
+        change_view.replay_legs(&change_view.touched.legs, 0..count, &mut states)?;
+        change_view.touched_states = states;
+        Ok(change_view)
     }
 
     /// Returns a probe that reads timelines immediately before or after the change.
