@@ -1,5 +1,5 @@
 // The rules of the database, for legs as they would be: ground time, continuity and shared designators, and rotations of
-// one airplane that overlap. `violation.rs` and `flown.rs` in `queries/src/projection/` say them first.
+// one airplane that overlap. `violation.rs` and `assignment.rs` in `queries/src/projection/` say them first.
 
 import { MINUTE } from '../board/time.js';
 

@@ -12,7 +12,7 @@ use rotabase_engine::schedule::{
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::error::Result;
-use crate::projection::flown::{Ends, FlownRotation};
+use crate::projection::assignment::{AssignedRotation, Ends};
 use crate::projection::key::{Key, table};
 use crate::projection::row::{AirplaneRow, AirportRow, RotationRow};
 use crate::projection::rows::{Direction, Range, ReadRows};
@@ -62,7 +62,7 @@ impl Assigned {
 pub fn assign(snapshot: &Snapshot) -> Result<Assigned> {
     let mut flown: FxHashMap<Registration, Vec<Ends>> = FxHashMap::default();
     let mut taken: FxHashSet<RotationId> = FxHashSet::default();
-    for it in all(snapshot, table::FLOWN_ROTATIONS, FlownRotation::decode)? {
+    for it in all(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)? {
         taken.insert(it.rotation);
         flown.entry(it.registration).or_default().extend(it.ends);
     }

@@ -80,14 +80,14 @@ struct Chunk {
     shows: u64,
     /// The keys that later writes changed, possibly with duplicates.
     changed: Vec<u128>,
-    rows: Rows,
+    rows: ChunkRows,
     /// The number of the last scan that used the chunk.
     used: u64,
 }
 
 /// The keys and cached columns of consecutive rows.
 #[derive(Clone, Debug)]
-pub(crate) struct Rows {
+pub(crate) struct ChunkRows {
     /// The keys, in ascending order.
     pub(crate) keys: Arc<Column>,
     /// The table's columns. `None` marks a column that is not cached.
@@ -119,18 +119,18 @@ impl Drop for Writing<'_> {
 
 /// The result of a cache lookup at the start of a key range.
 #[derive(Debug)]
-pub(crate) enum Found {
+pub(crate) enum ChunkLookup {
     /// A hit: the rows of a chunk, some of which may be stale.
-    Rows {
+    Hit {
         /// The chunk's key range.
         piece: Piece,
         /// The cached rows.
-        rows: Rows,
+        rows: ChunkRows,
         /// The keys of the rows that may be stale, in ascending order.
         changed: Vec<u128>,
     },
     /// A miss: no chunk is usable for this snapshot, so the rows must be read from the store.
-    Nothing {
+    Miss {
         /// The largest key range to read before the next lookup.
         piece: Piece,
         /// Whether the rows read may be added to the cache.
@@ -210,7 +210,7 @@ impl Columns {
     }
 
     /// Looks up the start of `piece` for a snapshot that contains all writes up to `shows`.
-    pub(crate) fn find(&self, piece: Piece, shows: u64, scan: u64) -> Found {
+    pub(crate) fn find(&self, piece: Piece, shows: u64, scan: u64) -> ChunkLookup {
         let mut state = self.state.lock();
         let keep = state.recent_after <= shows;
         let before = state.chunks.range_mut(..=piece.from).next_back();
@@ -222,21 +222,21 @@ impl Columns {
                 chunk.used = scan;
                 chunk.changed.sort_unstable();
                 chunk.changed.dedup();
-                return Found::Rows {
+                return ChunkLookup::Hit {
                     piece: at,
                     rows: chunk.rows.clone(),
                     changed: chunk.changed.clone(),
                 };
             }
-            return Found::Nothing { piece: piece.until(chunk.to), keep: false };
+            return ChunkLookup::Miss { piece: piece.until(chunk.to), keep: false };
         }
         let next = state.chunks.range(piece.from..).next().map(|(start, _)| *start);
-        Found::Nothing { piece: piece.until(next), keep }
+        ChunkLookup::Miss { piece: piece.until(next), keep }
     }
 
     /// Caches rows read from a snapshot that contains all writes up to `shows`. Does nothing if they conflict with a
     /// chunk cached in the meantime, are too old or do not fit.
-    pub(crate) fn keep(&self, piece: Piece, rows: Rows, shows: u64, scan: u64) {
+    pub(crate) fn keep(&self, piece: Piece, rows: ChunkRows, shows: u64, scan: u64) {
         let mut state = self.state.lock();
         if state.recent_after > shows || !state.is_free(piece, shows) {
             return;
@@ -326,7 +326,7 @@ impl KeptChunks {
     }
 }
 
-impl Rows {
+impl ChunkRows {
     /// Returns the keys as integers.
     pub(crate) fn ids(&self) -> &[u128] {
         match &self.keys.values {

@@ -65,7 +65,7 @@ pub(crate) fn tables_of(relation: &str) -> Option<(&'static [u8], &'static [u8])
     Some(match relation {
         "airports" => (&[table::AIRPORTS], &[]),
         "airplanes" => (&[table::AIRPLANES], &[]),
-        "airplane_rotations" => (&[table::FLOWN_ROTATIONS], &[table::ROTATION_AIRPLANES]),
+        "airplane_rotations" => (&[table::ASSIGNMENTS], &[table::ROTATION_AIRPLANES]),
         "rotations" => (&[table::ROTATIONS], &[table::ROTATION_NAMES]),
         "legs" => (
             &[table::LEGS],
@@ -92,7 +92,7 @@ pub(crate) mod table {
     pub(crate) const ROTATION_AIRPLANES: u8 = 0x12;
     pub(crate) const ROTATIONS: u8 = 0x13;
     pub(crate) const ROTATION_NAMES: u8 = 0x14;
-    pub(crate) const FLOWN_ROTATIONS: u8 = 0x15;
+    pub(crate) const ASSIGNMENTS: u8 = 0x15;
     pub(crate) const LEGS: u8 = 0x20;
     pub(crate) const RIVALS: u8 = 0x21;
     pub(crate) const ROTATION_LEGS: u8 = 0x22;
@@ -268,12 +268,12 @@ impl Key {
         Self::airplanes_of(rotation).code(registration.as_str(), REGISTRATION_BYTES)
     }
 
-    pub(crate) fn flown_by(registration: Registration) -> Self {
-        Self::table(table::FLOWN_ROTATIONS).code(registration.as_str(), REGISTRATION_BYTES)
+    pub(crate) fn assignments_of(registration: Registration) -> Self {
+        Self::table(table::ASSIGNMENTS).code(registration.as_str(), REGISTRATION_BYTES)
     }
 
-    pub(crate) fn flown_rotation(registration: Registration, rotation: RotationId) -> Self {
-        Self::flown_by(registration).uuid(rotation.0)
+    pub(crate) fn assignment(registration: Registration, rotation: RotationId) -> Self {
+        Self::assignments_of(registration).uuid(rotation.0)
     }
 
     /// Returns the key of the row that lists the violations between an airplane's rotations.

@@ -9,8 +9,8 @@ use rotabase_engine::schedule::{
     AggregateId, AirportCode, FlightDesignator, LegId, Registration, RotationId, Schedule,
 };
 
+use super::assignment::{AssignedRotation, assignments_of};
 use super::count::Count;
-use super::flown::{FlownRotation, flown_by};
 use super::fold::designators::Sharing;
 use super::key::{DESIGNATOR_BYTES, Key, REGISTRATION_BYTES, in_order, table};
 use super::parallel::{pieces, sort_parallel, threads_for};
@@ -71,8 +71,11 @@ impl Snapshot {
     }
 
     /// Returns the rotations assigned to an airplane, ordered by id.
-    pub fn rotations_of_airplane(&self, registration: Registration) -> Result<Vec<FlownRotation>> {
-        flown_by(self, registration)
+    pub fn rotations_of_airplane(
+        &self,
+        registration: Registration,
+    ) -> Result<Vec<AssignedRotation>> {
+        assignments_of(self, registration)
     }
 
     /// Returns the assignment of a rotation to an airplane, if it exists.
@@ -80,9 +83,9 @@ impl Snapshot {
         &self,
         registration: Registration,
         rotation: RotationId,
-    ) -> Result<Option<FlownRotation>> {
-        let key = Key::flown_rotation(registration, rotation);
-        self.get(&key, |value| FlownRotation::decode(&key, value))
+    ) -> Result<Option<AssignedRotation>> {
+        let key = Key::assignment(registration, rotation);
+        self.get(&key, |value| AssignedRotation::decode(&key, value))
     }
 
     /// Returns the rotation with this id, if it exists.

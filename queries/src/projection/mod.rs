@@ -25,13 +25,13 @@
 //! - After every event, the maintained violations equal those [recomputed](mod@recompute) from scratch.
 
 pub(crate) mod apply;
+pub(crate) mod assignment;
 mod batch;
 mod changes;
 pub(crate) mod columns;
 pub(crate) mod count;
 pub(crate) mod finding;
 pub(crate) mod flights;
-pub(crate) mod flown;
 pub(crate) mod fold;
 mod fold_pacing;
 pub(crate) mod follower;
@@ -67,9 +67,9 @@ mod waiters;
 pub(crate) mod waiting_entries;
 mod zone_table;
 
+pub use assignment::{AssignedRotation, Ends, OtherEnds};
 pub use changes::{CHANGES_MAX, Changes, Since, part_of};
 pub use count::{Count, Estimates};
-pub use flown::{Ends, FlownRotation, OtherEnds};
 pub use follower::Folded;
 pub use history::{Change, Retention, Touched};
 pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};

@@ -8,7 +8,7 @@ use rotabase_engine::schedule::{
     AirportCode, FlightDesignator, LegId, MinimumGroundTime, Registration, RotationId, UtcTime,
 };
 
-use super::flown::{FlownRotation, OVERLAPS_REPORTED_MAX};
+use super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX};
 use super::key::{Key, table};
 use super::row::{AirplaneRow, AirportRow, LegRow, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
@@ -174,7 +174,7 @@ fn check_airplane(
 pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     let airports = all(rows, table::AIRPORTS, AirportRow::decode)?;
     let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?;
-    let flown = all(rows, table::FLOWN_ROTATIONS, FlownRotation::decode)?;
+    let flown = all(rows, table::ASSIGNMENTS, AssignedRotation::decode)?;
     let flown: Vec<_> = flown.into_iter().map(|it| (it.registration, it.rotation)).collect();
     let legs = all(rows, table::LEGS, LegRow::decode)?;
     Ok(recompute(&airports, &airplanes, &flown, &legs))

@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{FlightDesignator, Registration};
 
+use super::assignment::{AssignedRotation, Ends, encode_keys};
 use super::count::Count;
 use super::finding::Finding;
-use super::flown::{Ends, FlownRotation, encode_keys};
 use super::fold::designators::Sharing;
 use super::history;
 use super::key::{Key, is_step, table};
@@ -98,7 +98,7 @@ fn check_indexes(source: &impl ReadRows, report: &mut Report) -> Result<()> {
     let expected = indexes(source)?;
     for table in [
         table::ROTATION_AIRPLANES,
-        table::FLOWN_ROTATIONS,
+        table::ASSIGNMENTS,
         table::STEPS,
         table::ROTATION_NAMES,
         table::ROTATION_LEGS,
@@ -125,7 +125,7 @@ fn check_indexes(source: &impl ReadRows, report: &mut Report) -> Result<()> {
 /// Recomputes the entries of all indexes from the base rows.
 fn indexes(source: &impl ReadRows) -> Result<MemoryRows> {
     let mut expected = MemoryRows::new();
-    expect_flown_rotations(source, &mut expected)?;
+    expect_assignments(source, &mut expected)?;
     expect_steps(source, &mut expected)?;
     for rotation in all(source, table::ROTATIONS, RotationRow::decode)? {
         if let Some(name) = &rotation.name {
@@ -155,19 +155,19 @@ fn indexes(source: &impl ReadRows) -> Result<MemoryRows> {
 }
 
 /// Recomputes the derived fields of rotation assignments, and the index of airplanes by rotation.
-fn expect_flown_rotations(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
+fn expect_assignments(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
     let airplanes = all(source, table::AIRPLANES, AirplaneRow::decode)?.into_iter();
     let minimums: BTreeMap<_, _> =
         airplanes.map(|row| (row.registration, row.minimum_ground_time)).collect();
     let mut taken = BTreeSet::new();
     // Rows are ordered by registration, so a rotation's lowest registration comes first.
-    for flown in all(source, table::FLOWN_ROTATIONS, FlownRotation::decode)? {
-        let FlownRotation { registration, rotation, .. } = flown;
+    for flown in all(source, table::ASSIGNMENTS, AssignedRotation::decode)? {
+        let AssignedRotation { registration, rotation, .. } = flown;
         let legs = rotation_legs(source, rotation)?;
         let ends = legs.first().zip(legs.last());
         let ends = ends.map(|(first, last)| Ends { first: *first, last: *last });
         let is_taken = !taken.insert(rotation);
-        let row = FlownRotation { ends, is_taken, ..flown };
+        let row = AssignedRotation { ends, is_taken, ..flown };
         expected.insert(row.key(), row.encode().to_vec());
         if let Some(minimum) = minimums.get(&registration) {
             let key = Key::rotation_airplane(rotation, registration);
@@ -215,7 +215,7 @@ fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
         (Count::ContinuityViolations, table::CONTINUITY),
         (Count::GroundTimeViolations, table::GROUND_TIME),
         (Count::DesignatorViolations, table::DESIGNATOR),
-        (Count::AirplaneRotations, table::FLOWN_ROTATIONS),
+        (Count::AirplaneRotations, table::ASSIGNMENTS),
         (Count::AirplaneViolations, table::AIRPLANE),
     ];
     for (count, table) in counted {

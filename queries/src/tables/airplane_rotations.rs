@@ -12,8 +12,8 @@ use super::rotations::time;
 use super::stored::range::KeyPart;
 use super::stored::{Layout, Table, Versions};
 use crate::error::Result;
+use crate::projection::assignment::AssignedRotation;
 use crate::projection::count::Count;
-use crate::projection::flown::FlownRotation;
 use crate::projection::key::{Key, REGISTRATION_BYTES, table};
 use crate::projection::row::Fields;
 use crate::projection::{Snapshot, rows};
@@ -50,7 +50,7 @@ pub(super) static COLUMNS: [Column<()>; 5] = [
         )
         .maintained(),
         stored: |key, value, _| {
-            let ends = FlownRotation::decode(key, value)?.ends;
+            let ends = AssignedRotation::decode(key, value)?.ends;
             Ok(time(ends.map(|ends| ends.first.departure)))
         },
         value: (),
@@ -63,7 +63,7 @@ pub(super) static COLUMNS: [Column<()>; 5] = [
         )
         .maintained(),
         stored: |key, value, _| {
-            let ends = FlownRotation::decode(key, value)?.ends;
+            let ends = AssignedRotation::decode(key, value)?.ends;
             Ok(time(ends.map(|ends| ends.last.arrival)))
         },
         value: (),
@@ -122,7 +122,7 @@ impl Table for AirplaneRotations {
     fn indexes() -> &'static [Layout] {
         &[
             Layout {
-                table: table::FLOWN_ROTATIONS,
+                table: table::ASSIGNMENTS,
                 parts: &[KeyPart::Code(REGISTRATION_BYTES), KeyPart::Uuid],
                 rows: None,
             },
@@ -130,7 +130,7 @@ impl Table for AirplaneRotations {
                 table: table::ROTATION_AIRPLANES,
                 parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
                 rows: Some(|_, key, _, keys| {
-                    let row = Key::table(table::FLOWN_ROTATIONS).bytes(&key[17..]);
+                    let row = Key::table(table::ASSIGNMENTS).bytes(&key[17..]);
                     keys.push(row.bytes(&key[1..17]));
                     Ok(())
                 }),

@@ -16,7 +16,7 @@ use crate::error::{Result, SqlError};
 use crate::exec::{Budget, Cancel, ExecContext, Reservation};
 use crate::projection::finding::{Finding, FindingContext};
 use crate::projection::history::read::{records, states};
-use crate::projection::history::state::{Then, newest, until};
+use crate::projection::history::state::{HistoricalState, newest, until};
 use crate::projection::history::{Record, Row, Subject, between};
 use crate::projection::key::{Key, table};
 use crate::projection::row::corrupted;
@@ -344,7 +344,7 @@ fn differences(
     let (mut found, mut last) = (Vec::new(), Vec::new());
     for (id, now) in legs.iter().zip(snapshot.legs(legs)?) {
         let was = match then.get(&Subject::Leg(*id)) {
-            Some(Then::Leg(claims)) => {
+            Some(HistoricalState::Leg(claims)) => {
                 newest(claims).map(|(owner, _, leg)| (owner.rotation(), leg))
             }
             _ => None,

@@ -20,7 +20,9 @@ use super::stored::no_column;
 use super::stored::range::{KeyPart, range};
 use crate::projection::count::{Count, Estimates};
 use crate::projection::history::read::records;
-use crate::projection::history::state::{self, FlyingAirplane, NamedRotation, Then};
+use crate::projection::history::state::{
+    self, AirplaneWithRotations, HistoricalState, NamedRotation,
+};
 use crate::projection::history::{Record, Row, Subject};
 use crate::projection::key::{Key, table};
 use crate::projection::row::{AirplaneRow, AirportRow, Fields, corrupted};
@@ -207,7 +209,7 @@ const LEG: usize = usize::MAX;
 pub(super) enum SubjectState {
     Leg(Option<RotationId>, Box<Leg>),
     Rotation(NamedRotation),
-    Airplane(FlyingAirplane),
+    Airplane(AirplaneWithRotations),
     Airport(AirportRow),
 }
 
@@ -319,15 +321,15 @@ impl HistoryScan {
 }
 
 /// Returns the state that a history row shows for a subject. If several aggregates hold a leg, the newest claim wins.
-pub(super) fn shown(then: &Then) -> Option<SubjectState> {
+pub(super) fn shown(then: &HistoricalState) -> Option<SubjectState> {
     match then {
-        Then::Leg(claims) => state::newest(claims)
+        HistoricalState::Leg(claims) => state::newest(claims)
             .map(|(owner, _, leg)| SubjectState::Leg(owner.rotation(), Box::new(leg))),
-        Then::Rotation(rotation) => rotation.clone().map(SubjectState::Rotation),
-        Then::Airplane(_, row) => row.clone().map(SubjectState::Airplane),
-        Then::Airport(row) => row.map(SubjectState::Airport),
+        HistoricalState::Rotation(rotation) => rotation.clone().map(SubjectState::Rotation),
+        HistoricalState::Airplane(_, row) => row.clone().map(SubjectState::Airplane),
+        HistoricalState::Airport(row) => row.map(SubjectState::Airport),
         // Filings have no history relation.
-        Then::Filing(_) => None,
+        HistoricalState::Filing(_) => None,
     }
 }
 
@@ -402,7 +404,7 @@ impl SubjectState {
             Self::Rotation(rotation) => {
                 (Event::RotationCreated { name: rotation.name.clone() }, None)
             }
-            Self::Airplane(FlyingAirplane { row, rotations }) => {
+            Self::Airplane(AirplaneWithRotations { row, rotations }) => {
                 let AirplaneRow { aircraft_type, minimum_ground_time, .. } = *row;
                 let event = Event::AirplaneRegistered { aircraft_type, minimum_ground_time };
                 // Show the oldest assignment, so that adding another rotation does not change this field.
@@ -422,7 +424,7 @@ impl SubjectState {
         let Jsonb::Object(map) = value else { return Err(corrupted("a payload is no object")) };
         let mut fields: Vec<(String, Jsonb)> = map.into_iter().collect();
         fields.extend(beside.map(|(name, value)| (name.to_owned(), value)));
-        if let Self::Airplane(FlyingAirplane { rotations, .. }) = self
+        if let Self::Airplane(AirplaneWithRotations { rotations, .. }) = self
             && rotations.len() > 1
         {
             let ids = rotations.iter().map(|id| Jsonb::String(id.to_string())).collect();

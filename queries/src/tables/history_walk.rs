@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{Event, Leg, LegId};
 use uuid::Uuid;
 
 use super::history::{Fact, SubjectState, shown};
-use crate::projection::history::state::Then;
+use crate::projection::history::state::HistoricalState;
 use crate::projection::history::{Record, Subject};
 
 /// The maximum number of a rotation's rows that are buffered until their transaction ends. Beyond it, a leg's removal
@@ -20,7 +20,7 @@ const HELD_MAX: usize = 1 << 16;
 /// Replays the events of one subject in order and emits its history rows.
 pub(super) struct Walk {
     pub(super) subject: Subject,
-    now: Then,
+    now: HistoricalState,
     /// For a leg, a removal event that may turn out to be the first half of a move.
     given_up: Option<Record>,
     /// For a rotation, its current legs.
@@ -35,7 +35,7 @@ impl Walk {
     pub(super) fn of(subject: Subject) -> Self {
         Self {
             subject,
-            now: Then::unknown(subject),
+            now: HistoricalState::unknown(subject),
             given_up: None,
             legs: BTreeMap::new(),
             held: VecDeque::new(),

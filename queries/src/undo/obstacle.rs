@@ -11,7 +11,7 @@ use super::fields::{Fields, PlacedLeg};
 use super::state::State;
 use crate::projection::Snapshot;
 use crate::projection::history::read::{own_rows, records};
-use crate::projection::history::state::{Then, until};
+use crate::projection::history::state::{HistoricalState, until};
 use crate::projection::history::{Record, Row, Subject};
 use crate::projection::rows::{ReadRows as _, Result};
 
@@ -101,7 +101,7 @@ pub(super) fn culprit(
 ) -> Result<Option<Culprit>> {
     let Some(feed) = snapshot.feed() else { return Ok(None) };
     let mut range = until(subject, Timestamp(u64::MAX));
-    let mut then = Then::unknown(subject);
+    let mut then = HistoricalState::unknown(subject);
     let (mut was, mut found) = (State::of(then.clone()), None);
     let mut follow = |rows: &[Row]| {
         for (_, record) in records(&**feed, rows)? {

@@ -7,7 +7,9 @@ use rotabase_engine::schedule::{AggregateId, Filing, LegId, RotationId};
 
 use super::fields::{Airplane, Airport, PlacedLeg, Rotation};
 use crate::projection::history::Subject;
-use crate::projection::history::state::{FlyingAirplane, NamedRotation, Then, newest};
+use crate::projection::history::state::{
+    AirplaneWithRotations, HistoricalState, NamedRotation, newest,
+};
 use crate::projection::rows::Result;
 use crate::projection::{AirplaneRow, AirportRow, LegOwner, Snapshot};
 
@@ -23,30 +25,34 @@ pub(super) enum State {
 
 impl State {
     /// Converts a state replayed from a history.
-    pub(super) fn of(then: Then) -> Self {
+    pub(super) fn of(then: HistoricalState) -> Self {
         match then {
-            Then::Airport(row) => Self::Airport(row.map(airport)),
-            Then::Airplane(_, it) => Self::Airplane(it.map(|it| airplane(it.row, it.rotations))),
-            Then::Rotation(row) => Self::Rotation(
+            HistoricalState::Airport(row) => Self::Airport(row.map(airport)),
+            HistoricalState::Airplane(_, it) => {
+                Self::Airplane(it.map(|it| airplane(it.row, it.rotations)))
+            }
+            HistoricalState::Rotation(row) => Self::Rotation(
                 row.map(|NamedRotation { name, revision }| Rotation { name, revision }),
             ),
-            Then::Leg(claims) => Self::Leg(
+            HistoricalState::Leg(claims) => Self::Leg(
                 newest(&claims)
                     .map(|(owner, _, leg)| Box::new(PlacedLeg::of(&leg, owner.rotation()))),
             ),
-            Then::Filing(filing) => Self::Filing(filing),
+            HistoricalState::Filing(filing) => Self::Filing(filing),
         }
     }
 
     /// Converts back to a history state, to which further events can be applied.
-    pub(super) fn then(&self, subject: Subject) -> Then {
+    pub(super) fn then(&self, subject: Subject) -> HistoricalState {
         match (self, subject) {
-            (Self::Airport(Some(it)), Subject::Airport(code)) => Then::Airport(Some(AirportRow {
-                code,
-                minimum_ground_time: it.minimum_ground_time,
-                time_zone: it.time_zone,
-                revision: it.revision,
-            })),
+            (Self::Airport(Some(it)), Subject::Airport(code)) => {
+                HistoricalState::Airport(Some(AirportRow {
+                    code,
+                    minimum_ground_time: it.minimum_ground_time,
+                    time_zone: it.time_zone,
+                    revision: it.revision,
+                }))
+            }
             (Self::Airplane(Some(it)), Subject::Airplane(registration)) => {
                 let row = AirplaneRow {
                     registration,
@@ -55,18 +61,22 @@ impl State {
                     revision: it.revision,
                 };
                 let rotations = it.rotations.iter().copied().collect();
-                Then::Airplane(registration, Some(FlyingAirplane { row, rotations }))
+                HistoricalState::Airplane(
+                    registration,
+                    Some(AirplaneWithRotations { row, rotations }),
+                )
             }
-            (Self::Rotation(Some(it)), _) => {
-                Then::Rotation(Some(NamedRotation { name: it.name.clone(), revision: it.revision }))
-            }
+            (Self::Rotation(Some(it)), _) => HistoricalState::Rotation(Some(NamedRotation {
+                name: it.name.clone(),
+                revision: it.revision,
+            })),
             (Self::Leg(Some(placed)), _) => {
                 let flight = LegOwner::Flight(placed.leg.designator.flight);
                 let owner = placed.rotation.map_or(flight, LegOwner::Rotation);
-                Then::Leg(BTreeMap::from([(owner, (Timestamp::default(), placed.leg))]))
+                HistoricalState::Leg(BTreeMap::from([(owner, (Timestamp::default(), placed.leg))]))
             }
-            (Self::Filing(filing), _) => Then::Filing(filing.clone()),
-            _ => Then::unknown(subject),
+            (Self::Filing(filing), _) => HistoricalState::Filing(filing.clone()),
+            _ => HistoricalState::unknown(subject),
         }
     }
 }

@@ -17,7 +17,7 @@ use super::{SUBJECTS_MAX, Stopped};
 use crate::error::{Result, SqlError, SqlState};
 use crate::projection::Snapshot;
 use crate::projection::history::read::{TOGETHER_MAX, own_rows, records};
-use crate::projection::history::state::{Then, until};
+use crate::projection::history::state::{HistoricalState, until};
 use crate::projection::history::{Change, Record, Row, Subject};
 use crate::projection::row::undecoded;
 use crate::projection::rows::ReadRows as _;
@@ -41,7 +41,8 @@ pub(super) fn subject_changes(
     let mut done = BTreeMap::new();
     for events in of_subject() {
         let subject = events[0].0;
-        let found = found.remove(&subject).unwrap_or_else(|| State::of(Then::unknown(subject)));
+        let found =
+            found.remove(&subject).unwrap_or_else(|| State::of(HistoricalState::unknown(subject)));
         let mut left = found.then(subject);
         for (_, record) in events {
             left.apply(record);
@@ -128,7 +129,7 @@ struct HistoryReplay<'a> {
     change: Uuid,
     rows: Vec<Row>,
     /// The state of each subject being replayed, and whether its history has reached the change.
-    open: BTreeMap<Subject, (Then, bool)>,
+    open: BTreeMap<Subject, (HistoricalState, bool)>,
     found: BTreeMap<Subject, State>,
 }
 
@@ -168,7 +169,7 @@ fn found_by(
     let mut before =
         HistoryReplay { feed: &**feed, change: change.id, rows: Vec::new(), open, found };
     for subject in subjects {
-        before.open.insert(subject, (Then::unknown(subject), false));
+        before.open.insert(subject, (HistoricalState::unknown(subject), false));
         let mut range = until(subject, change.timestamp);
         if matches!(subject, Subject::Rotation(_)) {
             before.rows.append(&mut own_rows(snapshot, &range)?);

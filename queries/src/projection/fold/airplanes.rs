@@ -2,8 +2,8 @@
 
 use rotabase_engine::schedule::{AircraftType, MinimumGroundTime, Registration, RotationId};
 
+use super::super::assignment::{AssignedRotation, assignments_of};
 use super::super::count::Count;
-use super::super::flown::{FlownRotation, flown_by};
 use super::super::key::Key;
 use super::super::row::AirplaneRow;
 use super::super::rows::{Result, WriteRows};
@@ -32,7 +32,7 @@ impl<R: WriteRows> Fold<R> {
         self.rows.put(Key::airplane(registration), &after.encode());
         let minimums = (before.minimum_ground_time, after.minimum_ground_time);
         if minimums.0 != minimums.1 {
-            for flown in flown_by(&self.rows, registration)? {
+            for flown in assignments_of(&self.rows, registration)? {
                 let (was, is) = (Some(minimums.0), Some(minimums.1));
                 self.set_rotation_airplane(flown.rotation, registration, was, is)?;
             }
@@ -45,7 +45,7 @@ impl<R: WriteRows> Fold<R> {
         if self.airplane(registration)?.is_none() {
             return Ok(());
         }
-        for flown in flown_by(&self.rows, registration)? {
+        for flown in assignments_of(&self.rows, registration)? {
             self.unassign_rotation(registration, flown.rotation)?;
         }
         self.rows.delete(Key::airplane(registration));
@@ -61,7 +61,7 @@ impl<R: WriteRows> Fold<R> {
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         // `settle` fills in `ends` and `is_taken`.
-        let flown = FlownRotation { registration, rotation, ends: None, is_taken: false };
+        let flown = AssignedRotation { registration, rotation, ends: None, is_taken: false };
         self.rows.put(flown.key(), &flown.encode());
         self.count(Count::AirplaneRotations, 1);
         self.mark_rotation_due(rotation);
@@ -76,7 +76,7 @@ impl<R: WriteRows> Fold<R> {
         rotation: RotationId,
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
-        self.rows.delete(Key::flown_rotation(registration, rotation));
+        self.rows.delete(Key::assignment(registration, rotation));
         self.count(Count::AirplaneRotations, -1);
         self.mark_airplane_due(registration);
         self.mark_rotation_due(rotation);

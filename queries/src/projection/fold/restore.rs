@@ -8,9 +8,9 @@ use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AirportCode, LegId, Registration, RotationId};
 
+use super::super::assignment::assignments_of;
 use super::super::count::Count;
-use super::super::flown::flown_by;
-use super::super::history::state::{Claims, FlyingAirplane, NamedRotation};
+use super::super::history::state::{AirplaneWithRotations, Claims, NamedRotation};
 use super::super::key::Key;
 use super::super::row::{AirportRow, LegOwner, LegRow};
 use super::super::rows::{Direction, Range, Result, WriteRows};
@@ -45,9 +45,9 @@ impl<R: WriteRows> Fold<R> {
     pub(crate) fn restore_airplane(
         &mut self,
         registration: Registration,
-        then: Option<FlyingAirplane>,
+        then: Option<AirplaneWithRotations>,
     ) -> Result<()> {
-        let Some(FlyingAirplane { row: then, rotations }) = then else {
+        let Some(AirplaneWithRotations { row: then, rotations }) = then else {
             return self.remove_airplane(registration);
         };
         let key = Key::airplane(registration);
@@ -56,7 +56,7 @@ impl<R: WriteRows> Fold<R> {
         }
         self.change_airplane(registration, |row| *row = then)?;
         let mut missing: BTreeSet<RotationId> = rotations.into_iter().collect();
-        for flown in flown_by(&self.rows, registration)? {
+        for flown in assignments_of(&self.rows, registration)? {
             if !missing.remove(&flown.rotation) {
                 self.unassign_rotation(registration, flown.rotation)?;
             }

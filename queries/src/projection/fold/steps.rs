@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{Registration, RotationId};
 use rustc_hash::FxHashMap;
 
-use super::super::count::Count;
-use super::super::flown::{
-    Ends, FlownRotation, check_rotations, decode_keys, encode_keys, flown_by,
+use super::super::assignment::{
+    AssignedRotation, Ends, assignments_of, check_rotations, decode_keys, encode_keys,
 };
+use super::super::count::Count;
 use super::super::key::{Key, table};
 use super::super::row::{RotationLeg, corrupted};
 use super::super::rows::{Direction, Range, Result, WriteRows};
@@ -92,7 +92,7 @@ impl<R: WriteRows> Fold<R> {
             };
             for (place, (registration, _)) in self.airplanes_of(rotation)?.into_iter().enumerate() {
                 let is_taken = place > 0;
-                let flown = FlownRotation { registration, rotation, ends, is_taken };
+                let flown = AssignedRotation { registration, rotation, ends, is_taken };
                 self.rows.put(flown.key(), &flown.encode());
                 airplanes.insert(registration);
             }
@@ -116,7 +116,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Recomputes the violations between an airplane's rotations, and replaces the stored ones.
     fn settle_airplane(&mut self, registration: Registration) -> Result<()> {
-        let flown = flown_by(&self.rows, registration)?;
+        let flown = assignments_of(&self.rows, registration)?;
         let row = self.airplane(registration)?;
         let minimum = row.map(|row| row.minimum_ground_time).unwrap_or_default();
         let found =

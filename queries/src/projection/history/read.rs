@@ -13,7 +13,7 @@ use rotabase_engine::schedule::{AggregateId, Event, Schedule};
 
 use super::super::row::corrupted;
 use super::super::rows::{Direction, Range, ReadRows, Result};
-use super::state::{Then, until};
+use super::state::{HistoricalState, until};
 use super::{EventPlace, Row, Subject};
 
 /// The maximum number of history rows per batch of reads. Larger batches read the same log entry less often.
@@ -81,10 +81,10 @@ pub(crate) fn states(
     subjects: impl Iterator<Item = Subject>,
     at: Timestamp,
     stopped: &dyn Fn() -> bool,
-) -> Result<Option<BTreeMap<Subject, Then>>> {
+) -> Result<Option<BTreeMap<Subject, HistoricalState>>> {
     let mut states = BTreeMap::new();
     let mut gathered: Vec<Row> = Vec::new();
-    let apply = |states: &mut BTreeMap<Subject, Then>, gathered: &mut Vec<Row>| {
+    let apply = |states: &mut BTreeMap<Subject, HistoricalState>, gathered: &mut Vec<Row>| {
         for (row, record) in records(feed, gathered)? {
             if let Some(then) = states.get_mut(&gathered[row].subject) {
                 then.apply(&record);
@@ -95,7 +95,7 @@ pub(crate) fn states(
     };
     for subject in subjects {
         let mut range = until(subject, at);
-        states.insert(subject, Then::unknown(subject));
+        states.insert(subject, HistoricalState::unknown(subject));
         if matches!(subject, Subject::Rotation(_)) {
             gathered.append(&mut own_rows(rows, &range)?);
         } else {

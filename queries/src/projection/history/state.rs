@@ -21,7 +21,7 @@ pub(crate) struct NamedRotation {
 
 /// An airplane with its assigned rotations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FlyingAirplane {
+pub(crate) struct AirplaneWithRotations {
     pub(crate) row: AirplaneRow,
     /// In order of assignment.
     pub(crate) rotations: Vec<RotationId>,
@@ -29,15 +29,15 @@ pub(crate) struct FlyingAirplane {
 
 /// The state of a subject at a point in time. The contents are `None` or empty if the subject did not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Then {
+pub(crate) enum HistoricalState {
     Airport(Option<AirportRow>),
-    Airplane(Registration, Option<FlyingAirplane>),
+    Airplane(Registration, Option<AirplaneWithRotations>),
     Rotation(Option<NamedRotation>),
     Leg(Claims),
     Filing(Filing),
 }
 
-impl Then {
+impl HistoricalState {
     /// Returns the state of a subject before its first event.
     pub(crate) fn unknown(subject: Subject) -> Self {
         match subject {
@@ -114,7 +114,7 @@ fn change_airport(airport: &mut Option<AirportRow>, record: &Record) {
 
 /// Applies an event to an airplane's state.
 fn change_airplane(
-    airplane: &mut Option<FlyingAirplane>,
+    airplane: &mut Option<AirplaneWithRotations>,
     registration: Registration,
     record: &Record,
 ) {
@@ -126,7 +126,7 @@ fn change_airplane(
                 minimum_ground_time: *minimum_ground_time,
                 revision: 1,
             };
-            *airplane = Some(FlyingAirplane { row, rotations: Vec::new() });
+            *airplane = Some(AirplaneWithRotations { row, rotations: Vec::new() });
         }
         (Event::AirplaneRemoved, _) => *airplane = None,
         (event, Some(airplane)) => {

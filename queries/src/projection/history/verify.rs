@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 
+use super::super::assignment::assignments_of;
 use super::super::flights::read_filing;
-use super::super::flown::flown_by;
 use super::super::key::table;
 use super::super::recompute::all;
 use super::super::row::{AirplaneRow, AirportRow, LegRow, RotationRow};
 use super::super::rows::{ReadRows, Result};
 use super::Subject;
 use super::read::states;
-use super::state::{FlyingAirplane, NamedRotation, Then, newest};
+use super::state::{AirplaneWithRotations, HistoricalState, NamedRotation, newest};
 
 /// The number of legs compared at a time.
 const TOGETHER_MAX: usize = 1 << 15;
@@ -28,7 +28,9 @@ pub(crate) fn verify(
     for legs in all(rows, table::LEGS, LegRow::decode)?.chunks(TOGETHER_MAX) {
         let then = then(rows, feed, legs.iter().map(|row| Subject::Leg(row.leg.id)), at)?;
         for row in legs {
-            let Some(Then::Leg(claims)) = then.get(&Subject::Leg(row.leg.id)) else { continue };
+            let Some(HistoricalState::Leg(claims)) = then.get(&Subject::Leg(row.leg.id)) else {
+                continue;
+            };
             if newest(claims) != Some((row.owner, row.claimed, row.leg))
                 || claims.len() != 1 + usize::try_from(row.rivals).unwrap_or(usize::MAX)
             {
@@ -38,27 +40,29 @@ pub(crate) fn verify(
     }
     let mut others = BTreeMap::new();
     for row in all(rows, table::AIRPORTS, AirportRow::decode)? {
-        others.insert(Subject::Airport(row.code), Then::Airport(Some(row)));
+        others.insert(Subject::Airport(row.code), HistoricalState::Airport(Some(row)));
     }
     for row in all(rows, table::AIRPLANES, AirplaneRow::decode)? {
         let registration = row.registration;
-        let flown = flown_by(rows, registration)?;
+        let flown = assignments_of(rows, registration)?;
         let rotations = flown.iter().map(|it| it.rotation).collect();
-        let airplane = FlyingAirplane { row, rotations };
-        others
-            .insert(Subject::Airplane(registration), Then::Airplane(registration, Some(airplane)));
+        let airplane = AirplaneWithRotations { row, rotations };
+        others.insert(
+            Subject::Airplane(registration),
+            HistoricalState::Airplane(registration, Some(airplane)),
+        );
     }
     for row in all(rows, table::ROTATIONS, RotationRow::decode)? {
         let RotationRow { name, revision, .. } = row;
         let rotation = NamedRotation { name, revision };
-        others.insert(Subject::Rotation(row.id), Then::Rotation(Some(rotation)));
+        others.insert(Subject::Rotation(row.id), HistoricalState::Rotation(Some(rotation)));
     }
     for (flight, filing) in all(rows, table::FILINGS, read_filing)? {
-        others.insert(Subject::Filing(flight), Then::Filing(filing));
+        others.insert(Subject::Filing(flight), HistoricalState::Filing(filing));
     }
     let mut then = then(rows, feed, others.keys().copied(), at)?;
     for it in then.values_mut() {
-        if let Then::Airplane(_, Some(airplane)) = it {
+        if let HistoricalState::Airplane(_, Some(airplane)) = it {
             airplane.rotations.sort_unstable();
         }
     }
@@ -75,6 +79,6 @@ fn then(
     feed: &dyn Feed,
     subjects: impl Iterator<Item = Subject>,
     at: Timestamp,
-) -> Result<BTreeMap<Subject, Then>> {
+) -> Result<BTreeMap<Subject, HistoricalState>> {
     Ok(states(rows, feed, subjects, at, &|| false)?.unwrap_or_default())
 }

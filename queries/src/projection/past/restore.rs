@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
 
 use super::super::fold::Fold;
 use super::super::history::read::states;
-use super::super::history::state::Then;
+use super::super::history::state::HistoricalState;
 use super::super::history::{Subject, changes_after, read_kept_after};
 use super::super::overlay::Overlay;
 use super::super::row::undecoded;
@@ -54,7 +54,7 @@ pub(crate) fn restore<B: ReadRows>(
     let mut gone = Vec::new();
     // Restore rotations before their legs.
     for (subject, then) in &then {
-        if let (Subject::Rotation(id), Then::Rotation(rotation)) = (subject, then) {
+        if let (Subject::Rotation(id), HistoricalState::Rotation(rotation)) = (subject, then) {
             match rotation {
                 Some(rotation) => fold.restore_rotation(*id, rotation.clone())?,
                 None => gone.push(*id),
@@ -69,12 +69,16 @@ pub(crate) fn restore<B: ReadRows>(
             return Ok(false);
         }
         match (subject, then) {
-            (Subject::Leg(id), Then::Leg(claims)) => fold.restore_leg(id, &claims)?,
-            (Subject::Airport(code), Then::Airport(minimum)) => {
+            (Subject::Leg(id), HistoricalState::Leg(claims)) => fold.restore_leg(id, &claims)?,
+            (Subject::Airport(code), HistoricalState::Airport(minimum)) => {
                 fold.restore_airport(code, minimum)?;
             }
-            (Subject::Airplane(id), Then::Airplane(_, row)) => fold.restore_airplane(id, row)?,
-            (Subject::Filing(flight), Then::Filing(filing)) => fold.set_filing(flight, &filing),
+            (Subject::Airplane(id), HistoricalState::Airplane(_, row)) => {
+                fold.restore_airplane(id, row)?;
+            }
+            (Subject::Filing(flight), HistoricalState::Filing(filing)) => {
+                fold.set_filing(flight, &filing);
+            }
             _ => {}
         }
     }

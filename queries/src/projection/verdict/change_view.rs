@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{
     AggregateId, AirportCode, LegId, Registration, RotationId, Schedule, leg_of_event,
 };
 
-use super::super::flown::Ends;
+use super::super::assignment::Ends;
 use super::super::history::{Change, Subject};
 use super::super::key::Key;
 use super::super::row::{RotationLeg, undecoded};

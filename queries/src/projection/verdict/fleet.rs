@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{Event, MinimumGroundTime, Registration, RotationId};
 use smallvec::SmallVec;
 
-use super::super::flown::FlownRotation;
+use super::super::assignment::AssignedRotation;
 use super::super::history::Subject;
 use super::super::key::{Key, REGISTRATION_BYTES};
 use super::super::row::Fields;
@@ -123,8 +123,8 @@ impl Fleet {
                 changed.push(Subject::Airplane(registration));
             } else if let Some(row) = histories.snapshot.airplane(registration)? {
                 airplane.minimum = Timeline::constant(row.minimum_ground_time);
-                let flown = Range::prefix(Key::flown_by(registration));
-                histories.scan(flown, FlownRotation::decode, |flown| {
+                let flown = Range::prefix(Key::assignments_of(registration));
+                histories.scan(flown, AssignedRotation::decode, |flown| {
                     airplane.assignments.insert(flown.rotation, Timeline::constant(true));
                     self.memory.grow(ASSIGNMENT_BYTES)
                 })?;

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AirportCode, LegId, Registration, RotationId, UtcTime};
 
+use super::super::assignment::{AssignedRotation, Ends, check_rotations};
 use super::super::finding::Finding;
-use super::super::flown::{Ends, FlownRotation, check_rotations};
 use super::super::history::Subject;
 use super::super::key::{Key, table};
 use super::super::row::{Fields, RotationLeg};
@@ -27,7 +27,7 @@ use crate::error::Result;
 use crate::exec::Reservation;
 
 /// The memory that checking the steps of an airplane needs for each of its rotations.
-const STEP_BYTES: usize = size_of::<(FlownRotation, Ends, [Key; 4])>();
+const STEP_BYTES: usize = size_of::<(AssignedRotation, Ends, [Key; 4])>();
 
 /// The memory of a rotation's entry in [`Comparison::ends`].
 const ENDS_BYTES: usize = map_entry_bytes::<RotationId, Sides<Option<Ends>>>();
@@ -255,9 +255,9 @@ impl Comparison<'_> {
         let flown = airplane.rotations(probe).map(|rotation| {
             let ends = self.ends.get(&rotation).and_then(|ends| ends[side]);
             // `check_rotation` reports rotations that have several airplanes.
-            FlownRotation { registration, rotation, ends, is_taken: false }
+            AssignedRotation { registration, rotation, ends, is_taken: false }
         });
-        let flown: Vec<FlownRotation> = flown.collect();
+        let flown: Vec<AssignedRotation> = flown.collect();
         let mut memory = self.change_view.histories.limits.reservation();
         memory.grow(flown.len() * STEP_BYTES)?;
         let minimum = probe.read(Some(&airplane.minimum));

@@ -10,7 +10,7 @@ use crate::column::{Column, ColumnBatch, ColumnKind, ColumnSource, GatheredRow, 
 use crate::error::Result;
 
 use super::{Table, Versions};
-use crate::projection::columns::{Columns, Found, Rows};
+use crate::projection::columns::{ChunkLookup, ChunkRows, Columns};
 use crate::projection::key::Key;
 use crate::projection::row::corrupted;
 use crate::projection::rows::{self, Direction, Range, ReadRows};
@@ -67,10 +67,10 @@ impl<T: Table> TableColumns<T> {
 
     /// Returns the chunk that contains the start of `piece`, without uncommitted changes, and its key range, which may
     /// extend beyond `piece`.
-    fn stored_rows(&self, piece: Piece) -> rows::Result<(Piece, Rows)> {
+    fn stored_rows(&self, piece: Piece) -> rows::Result<(Piece, ChunkRows)> {
         let shows = self.stored.shows();
         match self.store().find(piece, shows, self.scan) {
-            Found::Nothing { piece, keep } => {
+            ChunkLookup::Miss { piece, keep } => {
                 let wanted = |column: usize| self.kept.contains(&column);
                 let (piece, rows) = self.read_rows(piece, wanted, self.store().chunk_rows_max())?;
                 if keep {
@@ -78,7 +78,7 @@ impl<T: Table> TableColumns<T> {
                 }
                 Ok((piece, rows))
             }
-            Found::Rows { piece, rows, changed } => {
+            ChunkLookup::Hit { piece, rows, changed } => {
                 let known = |column: usize| rows.columns[column].is_some();
                 let all = self.kept.iter().all(|column| known(*column));
                 if all && changed.is_empty() {
@@ -105,7 +105,7 @@ impl<T: Table> TableColumns<T> {
         piece: Piece,
         wanted: impl Fn(usize) -> bool,
         rows_max: usize,
-    ) -> rows::Result<(Piece, Rows)> {
+    ) -> rows::Result<(Piece, ChunkRows)> {
         let mut gathering = self.gathering(wanted, self.store().chunk_rows_max());
         let mut to = piece.to;
         self.stored.visit(&range::<T>(piece), Direction::Forward, &mut |key, value| {
@@ -120,8 +120,8 @@ impl<T: Table> TableColumns<T> {
     }
 
     /// Stores a chunk in the cache, splitting it in two if it has grown too large.
-    fn keep(&self, piece: Piece, rows: &Rows) {
-        let keep = |piece: Piece, rows: Rows| {
+    fn keep(&self, piece: Piece, rows: &ChunkRows) {
+        let keep = |piece: Piece, rows: ChunkRows| {
             self.store().keep(piece, rows, self.stored.shows(), self.scan);
         };
         let count = rows.keys.len();
@@ -134,7 +134,7 @@ impl<T: Table> TableColumns<T> {
     }
 
     /// Returns a cached chunk with the `changed` rows reread from the store.
-    fn read_changed(&self, rows: &Rows, changed: &[u128]) -> rows::Result<Rows> {
+    fn read_changed(&self, rows: &ChunkRows, changed: &[u128]) -> rows::Result<ChunkRows> {
         let keys: Vec<Key> = changed.iter().map(|id| key::<T>(*id)).collect();
         let mut gathering = self.gathering(|column| rows.columns[column].is_some(), keys.len());
         self.stored.walk(&keys, &mut |at, value| gathering.push::<T>(&keys[at], value))?;
@@ -142,7 +142,7 @@ impl<T: Table> TableColumns<T> {
     }
 
     /// Applies the snapshot's overlay, such as the transaction's own writes, to a chunk.
-    fn with_own(&self, piece: Piece, rows: Rows) -> rows::Result<Rows> {
+    fn with_own(&self, piece: Piece, rows: ChunkRows) -> rows::Result<ChunkRows> {
         let mut changed = Vec::new();
         let mut gathering = self.gathering(|column| rows.columns[column].is_some(), 0);
         for (key, value) in self.snapshot.own(&range::<T>(piece)) {
@@ -159,7 +159,7 @@ impl<T: Table> TableColumns<T> {
 
     /// Looks up the aggregate version of each row in the snapshot. Versions cannot be cached, because changes to other
     /// rows increment them.
-    fn versions(&self, rows: &Rows) -> rows::Result<Column> {
+    fn versions(&self, rows: &ChunkRows) -> rows::Result<Column> {
         let by: Vec<&Arc<Column>> =
             T::AGGREGATE.iter().map(|column| known(rows, *column)).collect::<rows::Result<_>>()?;
         let mut versions = Versions::new(self.snapshot.clone());
@@ -236,21 +236,21 @@ impl Gathering {
         Ok(())
     }
 
-    fn finish(self) -> Rows {
+    fn finish(self) -> ChunkRows {
         let columns = self.columns.into_iter().map(|column| column.map(Arc::new)).collect();
-        Rows { keys: Arc::new(self.keys), columns }
+        ChunkRows { keys: Arc::new(self.keys), columns }
     }
 }
 
 /// Returns a column that must have been loaded.
-fn known(rows: &Rows, column: usize) -> rows::Result<&Arc<Column>> {
+fn known(rows: &ChunkRows, column: usize) -> rows::Result<&Arc<Column>> {
     let column = rows.columns.get(column).and_then(Option::as_ref);
     column.ok_or_else(|| corrupted("a column that was asked for is not there"))
 }
 
 /// Replaces the rows with the ascending ids `changed` by their versions in `found`. Ids missing from `found` are
 /// deleted.
-fn merged(rows: &Rows, changed: &[u128], found: &Rows) -> Rows {
+fn merged(rows: &ChunkRows, changed: &[u128], found: &ChunkRows) -> ChunkRows {
     let (old, new) = (rows.ids(), found.ids());
     let mut places = Vec::with_capacity(old.len() + new.len());
     let (mut old_at, mut new_at) = (0, 0);
@@ -268,7 +268,7 @@ fn merged(rows: &Rows, changed: &[u128], found: &Rows) -> Rows {
         |left: &Arc<Column>, right: &Arc<Column>| Arc::new(Column::gather(left, right, &places));
     let columns = rows.columns.iter().zip(&found.columns);
     let columns = columns.map(|(left, right)| Some(gather(left.as_ref()?, right.as_ref()?)));
-    Rows { keys: gather(&rows.keys, &found.keys), columns: columns.collect() }
+    ChunkRows { keys: gather(&rows.keys, &found.keys), columns: columns.collect() }
 }
 
 /// Returns the storage key range of a piece.

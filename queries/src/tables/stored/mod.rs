@@ -25,8 +25,8 @@ use crate::readers::{PARALLEL_ROWS_MIN, readers};
 use crate::relation::{Access, Relation, RelationSchema, RowScan};
 use crate::types::{Datum, Interval};
 
+use crate::projection::assignment::{assignments_of, at_instant};
 use crate::projection::count::{Count, Estimates};
-use crate::projection::flown::{at_instant, flown_by};
 use crate::projection::key::Key;
 use crate::projection::row::corrupted;
 use crate::projection::rows::{self, Direction, Range, ReadRows};
@@ -577,7 +577,7 @@ impl Versions {
         if let Some((_, rotation)) = self.flown.filter(|known| known.0 == registration) {
             return Ok(rotation);
         }
-        let rotation = at_instant(&flown_by(&self.snapshot, registration)?, self.instant);
+        let rotation = at_instant(&assignments_of(&self.snapshot, registration)?, self.instant);
         self.flown = Some((registration, rotation));
         Ok(rotation)
     }

@@ -3,8 +3,8 @@
 
 use rotabase_engine::schedule::RotationId;
 
+use super::super::super::assignment::Ends;
 use super::super::super::batch::Batched;
-use super::super::super::flown::Ends;
 use super::super::super::key::Key;
 use super::super::super::parallel::threads_for;
 use super::super::super::row::RotationLeg;

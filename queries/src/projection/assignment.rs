@@ -32,7 +32,7 @@ pub struct Ends {
 
 /// The assignment of a rotation to an airplane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FlownRotation {
+pub struct AssignedRotation {
     /// The airplane.
     pub registration: Registration,
     /// The rotation.
@@ -56,9 +56,9 @@ fn read_end(rotation: RotationId, bytes: &[u8]) -> Result<RotationLeg> {
     RotationLeg::decode(&key, &bytes[24..])
 }
 
-impl FlownRotation {
+impl AssignedRotation {
     pub(crate) fn key(&self) -> Key {
-        Key::flown_rotation(self.registration, self.rotation)
+        Key::assignment(self.registration, self.rotation)
     }
 
     pub(crate) fn encode(&self) -> Key {
@@ -92,14 +92,14 @@ impl FlownRotation {
 }
 
 /// Returns the rotations assigned to an airplane, ordered by id.
-pub(crate) fn flown_by(
+pub(crate) fn assignments_of(
     rows: &impl ReadRows,
     registration: Registration,
-) -> Result<Vec<FlownRotation>> {
+) -> Result<Vec<AssignedRotation>> {
     let mut flown = Vec::new();
-    let all = Range::prefix(Key::flown_by(registration));
+    let all = Range::prefix(Key::assignments_of(registration));
     rows.visit(&all, Direction::Forward, &mut |key, value| {
-        flown.push(FlownRotation::decode(key, value)?);
+        flown.push(AssignedRotation::decode(key, value)?);
         Ok(std::ops::ControlFlow::Continue(()))
     })?;
     Ok(flown)
@@ -107,11 +107,11 @@ pub(crate) fn flown_by(
 
 /// Returns an airplane's current rotation at a point in time. In order of preference, that is the one in progress, the
 /// next one, the last finished one, or one without legs.
-pub(crate) fn at_instant(flown: &[FlownRotation], instant: UtcTime) -> Option<RotationId> {
+pub(crate) fn at_instant(flown: &[AssignedRotation], instant: UtcTime) -> Option<RotationId> {
     if let [only] = flown {
         return Some(only.rotation);
     }
-    let is_over = |it: &&FlownRotation| it.ends.is_some_and(|ends| ends.last.arrival < instant);
+    let is_over = |it: &&AssignedRotation| it.ends.is_some_and(|ends| ends.last.arrival < instant);
     let current = flown.iter().filter(|it| it.ends.is_some() && !is_over(it));
     let current = current.min_by_key(|it| it.order());
     let last = || flown.iter().filter(is_over).max_by_key(|it| it.order());
@@ -126,12 +126,12 @@ pub(crate) type ViolationRows = Vec<(Key, Key)>;
 pub(crate) fn check_rotations(
     registration: Registration,
     minimum: MinimumGroundTime,
-    mut flown: Vec<FlownRotation>,
+    mut flown: Vec<AssignedRotation>,
     airport: &mut dyn FnMut(AirportCode) -> Result<Option<MinimumGroundTime>>,
 ) -> Result<ViolationRows> {
     let mut rows = ViolationRows::new();
     flown.retain(|it| it.ends.is_some());
-    flown.sort_by_key(FlownRotation::order);
+    flown.sort_by_key(AssignedRotation::order);
     let ends: Vec<Ends> = flown.iter().filter_map(|it| it.ends).collect();
     let mut told = 0;
     for (at, (it, Ends { first, last })) in flown.iter().zip(&ends).enumerate() {
@@ -182,7 +182,7 @@ impl Snapshot {
         }
         let (mut appeared, mut ended) = (0, 0);
         for (registration, minimum) in airplanes {
-            let before = flown_by(self, registration)?;
+            let before = assignments_of(self, registration)?;
             let mut after = before.clone();
             for flown in &mut after {
                 let Some(ends) = others.get(&flown.rotation) else { continue };
@@ -233,19 +233,19 @@ mod tests {
     use super::*;
 
     /// Returns an assigned rotation with one leg, or with none if `span` is `None`.
-    fn flown(number: u8, span: Option<(u8, u8)>) -> FlownRotation {
+    fn flown(number: u8, span: Option<(u8, u8)>) -> AssignedRotation {
         let leg = |(departure, minutes)| {
             RotationLeg::of(rotation(number), &leg_of(number, 0, 0, 0, 1, departure, minutes))
         };
         let ends = span.map(leg).map(|leg| Ends { first: leg, last: leg });
         let registration = registration(0);
-        FlownRotation { registration, rotation: rotation(number), ends, is_taken: number == 2 }
+        AssignedRotation { registration, rotation: rotation(number), ends, is_taken: number == 2 }
     }
 
     #[test]
     fn assigned_rotation_encoding_round_trips() {
         for it in [flown(1, Some((3, 20))), flown(2, None)] {
-            assert_eq!(FlownRotation::decode(&it.key(), &it.encode()).unwrap(), it);
+            assert_eq!(AssignedRotation::decode(&it.key(), &it.encode()).unwrap(), it);
         }
     }
 
