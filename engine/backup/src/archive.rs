@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
@@ -17,6 +18,15 @@ use crate::location::Location;
 /// The bytes of rows that stay in memory because they were read.
 pub const ARCHIVE_CACHE_BYTES: usize = 64 << 20;
 
+/// Time limit of a request to the storage, excluding the transfer of a frame. A shard's leader may be waiting for it.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The slowest transfer of a frame that does not count as an outage.
+const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
+
+/// Pause between checks of whether an outage has ended.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+
 /// A copy of a database's logs that its oldest rows are read from; those of databases that it was made of count as well.
 #[derive(Debug)]
 pub struct Archive {
@@ -25,7 +35,7 @@ pub struct Archive {
     databases: Vec<String>,
     /// Whoever reads a log may not wait for a task of its own thread.
     runtime: Option<Runtime>,
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
 }
 
 /// By shard and first row, in which file frames are, and where there.
@@ -42,6 +52,8 @@ struct State {
     /// The frame that was read last is the last.
     cached: VecDeque<Cached>,
     cached_bytes: usize,
+    /// The cause of the current outage. While it is set, uncached reads fail at once and a task probes the storage.
+    outage: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -60,40 +72,20 @@ impl Archive {
             .enable_all()
             .build()
             .map_err(|error| CopyError::Damaged(format!("could not start a thread: {error}")))?;
-        let state = Mutex::default();
+        let state = Arc::default();
         let archive = Arc::new(Self { location, databases, runtime: Some(runtime), state });
-        archive.refresh()?;
-        Ok(archive)
+        match archive.refresh() {
+            // The database opens during an outage. Reads of archived entries report the error.
+            Ok(_) | Err(CopyError::Storage { .. }) => Ok(archive),
+            Err(error) => Err(error),
+        }
     }
 
-    /// Looks anew at what there is, and says how far the database's own copy goes.
+    /// Reloads the list of files, and returns the end of the database's own archive.
     pub fn refresh(&self) -> Result<Positions, CopyError> {
         let (location, databases) = (self.location.clone(), self.databases.clone());
-        let found = self.wait_for(async move {
-            let mut found = Vec::new();
-            for database in databases {
-                found.push(match location.read_newest(&database).await? {
-                    Some((newest, _)) => (newest.positions(), location.chain(&newest).await?),
-                    None => Default::default(),
-                });
-            }
-            Ok(found)
-        })?;
-        let own = found.first().map(|(positions, _)| positions.clone()).unwrap_or_default();
-        let (mut all, mut bytes) = (Vec::new(), 0);
-        for (_, chain) in found {
-            let mut frames = Frames::new();
-            for (file, contents) in chain {
-                bytes += file.bytes;
-                let file = Arc::new(file);
-                let place = |frame: Frame| ((frame.shard, frame.first), (Arc::clone(&file), frame));
-                frames.extend(contents.frames.into_iter().map(place));
-            }
-            all.push(frames);
-        }
-        let mut state = self.state.lock();
-        (state.frames, state.bytes) = (all, bytes);
-        Ok(own)
+        let state = Arc::clone(&self.state);
+        self.wait_for(async move { load(&location, &databases, &state).await })
     }
 
     /// The bytes of its files, as they were last looked at.
@@ -106,6 +98,9 @@ impl Archive {
         &self,
         work: impl Future<Output = Result<T, CopyError>> + Send + 'static,
     ) -> Result<T, CopyError> {
+        if let Some(reason) = self.state.lock().outage.clone() {
+            return Err(CopyError::Storage { place: self.location.name().to_owned(), reason });
+        }
         let (done, waiting) = mpsc::sync_channel(1);
         let runtime = self.runtime.as_ref().expect("it ends with the archive");
         runtime.spawn(async move {
@@ -113,7 +108,14 @@ impl Archive {
             let _ = done.send(work.await);
         });
         let gone = |_| CopyError::Damaged("the archive's thread has ended".to_owned());
-        waiting.recv().map_err(gone)?
+        let result = waiting.recv().map_err(gone)?;
+        if let Err(CopyError::Storage { reason, .. }) = &result
+            && self.state.lock().outage.replace(reason.clone()).is_none()
+        {
+            let (location, databases) = (self.location.clone(), self.databases.clone());
+            runtime.spawn(probe(location, databases, Arc::clone(&self.state)));
+        }
+        result
     }
 
     /// The rows of the frame that holds a row.
@@ -133,13 +135,69 @@ impl Archive {
         };
         let (location, database) = (self.location.clone(), self.databases[place.0].clone());
         let name = Arc::clone(&file);
-        let read = async move { location.read_frame(&database, &name, &frame).await };
+        let timeout =
+            REQUEST_TIMEOUT + Duration::from_secs(u64::from(frame.bytes) / BYTES_PER_SECOND_MIN);
+        let read = async move {
+            within(timeout, &location, location.read_frame(&database, &name, &frame)).await
+        };
         let rows = frame.read(&self.wait_for(read)?).map_err(|error| error.in_file(&file.name))?;
         let bytes = rows.iter().map(LogRow::bytes).sum();
         let cached = Cached { place, rows: Arc::new(rows), bytes };
         let rows = Arc::clone(&cached.rows);
         self.state.lock().remember(cached);
         Ok(Some(rows))
+    }
+}
+
+/// Fails with a storage error if `request` takes longer than `timeout`.
+async fn within<T>(
+    timeout: Duration,
+    location: &Location,
+    request: impl Future<Output = Result<T, CopyError>>,
+) -> Result<T, CopyError> {
+    tokio::time::timeout(timeout, request).await.unwrap_or_else(|_| {
+        let reason = format!("no response within {} seconds", timeout.as_secs());
+        Err(CopyError::Storage { place: location.name().to_owned(), reason })
+    })
+}
+
+/// Loads the frame lists of `databases` into `state`, and returns the end of the first database's archive.
+async fn load(
+    location: &Location,
+    databases: &[String],
+    state: &Mutex<State>,
+) -> Result<Positions, CopyError> {
+    let (mut own, mut all, mut bytes) = (Positions::default(), Vec::new(), 0);
+    for database in databases {
+        let mut frames = Frames::new();
+        let newest = within(REQUEST_TIMEOUT, location, location.read_newest(database)).await?;
+        if let Some((newest, _)) = newest {
+            if all.is_empty() {
+                own = newest.positions();
+            }
+            for (file, contents) in location.chain(&newest).await? {
+                bytes += file.bytes;
+                let file = Arc::new(file);
+                let place = |frame: Frame| ((frame.shard, frame.first), (Arc::clone(&file), frame));
+                frames.extend(contents.frames.into_iter().map(place));
+            }
+        }
+        all.push(frames);
+    }
+    let mut state = state.lock();
+    (state.frames, state.bytes) = (all, bytes);
+    Ok(own)
+}
+
+/// Ends the outage once the storage responds again.
+async fn probe(location: Location, databases: Vec<String>, state: Arc<Mutex<State>>) {
+    loop {
+        tokio::time::sleep(PROBE_INTERVAL).await;
+        let loaded = load(&location, &databases, &state).await;
+        if !matches!(loaded, Err(CopyError::Storage { .. })) {
+            state.lock().outage = None;
+            return;
+        }
     }
 }
 
@@ -178,8 +236,7 @@ impl LogArchive for Archive {
         range: Range<LogIndex>,
         bytes_max: usize,
     ) -> Result<Vec<LogRow>, StoreError> {
-        let failed =
-            |error: CopyError| StoreError::Io(format!("the archive cannot be read: {error}"));
+        let failed = |error: CopyError| StoreError::Io(error.to_string());
         let mut rows = self.frame(shard, range.start);
         if !matches!(rows, Ok(Some(_))) {
             // Its files may have been merged since it was looked at.

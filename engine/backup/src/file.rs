@@ -71,7 +71,7 @@ pub(crate) struct Frame {
     pub(crate) first: u64,
     pub(crate) rows: u64,
     offset: u64,
-    bytes: u32,
+    pub(crate) bytes: u32,
     checksum: u32,
 }
 

@@ -22,6 +22,23 @@ pub trait LogArchive: Debug + Send + Sync {
     ) -> Result<Vec<LogRow>, StoreError>;
 }
 
+/// Prefix of the message of every failed archive read.
+const UNAVAILABLE: &str = "the log archive is unavailable";
+
+impl StoreError {
+    /// Whether a read failed in the archive. Local storage is intact, and a retry may succeed.
+    pub fn is_archive_unavailable(&self) -> bool {
+        matches!(self, Self::Io(reason) if reason.starts_with(UNAVAILABLE))
+    }
+}
+
+fn unavailable(error: StoreError) -> StoreError {
+    match error {
+        StoreError::Io(reason) => StoreError::Io(format!("{UNAVAILABLE}: {reason}")),
+        error => error,
+    }
+}
+
 impl LogStore {
     /// Says where rows are that were given away. Counts once.
     pub fn attach_archive(&self, archive: Arc<dyn LogArchive>) {
@@ -46,6 +63,15 @@ impl LogStore {
         if first <= before {
             return Ok(());
         }
+        // A restart must not need the archive. It reads the retained entries, and replays the entries that the durable
+        // index does not cover.
+        let retained = [Some(LogIndex(0)), self.applied_membership(shard)];
+        for index in retained.into_iter().flatten().filter(|it| (before..first).contains(it)) {
+            if let Some(entry) = self.get(shard, index)? {
+                self.retain(shard, &entry)?;
+            }
+        }
+        self.flush()?;
         let mut batch = self.db.batch();
         // A version that knows of no archive refuses the directory instead of missing rows.
         let (key, value) = meta::identity_record(&self.identity, ARCHIVED_FORMAT);
@@ -62,8 +88,55 @@ impl LogStore {
         self.db.free_rows(self.families.log, &row::key(shard, LogIndex(0)), &last)
     }
 
-    /// Rows that were given away, as far as `range` has some.
+    fn applied_membership(&self, shard: ShardId) -> Option<LogIndex> {
+        self.index.applied(shard)?.membership
+    }
+
+    /// Stores a local duplicate of an entry that a restart reads: entry 0 or the newest membership entry.
+    fn retain(&self, shard: ShardId, entry: &LogRow) -> Result<(), StoreError> {
+        let mut encoded = Vec::new();
+        entry.encode(&row::key(shard, entry.index), &mut encoded);
+        let key = meta::retained_key(shard, entry.index);
+        let mut value = [entry.index.0.to_be_bytes().as_slice(), &encoded].concat();
+        record::seal(&key, &mut value);
+        let mut batch = self.db.batch();
+        batch.put(self.families.meta, &key, &value);
+        self.db.write(batch, Durability::Wal)
+    }
+
+    /// The local duplicate of the entry at `index`, if there is one.
+    fn retained(&self, shard: ShardId, index: LogIndex) -> Result<Option<LogRow>, StoreError> {
+        let record = meta::read(&self.db, self.families.meta, &meta::retained_key(shard, index))?;
+        let encoded = record.as_ref().and_then(|it| it.strip_prefix(&index.0.to_be_bytes()));
+        encoded.map(|encoded| LogRow::decode(shard, &row::key(shard, index), encoded)).transpose()
+    }
+
+    /// Reads the archived entries of `range`. A retained entry is read locally.
     pub(super) fn read_archived(
+        &self,
+        shard: ShardId,
+        range: Range<LogIndex>,
+        bytes_max: usize,
+    ) -> Result<Vec<LogRow>, StoreError> {
+        let is_single = range.end.0 == range.start.0 + 1;
+        let is_retained =
+            range.start == LogIndex(0) || self.applied_membership(shard) == Some(range.start);
+        if !is_single || !is_retained {
+            return self.fetch_archived(shard, range, bytes_max);
+        }
+        if let Some(entry) = self.retained(shard, range.start)? {
+            return Ok(vec![entry]);
+        }
+        // Older releases archived the entry without retaining it.
+        let entries = self.fetch_archived(shard, range, bytes_max)?;
+        if let Some(entry) = entries.first() {
+            // The duplicate is optional: after a failed write, the next start fetches the entry again.
+            let _ = self.retain(shard, entry);
+        }
+        Ok(entries)
+    }
+
+    fn fetch_archived(
         &self,
         shard: ShardId,
         range: Range<LogIndex>,
@@ -77,7 +150,8 @@ impl LogStore {
         };
         let (mut rows, mut bytes, mut next) = (Vec::new(), 0, range.start);
         while next < range.end && bytes < bytes_max {
-            let read = archive.read(shard, next..range.end, bytes_max - bytes)?;
+            let read =
+                archive.read(shard, next..range.end, bytes_max - bytes).map_err(unavailable)?;
             for row in read {
                 if row.index != next {
                     return Err(StoreError::Corrupted(format!(

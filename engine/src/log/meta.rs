@@ -6,6 +6,8 @@
 //!        shard u16 . "committed"            index u64 . term u64 . node u64
 //!        shard u16 . "leader/" . index u64  term u64 . node u64: the leader of the rows from that index on
 //!        shard u16 . "first"                     index u64: rows before it are in the archive
+//!        shard u16 . "entry0"               index u64 . log entry: entry 0, once it is archived
+//!        shard u16 . "membership"           index u64 . log entry: the newest archived membership entry
 //!        shard u16 . other name             the replication layer's, as the vote
 //! value  as above, followed by CRC-32C u32 over key and value
 //! ```
@@ -35,6 +37,8 @@ const IDENTITY: &[u8] = b"identity";
 const COMMITTED: &str = "committed";
 const LEADER: &[u8] = b"leader/";
 pub(crate) const FIRST: &[u8] = b"first";
+const ENTRY_ZERO: &[u8] = b"entry0";
+const MEMBERSHIP: &[u8] = b"membership";
 
 /// Whose data a directory holds; written when it is created and never changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,6 +84,11 @@ impl Committed {
 /// The key of a shard's record.
 pub(crate) fn key(shard: ShardId, name: &[u8]) -> Vec<u8> {
     [shard.0.to_be_bytes().as_slice(), name].concat()
+}
+
+/// The key of the local duplicate of an archived entry. A newer membership entry replaces an older one.
+pub(super) fn retained_key(shard: ShardId, index: LogIndex) -> Vec<u8> {
+    key(shard, if index == LogIndex(0) { ENTRY_ZERO } else { MEMBERSHIP })
 }
 
 /// The key of the record that says who led from `first` on.

@@ -21,6 +21,7 @@ use super::proposal::Answer;
 use super::speculation::Draft;
 use super::{LeaderTask, WINDOW_LONG_STATEMENT_ENTRIES};
 use crate::metrics::add;
+use crate::replica::log::ARCHIVE_RETRY;
 use crate::replica::state_machine::OpenAttempt;
 use crate::replica::type_config::LeaderId;
 use crate::storage::shard_log::read_row;
@@ -181,7 +182,14 @@ impl<D: Domain> LeaderTask<D> {
         ids.sort_unstable();
         ids.dedup();
         let missing = self.speculation.missing(ids.iter());
-        self.speculation.load(missing).await?;
+        // The shard cannot accept commands before the prepared transaction is recovered, on this node or any other.
+        while let Err(error) = self.speculation.load(missing.clone()).await {
+            if !error.is_archive_unavailable() || self.has_to_stop() {
+                return Err(error);
+            }
+            tracing::warn!(shard = self.shard.id.0, %error, "recovery of a transaction is waiting for the log archive");
+            tokio::time::sleep(ARCHIVE_RETRY).await;
+        }
         let draft = self.speculation.redraft(events())?;
         let write = self.attempts.held.remove(&attempt).unwrap_or_else(|| {
             self.attempts.recovered += 1;

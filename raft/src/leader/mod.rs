@@ -115,7 +115,11 @@ impl<D: Domain> LeaderTask<D> {
                     self.wait_until_applied().await;
                     continue;
                 }
-                if self.decide_batch(leader, timestamp).await.is_err() && self.shard.others_vote() {
+                let decided = self.decide_batch(leader, timestamp).await;
+                // An archive outage affects every node, so another leader would not help.
+                if decided.is_err_and(|error| !error.is_archive_unavailable())
+                    && self.shard.others_vote()
+                {
                     // A sole voter goes on with what it can read.
                     return self.let_others_lead().await;
                 }

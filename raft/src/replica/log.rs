@@ -8,6 +8,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds, RangeInclusive};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::Stream;
 use openraft::OptionalSend;
@@ -26,6 +27,9 @@ use crate::storage::shard_log::{ShardLog, submit};
 
 /// The bytes of entries that one read for replication or apply gives, at least one entry even if it is longer.
 pub const READ_BYTES_MAX: usize = 2 << 20;
+
+/// Pause before a read from an unavailable archive is retried.
+pub(crate) const ARCHIVE_RETRY: Duration = Duration::from_secs(1);
 
 /// The log of one replica. Clones are one log.
 #[derive(Clone, Debug)]
@@ -111,6 +115,11 @@ impl ReplicaLog {
     }
 }
 
+fn is_archive_unavailable(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<StoreError>());
+    cause.is_some_and(StoreError::is_archive_unavailable)
+}
+
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(start) => *start,
@@ -167,7 +176,21 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         start: u64,
         end: u64,
     ) -> Result<Vec<RaftEntry>, io::Error> {
-        self.read(start, end, READ_BYTES_MAX).await
+        // openraft stops the replica after any storage error. Only the task that replicates to one follower calls this
+        // method, so waiting for the archive delays that follower and nothing else.
+        let mut is_logged = false;
+        loop {
+            match self.read(start, end, READ_BYTES_MAX).await {
+                Err(error) if is_archive_unavailable(&error) => {
+                    if !std::mem::replace(&mut is_logged, true) {
+                        let shard = self.shard.0;
+                        tracing::warn!(shard, %error, "replication to a node is waiting for the log archive");
+                    }
+                    tokio::time::sleep(ARCHIVE_RETRY).await;
+                }
+                read => return read,
+            }
+        }
     }
 
     async fn get_key_log_ids(

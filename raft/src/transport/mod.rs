@@ -10,6 +10,7 @@ pub mod simulated;
 use std::fmt::Debug;
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
@@ -26,6 +27,10 @@ use rotabase_engine::position::ShardId;
 use crate::net::handshake::PROTOCOL_VERSION;
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{LogId, Machine, MachineId, ReplicaId, TypeConfig, Vote};
+
+/// Time after which a stream without a first request ends. openraft cannot cancel that wait, which lasts as long as an
+/// archive outage. Once the stream ends, openraft opens another one if it still replicates to the follower.
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A replica's end of Raft.
 pub type Replica = Raft<TypeConfig, StateMachine>;
@@ -238,7 +243,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             // openraft waits between two attempts where it makes the next request, and nowhere else: whoever fails
             // without having asked for one is called again at once, without end.
             let mut input = input;
-            let Some(first) = input.next().await else {
+            let Ok(Some(first)) = tokio::time::timeout(FIRST_REQUEST_TIMEOUT, input.next()).await
+            else {
                 let answers: AppendAnswers<'s> = Box::pin(futures::stream::empty());
                 return Ok(answers);
             };

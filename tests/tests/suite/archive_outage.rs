@@ -1,0 +1,106 @@
+//! An unavailable log archive affects only the operations that need archived entries.
+
+use std::path::Path;
+use std::process::Command;
+
+use rotabase_tests::cluster::{Cluster, eventually, free_port};
+use rotabase_tests::server::{Server, binary};
+
+const HISTORY: &str = "SELECT * FROM events;";
+const UPDATE_ARCHIVED: &str = "UPDATE rotations SET name = name || '.';";
+
+/// Creates a single-node database with a rotation whose events are all in `archive`.
+fn create_archived(data: &Path, archive: &Path) {
+    let mut server = Server::start_on(data, &[]);
+    server.psql("INSERT INTO rotations (name) VALUES ('old');").expect_success();
+    for code in ["FRA", "MUC", "HAM"] {
+        server.psql(&format!("INSERT INTO airports (code) VALUES ('{code}');")).expect_success();
+    }
+    assert!(server.terminate().success());
+    let setting = format!("log_archive={}", archive.display());
+    let mut server = Server::start_on(data, &["--set", &setting, "--set", "log_keep=0 days"]);
+    wait_for_output(
+        &server,
+        "SELECT bytes > 0 FROM rotabase.storage WHERE part = 'archive';",
+        "t\n",
+    );
+    // A clean stop waits until the archiver has removed the local entries.
+    assert!(server.terminate().success());
+}
+
+fn wait_for_output(server: &Server, script: &str, expected: &str) {
+    eventually(script, || {
+        let printed = server.psql(script);
+        (printed.success && printed.out == expected).then_some(()).ok_or(format!("{printed:?}"))
+    });
+}
+
+/// Inserts an airport, retrying across leader changes.
+fn insert_airport(server: &Server, code: &str) {
+    eventually("the insert succeeds", || {
+        let printed = server.psql(&format!("INSERT INTO airports (code) VALUES ('{code}');"));
+        (printed.success || printed.err.contains("already exists")).then_some(()).ok_or(printed.err)
+    });
+}
+
+#[test]
+fn a_node_starts_and_accepts_writes_while_s3_is_down() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    create_archived(&data, &directory.path().join("archive"));
+    let mut program = Command::new(binary());
+    program.env("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", free_port())).envs([
+        ("AWS_ACCESS_KEY_ID", "test"),
+        ("AWS_SECRET_ACCESS_KEY", "test"),
+        ("AWS_REGION", "us-east-1"),
+        ("AWS_ALLOW_HTTP", "true"),
+    ]);
+    let arguments = ["--set", "log_archive=s3://plan/archive"];
+    let server = Server::try_launch(program, "127.0.0.1", 0, &data, &arguments).unwrap();
+    for script in [HISTORY, UPDATE_ARCHIVED] {
+        let printed = server.psql(script);
+        assert!(printed.err.contains("log archive is unavailable"), "{printed:?}");
+    }
+    insert_airport(&server, "BER");
+    wait_for_output(&server, "SELECT count(*) FROM airports;", "4\n");
+    assert!(server.http("/healthz").0.contains("200"));
+}
+
+#[test]
+fn voters_survive_an_archive_outage_and_new_nodes_catch_up_after_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let (archive, hidden) = (directory.path().join("archive"), directory.path().join("hidden"));
+    let setting = format!("log_archive={}", archive.display());
+    let mut cluster = Cluster::start_with(0, &["--set", &setting]);
+    create_archived(&cluster.data(1), &archive);
+    let begin_outage = || std::fs::rename(&archive, &hidden).unwrap();
+    // A starting node creates an empty directory, which the rename replaces.
+    let end_outage = || std::fs::rename(&hidden, &archive).unwrap();
+
+    begin_outage();
+    for _ in 1..=3 {
+        cluster.add();
+    }
+    cluster.node(1).wait_for_log("waiting for the log archive");
+    insert_airport(cluster.node(1), "BER");
+    end_outage();
+    cluster.wait_for_voters(&[1, 2, 3]);
+    wait_for_output(cluster.node(3), "SELECT count(*) FROM airports;", "4\n");
+
+    // After the restart, node 1 has no archived entry in memory. The other nodes have the whole log.
+    cluster.stop(1);
+    begin_outage();
+    cluster.restart(1);
+    eventually("node 1 leads and cannot load the rotation", || {
+        cluster.command(1, &["transfer-leader", "0", "1"]);
+        let printed = cluster.node(1).psql(UPDATE_ARCHIVED);
+        printed.err.contains("log archive is unavailable").then_some(()).ok_or(printed.err)
+    });
+    insert_airport(cluster.node(1), "CGN");
+    assert!(cluster.node(1).http("/healthz").0.contains("200"));
+    end_outage();
+    eventually("node 1 reads the archive again", || {
+        let printed = cluster.node(1).psql(HISTORY);
+        printed.success.then_some(()).ok_or(printed.err)
+    });
+}
