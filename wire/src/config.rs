@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_console::{Network, NetworkError};
+use rotabase_raft::config::{ROUND_TRIP_DEFAULT_MS, ROUND_TRIP_MAX_MS};
 use rotabase_raft::net::{Plain, Security};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -89,6 +90,8 @@ pub struct Config {
     pub peer_key: Option<PathBuf>,
     /// The authority that all nodes' certificates are of, a PEM file; relative to the data directory.
     pub peer_ca: Option<PathBuf>,
+    /// The longest round-trip time between cluster nodes, in milliseconds, from 1 to 200. Default 10.
+    pub peer_round_trip_ms: u16,
 
     /// The sessions there may be, those for administrators included. Default 200.
     pub connections_max: usize,
@@ -184,6 +187,7 @@ impl Default for Config {
             peer_certificate: None,
             peer_key: None,
             peer_ca: None,
+            peer_round_trip_ms: ROUND_TRIP_DEFAULT_MS,
             connections_max: 200,
             connections_reserved: 3,
             authentication_timeout_seconds: 60,
@@ -321,6 +325,9 @@ impl Config {
         }
         if self.message_bytes_max < 1 << 16 {
             return unsound("message_bytes_max", "it has to be at least 65536");
+        }
+        if !(1..=ROUND_TRIP_MAX_MS).contains(&self.peer_round_trip_ms) {
+            return unsound("peer_round_trip_ms", "it must be between 1 and 200");
         }
         if self.clock_offset_max == 0 {
             return unsound("clock_offset_max", "it has to be at least 1");
@@ -637,6 +644,7 @@ mod tests {
             "tls_key = \"x\"",
             "disk_reserve = -1",
             "clock_offset_max = 0",
+            "peer_round_trip_ms = 201",
             "listen = \"nowhere\"",
             "auth_local = \"maybe\"",
             "log_level = \"inof\"",

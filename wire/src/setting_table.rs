@@ -42,6 +42,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("peer_certificate", None, true, "The certificate chain that this node shows to other nodes, a PEM file.", Some("node.crt")),
     info("peer_key", None, true, "The key of that certificate, a PEM file.", Some("node.key")),
     info("peer_ca", None, true, "The authority that all nodes' certificates are of, a PEM file.", Some("nodes-ca.crt")),
+    info("peer_round_trip_ms", Some("ms"), true, "Longest round-trip time between cluster nodes, from 1 to 200 milliseconds. Heartbeat and election timeouts scale with it.", None),
     info("connections_max", Some("sessions"), false, "The sessions there may be, those for administrators included.", None),
     info("connections_reserved", Some("sessions"), false, "How many of them are kept for administrators.", None),
     info("authentication_timeout_seconds", Some("s"), false, "How long a client may take to log in.", None),

@@ -72,7 +72,7 @@ pub(crate) async fn open(
     let options = ClusterOptions {
         machine: Machine { id: machine, address },
         members: members.into_iter().collect(),
-        timing: Timing::Fast,
+        timing: Timing::RoundTrip(config.peer_round_trip_ms),
         clock_offset_max: config.clock_offset_max,
     };
     let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));

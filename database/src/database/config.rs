@@ -119,6 +119,8 @@ pub struct DatabaseConfig {
     pub disk: Option<Arc<dyn Disk>>,
     /// By how much clocks may differ before one counts as wrong.
     pub clock_offset_max: Duration,
+    /// The longest round-trip time between cluster nodes, in milliseconds. Raft's timeouts scale with it.
+    pub peer_round_trip_ms: u16,
     /// `rotabase.consistency` of sessions that do not set it.
     pub consistency: Consistency,
     /// Names and values of settings that every session begins with.
@@ -167,6 +169,7 @@ impl DatabaseConfig {
             disk_reserve: None,
             disk: None,
             clock_offset_max: CLOCK_OFFSET_DEFAULT,
+            peer_round_trip_ms: rotabase_raft::config::ROUND_TRIP_DEFAULT_MS,
             consistency: Consistency::default(),
             session_defaults: Vec::new(),
             replica: None,

@@ -37,7 +37,9 @@ struct Lost {
 /// something, or to nothing.
 pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, machine: MachineId) {
     let led = node.shards.iter().filter_map(|shard| Some((shard, led_by(shard, machine)?)));
-    let standing = led.map(|(shard, lost)| stand(Arc::clone(shard), machine, lost));
+    // An attempt must not restart the pre-vote before the responses to the previous one can arrive.
+    let pause = PAUSE + node.config.timing.extra_round_trip();
+    let standing = led.map(|(shard, lost)| stand(Arc::clone(shard), machine, lost, pause));
     let standing: Vec<_> = standing.collect();
     drop(node);
     join_all(standing).await;
@@ -54,7 +56,7 @@ fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<Lost> {
     (is_there && votes).then(|| Lost { leader, vote: metrics.vote })
 }
 
-async fn stand<D: Domain>(shard: Arc<Shard<D>>, machine: MachineId, lost: Lost) {
+async fn stand<D: Domain>(shard: Arc<Shard<D>>, machine: MachineId, lost: Lost, pause: Duration) {
     tracing::info!(shard = shard.id.0, %machine, "standing for election: the leader's process has ended");
     let Some(replica) = shard.group.raft() else { return };
     // As if it had handed over to nobody in particular: this ends its lease here, if it is still the leader.
@@ -67,7 +69,7 @@ async fn stand<D: Domain>(shard: Arc<Shard<D>>, machine: MachineId, lost: Lost) 
         if replica.trigger().elect(true).await.is_err() {
             return;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(pause).await;
         if led_by(&shard, machine).as_ref() != Some(&lost) {
             return;
         }

@@ -334,6 +334,7 @@ impl Cluster {
             machine: self.inner.machine.clone(),
             networked: true,
             joins: self.inner.machine.id != FOUNDER,
+            timing: self.inner.control.inner.config.timing,
             clock_offset_max: self.inner.standing.offset_max(),
             standing: Some(Arc::clone(&self.inner.standing)),
             ..NodeConfig::default()

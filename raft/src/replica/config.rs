@@ -1,6 +1,7 @@
 //! How openraft is configured: the one place that builds its `Config`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 use rotabase_engine::planted::{self, Bug};
@@ -13,6 +14,30 @@ pub enum Timing {
     Fast,
     /// For disks that stall for up to a second: a lost leader is replaced within about three.
     Patient,
+    /// The timeouts of [`Self::Fast`], scaled for a network with this round-trip time in milliseconds.
+    RoundTrip(u16),
+}
+
+/// The round-trip time in milliseconds up to which [`Timing::RoundTrip`] equals [`Timing::Fast`].
+pub const ROUND_TRIP_DEFAULT_MS: u16 = 10;
+
+/// The longest supported round-trip time in milliseconds. Beyond it, TCP and TLS handshakes exceed the connect timeout.
+pub const ROUND_TRIP_MAX_MS: u16 = 200;
+
+impl Timing {
+    /// The time that a round trip may take beyond that of a local network.
+    pub(crate) fn extra_round_trip(self) -> Duration {
+        Duration::from_millis(self.extra_round_trip_ms())
+    }
+
+    fn extra_round_trip_ms(self) -> u64 {
+        match self {
+            Self::Fast | Self::Patient => 0,
+            Self::RoundTrip(milliseconds) => {
+                u64::from(milliseconds.saturating_sub(ROUND_TRIP_DEFAULT_MS))
+            }
+        }
+    }
 }
 
 struct Milliseconds {
@@ -29,13 +54,18 @@ struct Milliseconds {
 /// then an acknowledged write is silently lost (`docs/internals/decisions/0006-no-leader-restore.md`).
 pub fn raft_config(timing: Timing) -> Arc<Config> {
     let timing = match timing {
-        Timing::Fast => Milliseconds {
-            heartbeat: 100,
-            heartbeat_min: 150,
-            election_min: 300,
-            election_max: 450,
-            quorum_loss_probe: 1000,
-        },
+        Timing::Fast | Timing::RoundTrip(_) => {
+            // openraft discards a heartbeat response after three quarters of the interval. That time must cover a round
+            // trip and the batching delay in both directions.
+            let heartbeat = 100 + 2 * timing.extra_round_trip_ms();
+            Milliseconds {
+                heartbeat,
+                heartbeat_min: heartbeat * 3 / 2,
+                election_min: heartbeat * 3,
+                election_max: heartbeat * 9 / 2,
+                quorum_loss_probe: heartbeat * 10,
+            }
+        }
         Timing::Patient => Milliseconds {
             heartbeat: 250,
             heartbeat_min: 400,
@@ -81,7 +111,9 @@ mod tests {
 
     #[test]
     fn every_timing_is_valid_and_never_restores_a_leader() {
-        for timing in [Timing::Fast, Timing::Patient] {
+        for timing in
+            (0..=ROUND_TRIP_MAX_MS).map(Timing::RoundTrip).chain([Timing::Fast, Timing::Patient])
+        {
             let config = raft_config(timing);
             assert_eq!(config.enable_leader_restore, Some(false));
             assert_eq!(config.enable_pre_vote, Some(true));

@@ -39,9 +39,9 @@ pub struct ShardStatus {
     pub learners: Vec<MachineId>,
 }
 
-/// How long no majority may have answered a leader until it counts as left alone. Heartbeats are due several times as
-/// often, and another one may have been elected by then.
-const QUORUM_SILENCE_MAX: Duration = Duration::from_millis(800);
+/// Heartbeat intervals without a response from a quorum, after which a leader counts as isolated. Another leader may have
+/// been elected by then.
+const QUORUM_SILENCE_HEARTBEATS: u64 = 8;
 
 impl<D: Domain> Shard<D> {
     /// Whether this machine leads the shard and is not answered by enough others.
@@ -49,7 +49,8 @@ impl<D: Domain> Shard<D> {
         let Some(replica) = self.group.raft().filter(|_| self.others_vote()) else { return false };
         let metrics = replica.metrics();
         let answered = metrics.borrow_watched().last_quorum_acked;
-        answered.is_some_and(|at| at.elapsed() >= QUORUM_SILENCE_MAX)
+        let silence_max = replica.config().heartbeat_interval * QUORUM_SILENCE_HEARTBEATS;
+        answered.is_some_and(|at| at.elapsed() >= Duration::from_millis(silence_max))
     }
 
     pub(crate) fn status(&self) -> ShardStatus {

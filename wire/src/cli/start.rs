@@ -132,6 +132,7 @@ pub(crate) fn database_config(
         past_bytes_max: config.past_bytes_max,
         disk_reserve: config.disk_reserve,
         clock_offset_max: Duration::from_secs(config.clock_offset_max),
+        peer_round_trip_ms: config.peer_round_trip_ms,
         consistency: config.consistency,
         session_defaults: config.session_defaults.clone().into_iter().collect(),
         clock: Arc::new(SystemClock),
