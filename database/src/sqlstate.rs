@@ -9,7 +9,7 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::PgType;
 use rotabase_raft::WriteError;
-use rotabase_raft::net::Claim;
+use rotabase_raft::net::{Claim, Rollback};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 
 /// What a client is told when a write was not carried out, or may not have been.
@@ -87,6 +87,14 @@ pub(crate) fn misplaced(claim: &Claim) -> SqlError {
         "It was started on an empty directory and without --join. Mount its disk; or, if that is lost, remove the node \
          from the cluster, empty the directory, and start it with --join.",
     )
+}
+
+/// The node's data directory is older than the state that the node acknowledged to the cluster.
+pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
+    let message = "node cannot accept statements: its data directory was rolled back";
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
+        .with_detail(format!("The cluster's {rollback}."))
+        .with_hint(rollback.remedy())
 }
 
 /// Another session was faster, again and again.

@@ -68,6 +68,7 @@ pub(crate) async fn open(
     let identity = net::Identity { cluster, shards, machine };
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
+    network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
     network.spare(Arc::clone(reserve));
     let options = ClusterOptions {
         machine: Machine { id: machine, address },

@@ -225,8 +225,17 @@ impl Database {
         self.shared.membership().is_some_and(Cluster::is_removed)
     }
 
+    /// The rollback of this member's data directory, if one was detected.
+    pub(crate) fn rollback(&self) -> Option<&rotabase_raft::net::Rollback> {
+        self.shared.membership()?.rollback()
+    }
+
     /// Refuses statements on a node that stands in the place of a member of another cluster, whose data it does not have.
+    /// Also rejects statements on a node whose data directory was rolled back.
     pub(crate) fn check_place(&self) -> Result<()> {
+        if let Some(rollback) = self.rollback() {
+            return Err(sqlstate::rolled_back(rollback));
+        }
         match self.claimed() {
             Some(claim) => Err(sqlstate::misplaced(&claim)),
             None => Ok(()),

@@ -229,6 +229,9 @@ impl Health for DatabaseHealth {
                 }
             }
             None => {
+                if let Some(rollback) = self.database.rollback() {
+                    return Err(format!("{rollback}. {}", rollback.remedy()));
+                }
                 if self.database.is_removed() {
                     return Err("this node was removed from the cluster".to_owned());
                 }

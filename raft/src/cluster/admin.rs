@@ -210,6 +210,10 @@ impl Inner {
         if let Some(claim) = self.claimed.get().filter(|_| question != Admin::Status) {
             return Err(format!("{claim}, and has lost its data: ask another node"));
         }
+        // The log of a rolled-back node must not serve as the source of a repair.
+        if let Some(rollback) = self.network.rollback().filter(|_| question != Admin::Status) {
+            return Err(format!("{rollback}: use another node"));
+        }
         match question {
             Admin::Join { address, token } => {
                 self.admit(Member { address, token }).await.map(AdminAnswer::Admitted)

@@ -58,7 +58,7 @@ use self::placing::{Placement, Voters};
 use self::standing::Standing;
 use self::view::View;
 use crate::error::{NodeError, WriteError};
-use crate::net::{Claim, Guests, Members, Traffic};
+use crate::net::{Claim, Guests, Members, Rollback, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{Machine, MachineId};
@@ -389,6 +389,11 @@ impl Cluster {
     /// Whether this machine was removed from the cluster: it takes no writes and answers no strong reads.
     pub fn is_removed(&self) -> bool {
         *self.inner.removed.borrow()
+    }
+
+    /// The rollback of this node's data directory, if one was detected. Such a node takes no part in Raft.
+    pub fn rollback(&self) -> Option<&Rollback> {
+        self.inner.network.rollback()
     }
 
     /// Asks the cluster for something, and waits until it is seen here.

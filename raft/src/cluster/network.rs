@@ -10,7 +10,7 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{Claim, Guests, Members, Network, Traffic};
+use crate::net::{Claim, Guests, Members, Network, Rollback, Traffic};
 use crate::replica::type_config::MachineId;
 use crate::transport::Transport;
 
@@ -31,6 +31,11 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
 
     /// Tells when a member of another cluster has called this machine as one of theirs.
     fn claim(&self) -> watch::Receiver<Option<Claim>>;
+
+    /// The rollback of this node's data directory, if one was detected.
+    fn rollback(&self) -> Option<&Rollback> {
+        None
+    }
 
     /// The cluster, and the shards of its database.
     fn identity(&self) -> (Uuid, u16);
@@ -70,6 +75,10 @@ impl ClusterNetwork for Network {
 
     fn claim(&self) -> watch::Receiver<Option<Claim>> {
         Self::claim(self)
+    }
+
+    fn rollback(&self) -> Option<&Rollback> {
+        Self::rollback(self)
     }
 
     fn identity(&self) -> (Uuid, u16) {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use openraft::base::BoxFuture;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest, VoteRequest};
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::varint::Reader;
 use tokio::net::{TcpListener, TcpStream};
@@ -144,6 +144,9 @@ impl Visit {
             if !self.shared.hears(self.from) {
                 return Err(io::Error::other("it is no member any more"));
             }
+            if let Some(rollback) = self.shared.rollback.detected() {
+                return Err(io::Error::other(rollback.to_string()));
+            }
             for message in frame::messages(&body)? {
                 self.take(&message, &body).map_err(|error| malformed(&error.to_string()))?;
             }
@@ -175,12 +178,19 @@ impl Visit {
                 self.stream(to, id, request);
                 Ok(())
             }
-            kind::APPEND | kind::VOTE | kind::PRE_VOTE | kind::TRANSFER => {
+            kind::APPEND => {
+                let to = Address::get(&mut from)?;
+                let request = unpack(from.take(from.remaining())?)?;
+                let answer = append(Arc::clone(&self.shared), self.from, to, request);
+                // Responses to heartbeats may be batched.
+                self.run(id, Box::pin(answer), false);
+                Ok(())
+            }
+            kind::VOTE | kind::PRE_VOTE | kind::TRANSFER => {
                 let replica = self.shared.replica(Address::get(&mut from)?);
                 let message = from.take(from.remaining())?;
                 let answer = answer(kind, replica, message)?;
-                // Answers to heartbeats may wait for each other.
-                self.run(id, answer, kind != kind::APPEND);
+                self.run(id, answer, true);
                 Ok(())
             }
             kind => Err(from.error(format!("{kind} is no kind of message"))),
@@ -238,7 +248,8 @@ impl Visit {
                     return self.push(kind::STREAM_ENDED, id, Bytes::new());
                 };
                 let (sender, requests) = mpsc::channel(STREAM_WINDOW);
-                self.tasks.spawn(append_all(replica, requests, Arc::clone(&self.outbox), id));
+                let (shared, outbox) = (Arc::clone(&self.shared), Arc::clone(&self.outbox));
+                self.tasks.spawn(append_all(shared, (to, replica), requests, outbox, id));
                 self.streams.entry(id).or_insert(sender)
             }
         };
@@ -250,9 +261,22 @@ impl Visit {
     }
 }
 
+/// Passes a single append or a heartbeat to a replica, and returns the encoded response.
+async fn append(
+    shared: Arc<Shared>,
+    leader: MachineId,
+    to: Address,
+    request: Request,
+) -> Option<Bytes> {
+    let is_heartbeat = request.entries.is_empty();
+    let response = shared.replica(to)?.append_entries(request).await.ok()?;
+    (!is_heartbeat || shared.check_heartbeat(to, leader, &response)).then(|| pack(&response))
+}
+
 /// Gives the appends of a stream to a replica, and its answers back in order.
 async fn append_all(
-    replica: Replica,
+    shared: Arc<Shared>,
+    (to, replica): (Address, Replica),
     requests: mpsc::Receiver<Request>,
     outbox: Arc<Outbox>,
     id: u64,
@@ -262,6 +286,12 @@ async fn append_all(
     });
     let mut answers = std::pin::pin!(replica.stream_append(requests));
     while let Some(Ok(answer)) = answers.next().await {
+        // openraft's leader cannot handle a conflict at an acknowledged entry. Only a heartbeat distinguishes that from an
+        // ordinary conflict.
+        let is_conflict = matches!(answer, Err(StreamAppendError::Conflict(_)));
+        if is_conflict && !shared.rollback.wait_until_verified(to).await {
+            break;
+        }
         let answer = Message::new(kind::STREAM_ANSWER, id, pack(&Streamed(answer)));
         if outbox.push(answer, true).is_err() {
             return;
@@ -277,10 +307,6 @@ fn answer(
     message: &[u8],
 ) -> Result<BoxFuture<'static, Option<Bytes>>, DecodeError> {
     Ok(match kind {
-        kind::APPEND => {
-            let request: Request = unpack(message)?;
-            Box::pin(async move { replica?.append_entries(request).await.ok().map(|it| pack(&it)) })
-        }
         kind::TRANSFER => {
             let request: TransferLeaderRequest<TypeConfig> = unpack(message)?;
             Box::pin(async move {

@@ -26,6 +26,7 @@ pub mod host;
 mod link;
 mod message;
 pub mod outbox;
+mod rollback;
 mod spoken;
 
 use std::collections::BTreeMap;
@@ -58,6 +59,8 @@ use self::frame::kind;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, Live, STREAM_WINDOW, Streaming};
 use self::message::{Address, Streamed, Transferred};
+pub use self::rollback::Rollback;
+use self::rollback::RollbackDetector;
 use self::spoken::Spoken;
 use crate::metrics::add;
 use crate::remote::codec::{Codec, unpack};
@@ -153,6 +156,7 @@ struct Shared {
     machine: MachineId,
     versions: Versions,
     spoken: Spoken,
+    rollback: RollbackDetector,
     security: Arc<dyn Security>,
     members: RwLock<Members>,
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
@@ -199,6 +203,7 @@ impl Network {
             machine: identity.machine,
             versions,
             spoken: Spoken::default(),
+            rollback: RollbackDetector::default(),
             security,
             members: RwLock::default(),
             replicas: RwLock::default(),
@@ -370,6 +375,8 @@ impl Shared {
             format!("the cluster has {} shards, not {}", self.shards, hello.shards)
         } else if hello.to != here {
             format!("this is node {here}, not {}", hello.to)
+        } else if let Some(rollback) = self.rollback.detected() {
+            rollback.to_string()
         } else if !self.hears(from) {
             // One that has just been admitted may not be known here yet.
             removed = from.0 <= self.last.load(Ordering::Acquire);
@@ -408,7 +415,7 @@ impl Shared {
     }
 
     fn live(self: &Arc<Self>, machine: MachineId, purpose: Purpose) -> Option<Arc<Live>> {
-        self.link(machine, purpose)?.live()
+        self.link(machine, purpose)?.live().filter(|_| self.rollback.detected().is_none())
     }
 
     fn replica(&self, address: Address) -> Option<Replica> {

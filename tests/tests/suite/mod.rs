@@ -1,5 +1,6 @@
 mod airplane_rotations;
 mod answer_key;
+mod archive_outage;
 mod backup_faults;
 mod backups;
 mod bad_input;
@@ -59,6 +60,7 @@ mod references;
 mod released;
 mod replica;
 mod replication_view;
+mod rolled_back_disk;
 mod row_locks;
 mod serializable_reads;
 mod sessions;

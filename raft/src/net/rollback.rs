@@ -1,0 +1,146 @@
+//! Detects that this node has lost log entries that it acknowledged, as after a restore from an older disk snapshot.
+//!
+//! A heartbeat names the newest entry that the follower has acknowledged to that leader. A follower that lacks the entry
+//! has been rolled back, and may also have forgotten votes. Raft is unsafe with such a voter, so the node stops all Raft
+//! traffic in every shard. It records the fact on disk, because a later leader has no record of the acknowledgements.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Arc, OnceLock, Weak};
+
+use openraft::raft::AppendEntriesResponse;
+use rotabase_engine::db::StoreError;
+use rotabase_engine::position::ShardId;
+use rotabase_engine::writer::WriteTask;
+use tokio::sync::watch;
+
+use super::link::SILENCE_MAX;
+use super::message::Address;
+use super::{Network, Shared};
+use crate::remote::codec::{pack, unpack};
+use crate::replica::type_config::{MachineId, TypeConfig};
+use crate::storage::shard_log::{ShardLog, submit_and_wait};
+
+/// Name of the stored record. Its value is [`Rollback::peer`].
+const RECORD: &str = "rolled_back";
+
+/// The finding that a node's data directory is older than the state that the node acknowledged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rollback {
+    /// The node that was rolled back.
+    pub machine: MachineId,
+    /// Peer address of the leader whose heartbeat revealed the rollback.
+    pub peer: String,
+}
+
+impl Rollback {
+    /// The steps that return the node to service.
+    pub fn remedy(&self) -> String {
+        let Self { machine, peer } = self;
+        format!(
+            "Stop the node, run `rotabase cluster remove {machine} --peer {peer}`, and start the node on an empty data \
+             directory with `--join {peer}`."
+        )
+    }
+}
+
+impl fmt::Display for Rollback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "node {} has lost log entries that it acknowledged, probably because its disk was restored from a snapshot",
+            self.machine
+        )
+    }
+}
+
+/// The state of rollback detection on one node.
+#[derive(Debug, Default)]
+pub(super) struct RollbackDetector {
+    detected: OnceLock<Rollback>,
+    /// The log that stores the record.
+    log: OnceLock<Weak<dyn ShardLog>>,
+    /// The replicas, by space and shard, that have accepted a heartbeat since the node started.
+    verified: watch::Sender<BTreeSet<(u8, ShardId)>>,
+}
+
+impl RollbackDetector {
+    pub(super) fn detected(&self) -> Option<&Rollback> {
+        self.detected.get()
+    }
+
+    /// Waits until a replica has accepted a heartbeat. Returns false after a timeout.
+    pub(super) async fn wait_until_verified(&self, replica: Address) -> bool {
+        let mut verified = self.verified.subscribe();
+        let verified = verified.wait_for(|all| all.contains(&(replica.space, replica.shard)));
+        matches!(tokio::time::timeout(SILENCE_MAX, verified).await, Ok(Ok(_)))
+    }
+
+    /// Returns false if a rollback was already detected.
+    fn report(&self, rollback: &Rollback) -> bool {
+        let is_first = self.detected.set(rollback.clone()).is_ok();
+        if is_first {
+            tracing::error!(
+                "{rollback}. It no longer votes or accepts statements. {}",
+                rollback.remedy()
+            );
+        }
+        is_first
+    }
+}
+
+impl Network {
+    /// Loads a rollback that was recorded in `log`, and records a future one there. Call it before opening replicas.
+    pub fn record_rollback_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
+        let detector = &self.shared.rollback;
+        detector.log.get_or_init(|| Arc::downgrade(log));
+        if let Some(record) = log.meta(ShardId(0), RECORD)? {
+            detector.report(&Rollback { machine: self.shared.machine, peer: unpack(&record)? });
+        }
+        Ok(())
+    }
+
+    /// The rollback of this node's data directory, if one was detected.
+    pub fn rollback(&self) -> Option<&Rollback> {
+        self.shared.rollback.detected()
+    }
+}
+
+impl Shared {
+    /// Examines a replica's response to a heartbeat from `leader`. Returns whether the response may be sent.
+    pub(super) fn check_heartbeat(
+        &self,
+        replica: Address,
+        leader: MachineId,
+        response: &AppendEntriesResponse<TypeConfig>,
+    ) -> bool {
+        match response {
+            AppendEntriesResponse::Conflict => {
+                self.record_rollback(leader);
+                false
+            }
+            AppendEntriesResponse::HigherVote(_) => true,
+            AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {
+                let key = (replica.space, replica.shard);
+                self.rollback.verified.send_if_modified(|all| all.insert(key));
+                true
+            }
+        }
+    }
+
+    fn record_rollback(&self, leader: MachineId) {
+        // The leader may have joined after the snapshot was taken.
+        let peer = self.address_of(leader).unwrap_or_else(|| "PEER_ADDRESS".to_owned());
+        let value = pack(&peer);
+        if !self.rollback.report(&Rollback { machine: self.machine, peer }) {
+            return;
+        }
+        let Some(log) = self.rollback.log.get().and_then(Weak::upgrade) else { return };
+        tokio::spawn(async move {
+            let record = |done| WriteTask::Meta { shard: ShardId(0), name: RECORD, value, done };
+            if let Err(error) = submit_and_wait(&*log, record).await {
+                tracing::error!(%error, "could not record the rollback of the data directory");
+            }
+        });
+    }
+}
