@@ -1,7 +1,7 @@
-//! Gives the oldest part of the log away: rows that are older than they are to be kept go into a copy, and are read from
-//! there from then on.
+//! Log archiving. Moves entries older than `log_keep` to the archive, from which they are then read on demand.
 //!
-//! In a cluster the node that leads the first shard writes the copy, and every node gives away what the copy has.
+//! In a cluster, the leader of the first shard writes the archive. Every node deletes its local entries once the
+//! archive has them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,16 +18,16 @@ use super::error::copy_error;
 use super::options::ArchiveOptions;
 use crate::database::Database;
 
-/// How often it is looked for what is too old.
+/// The interval between archiving runs.
 const INTERVAL: Duration = Duration::from_secs(600);
 
-/// The pause before it is looked for the first time.
+/// The delay before the first archiving run.
 const FIRST: Duration = Duration::from_secs(5);
 
-/// The bytes of rows that are read at a time.
+/// The number of bytes to read from the log at a time.
 const READ_BYTES: usize = 4 << 20;
 
-/// Has a log read what it has given away; refuses one whose rows are elsewhere if nobody says where.
+/// Attaches the configured archive to a log. Fails if the log has archived entries and no archive is configured.
 pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option<Arc<Archive>>> {
     let Some(options) = options else {
         if log.has_archived() {
@@ -45,7 +45,7 @@ pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option
     Ok(Some(archive))
 }
 
-/// Archives until the node is closed.
+/// Archives periodically until the node is closed.
 pub(crate) async fn run(
     database: Database,
     log: Arc<LogStore>,
@@ -109,7 +109,8 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
     done.map_err(|error| SqlError::internal(error.to_string()))
 }
 
-/// Of each shard the first row that stays: those before it are old, folded, and of no open transaction.
+/// Returns the first entry to keep in each shard. Earlier entries are old enough, have been applied to the projections,
+/// and precede every unresolved prepare.
 fn old_rows(
     log: &LogStore,
     until: Timestamp,
@@ -121,7 +122,8 @@ fn old_rows(
         let open = log.index().prepared(shard)?.into_iter().map(|prepared| prepared.index).min();
         let mut end = applied.min(folded.get(shard).index()).min(open.unwrap_or(applied));
         let mut first = log.first(shard);
-        // Times ascend but for a few outcomes, which are as old as what stands beside them.
+        // Binary search works because timestamps ascend, except for a few outcomes, which were written at about the
+        // same time as their neighbours.
         while first < end {
             let middle = LogIndex(first.0 + (end.0 - first.0) / 2);
             if time_from(log, shard, middle, end)?.is_none_or(|time| time > until) {
@@ -135,7 +137,7 @@ fn old_rows(
     Ok(old)
 }
 
-/// The time of the first entry from an index on.
+/// Returns the timestamp of the first event entry in `from..end`.
 fn time_from(
     log: &LogStore,
     shard: ShardId,
@@ -153,7 +155,7 @@ fn time_from(
     Ok(None)
 }
 
-/// Adds the rows before these to the copy.
+/// Appends each shard's entries before the index in `old` to the archive.
 async fn write(
     database: &Database,
     log: &Arc<LogStore>,
@@ -165,7 +167,7 @@ async fn write(
     let shards = database.node().shards();
     let opened = CopyWriter::open(options.place.clone(), &name, shards, &origins).await;
     let mut writer = match opened {
-        // A backup that goes on there: what it has need not be written twice.
+        // A continuous backup is writing to this location, and will store the same entries.
         Err(CopyError::Busy(_)) => return Ok(()),
         opened => opened.map_err(copy_error)?,
     };
@@ -191,7 +193,7 @@ async fn write(
     }
 }
 
-/// What happened up to then may go.
+/// Returns the time up to which entries may be archived.
 fn old_enough(database: &Database, options: &ArchiveOptions) -> Timestamp {
     let keep = i64::try_from(options.keep.as_micros()).unwrap_or(i64::MAX);
     let now = database.shared().config.clock.now_microseconds();

@@ -1,4 +1,5 @@
-//! Up to when a node had all that there was: noted now and then beside its log, for the day on which it is all that is left.
+//! Periodically records the time up to which a node's log is complete. If the node becomes the only survivor, this time
+//! bounds the data loss.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,30 +12,30 @@ use crate::database::Database;
 
 const FILE_NAME: &str = "complete.json";
 
-/// How often it is noted.
+/// The interval between updates of the file.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// A moment up to which nothing is missing.
+/// A time up to which a node's log has every committed entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Complete {
     /// Microseconds since 2000-01-01 UTC.
     pub at: i64,
-    /// What there was then.
+    /// The committed positions at that time, as a position token.
     positions: String,
 }
 
 impl Complete {
-    /// What was noted in a directory.
+    /// Reads the record from a data directory. Returns `None` if it is missing or unreadable.
     pub fn read(data: &Path) -> Option<Self> {
         serde_json::from_slice(&std::fs::read(data.join(FILE_NAME)).ok()?).ok()
     }
 
     pub(super) fn forget(data: &Path) {
-        // Without it there is less to say, and nothing else depends on it.
+        // Ignore errors, because the record is only informational.
         let _ = std::fs::remove_file(data.join(FILE_NAME));
     }
 
-    /// Replaces the note as a whole. It is not worth a sync: a crash leaves an older one, which is as true.
+    /// Replaces the file atomically. No sync is needed: a crash leaves an older record, which is still true.
     fn write(&self, data: &Path) -> std::io::Result<()> {
         let next = data.join(format!("{FILE_NAME}.next"));
         std::fs::write(&next, serde_json::to_vec(self)?)?;
@@ -42,7 +43,7 @@ impl Complete {
     }
 }
 
-/// Notes it until the node is closed. A database alone needs no note: it has what there is.
+/// Updates the record until the node is closed. A single-node database needs none, because its log is always complete.
 pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     let mut noted = None;
@@ -63,7 +64,7 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
     }
 }
 
-/// A moment and what there was then, once the log here has all of it.
+/// Returns a time and the positions committed by then, once the local log covers those positions.
 async fn had(database: &Database) -> Option<(i64, Positions)> {
     if let Some(replica) = database.replica() {
         return replica.heard();

@@ -1,4 +1,4 @@
-//! How a copy's failure is told.
+//! Converts backup errors into SQL errors.
 
 use rotabase_backup::CopyError;
 use rotabase_queries::error::{SqlError, SqlState};

@@ -1,10 +1,10 @@
-//! Copies of a database beside it, and what brings one back.
+//! Backup, restore, log archiving and disaster recovery.
 //!
-//! - [`take`] follows a node as a read replica does, and adds what comes to a copy ([`rotabase_backup`]).
-//! - [`restore`] makes a directory of a copy, up to some instant.
-//! - [`survivor`] makes a database of a directory that is left: a read replica's, or that of one member of a cluster.
-//! - [`complete`] notes up to when a node had everything, which tells what may be missing in what is left.
-//! - [`archive`] gives the oldest part of the log away into a copy.
+//! - [`take`] streams the log from a node, as a read replica does, and appends it to a backup ([`rotabase_backup`]).
+//! - [`restore`] creates a data directory from a backup, up to a recovery target.
+//! - [`survivor`] converts the directory of a read replica or a surviving cluster member into a single-node database.
+//! - [`complete`] records up to when a node's log is complete, which bounds the data loss of such a conversion.
+//! - [`archive`] moves the oldest log entries to an archive.
 
 pub(crate) mod archive;
 pub(crate) mod complete;

@@ -1,7 +1,7 @@
-//! Makes a directory of a copy: an ordinary lone database, with a name of its own.
+//! Restores a backup as a single-node database with a new cluster ID.
 //!
-//! It is written into a folder within the directory, verified, and moved into place at the end, so that what was cut short
-//! is no database.
+//! The log is written to a subdirectory, verified and then moved into place. An interrupted restore therefore leaves no
+//! database that could be opened.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,35 +21,35 @@ use super::error::copy_error;
 use crate::database::{LOG_DIRECTORY, make_directory};
 use crate::roles::CATALOG_FILE;
 
-/// Where the database is until it is whole.
+/// The subdirectory that holds the log until the restore is complete.
 const UNFINISHED_DIRECTORY: &str = "restoring";
 
-/// The memory of the storage engine while millions of rows are written, for blocks and for rows.
+/// The size of both the block cache and the write buffers during a restore.
 const STORAGE_BYTES: usize = 128 << 20;
 
-/// What is restored, and where to.
+/// The options of a restore.
 #[derive(Clone, Debug)]
 pub struct RestoreOptions {
-    /// Up to where.
+    /// The recovery target and the upper bound for timestamps.
     pub wanted: Wanted,
-    /// The directory; there must be nothing in it.
+    /// The new data directory, which must be empty or absent.
     pub data: PathBuf,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
-    /// Randomness.
+    /// The source of randomness for the new cluster ID.
     pub random: Arc<dyn Random>,
 }
 
-/// A database that was made of a copy.
+/// The result of a restore.
 #[derive(Clone, Debug)]
 pub struct RestoredDatabase {
-    /// What is in it.
+    /// A summary of the restored data.
     pub restored: Restored,
-    /// What was verified.
+    /// The report from verifying the restored log.
     pub report: verify::VerifyReport,
 }
 
-/// Makes a database of a copy.
+/// Restores a backup into a new data directory.
 pub async fn restore(copy: &Copy, options: &RestoreOptions) -> Result<RestoredDatabase> {
     let data = &options.data;
     refuse_used(data)?;
@@ -92,7 +92,7 @@ async fn write_log(copy: &Copy, options: &RestoreOptions, log: &Path) -> Result<
         if rows.is_empty() {
             return Ok(());
         }
-        // A failure is found by the next task, and at the end.
+        // A write error surfaces when the next task is submitted, or in the check after closing.
         store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
     });
     let restored = restored.await.map_err(copy_error)?;
@@ -106,7 +106,7 @@ async fn write_log(copy: &Copy, options: &RestoreOptions, log: &Path) -> Result<
     }
 }
 
-/// Reads all of it again: every checksum, and that each aggregate's versions follow each other.
+/// Verifies every checksum in the restored log, and that each aggregate's versions are consecutive.
 fn verify_log(log: &Path) -> Result<verify::VerifyReport> {
     let store = LogStore::open(log, &LogOptions::default())?;
     let report = verify::verify::<Schedule>(&store, 1)?;
@@ -119,7 +119,7 @@ fn verify_log(log: &Path) -> Result<verify::VerifyReport> {
     Err(SqlError::new(SqlState::DATA_CORRUPTED, message).with_detail(first))
 }
 
-/// A directory with anything in it is not written to; what an earlier attempt has left is no matter.
+/// Rejects a directory that is not empty. Ignores `lost+found` and the remainder of an interrupted restore.
 fn refuse_used(data: &Path) -> Result<()> {
     let entries = match std::fs::read_dir(data) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),

@@ -1,4 +1,4 @@
-//! Takes a copy of a running database: follows a node as a read replica does, and adds what comes.
+//! Backs up a running database by streaming the log from a node, as a read replica does.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use super::error::copy_error;
 use super::source::Source;
 use crate::replica::{BACKED_UP, Hello, INSTANT_BARRIER, Message, UpstreamError};
 
-/// How far a copy that goes on may be behind: what is new is written so often.
+/// The interval at which a continuous backup saves new entries.
 pub const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often one that goes on says how far it is.
+/// The interval at which a continuous backup reports its progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 
-/// How long nothing may come until the connection is given up: heartbeats do.
+/// The timeout after which a silent connection is dropped. An idle node still sends heartbeats.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The delay before the first retry. It doubles with each consecutive failure.
@@ -41,13 +41,13 @@ struct Run {
     conflicts: u32,
 }
 
-/// Why nothing more comes.
+/// The reason why streaming ended.
 enum Ended {
-    /// The node, or the way to it.
+    /// The node or the connection to it failed.
     Source(UpstreamError),
     /// Reading or writing the backup failed.
     Backup(CopyError),
-    /// It will not get better by itself.
+    /// A permanent error, which is not retried.
     Other(SqlError),
 }
 
@@ -79,8 +79,8 @@ impl From<Ended> for SqlError {
     }
 }
 
-/// Copies what a database has that the copy lacks. With `follows`, keeps copying and retries for as long as the node
-/// or the storage is unavailable.
+/// Appends the entries that the backup lacks. With `follows`, runs continuously and retries for as long as the node or
+/// the storage is unavailable.
 pub async fn take(
     source: &Source,
     place: &Location,
@@ -161,7 +161,7 @@ async fn follow(
     let mut messages = upstream.entries(&writer.resume()).await?;
     let (mut saved_at, mut reported_at) = (None::<Instant>, None::<Instant>);
     let mut catalog = None;
-    // A moment, and what there was by then: all of it has to be here before that is said.
+    // A time and the positions committed by then. The backup is complete up to that time once it covers the positions.
     let mut wanted: Option<(i64, Positions)> = None;
     loop {
         for message in messages.next(PATIENCE).await? {
@@ -189,7 +189,7 @@ async fn follow(
                     }
                     let saved = writer.save(at).await?;
                     (run.failures, run.conflicts) = (0, 0);
-                    // Whoever watches it asks the node. One of an earlier version does not know of it.
+                    // Notify the node, which reports the backup to monitoring. Older versions reject this request.
                     let _ = asking.barrier(BACKED_UP).await;
                     saved_at = Some(Instant::now());
                     if reported_at.is_none_or(|reported| reported.elapsed() >= REPORT_INTERVAL) {
@@ -205,7 +205,7 @@ async fn follow(
     }
 }
 
-/// What a node says of itself first.
+/// Connects to the node and returns its `Hello` message.
 async fn introduce(source: &Source) -> std::result::Result<Hello, UpstreamError> {
     let upstream = source.connect().await?;
     let mut messages = upstream.entries(&Positions::default()).await?;

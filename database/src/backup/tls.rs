@@ -1,4 +1,4 @@
-//! TLS to the node that a copy is taken of, as libpq does it: a server's certificate is checked where that is asked for.
+//! TLS for connections to the node being backed up. As in libpq, the server's certificate is verified only on request.
 
 use std::io;
 use std::path::PathBuf;
@@ -24,23 +24,23 @@ use tokio_rustls::{TlsConnector, rustls};
 
 use crate::cluster::{TlsError, certificates, private_key};
 
-/// Which certificates are shown and expected.
+/// The certificate files and the verification mode of a client.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Certificates {
-    /// The authority of the server's.
+    /// The certificate authority that signed the server's certificate.
     pub(super) authority: Option<PathBuf>,
     pub(super) certificate: Option<PathBuf>,
     pub(super) key: Option<PathBuf>,
-    /// Whether the server's has to be of the authority, and for its name.
+    /// Whether the server's certificate must be signed by `authority` and match the host name.
     pub(super) verifies: bool,
 }
 
-/// Encrypts connections.
+/// A TLS client configuration for `tokio_postgres`.
 #[derive(Clone)]
 pub(crate) struct Encryption(Arc<ClientConfig>);
 
 impl Certificates {
-    /// What encrypts with them.
+    /// Loads the files and builds the TLS client configuration.
     pub(crate) fn encryption(&self) -> Result<Encryption, TlsError> {
         let provider = Arc::new(ring::default_provider());
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -79,7 +79,7 @@ impl Certificates {
     }
 }
 
-/// Takes any certificate, as libpq does unless it is told an authority: against those who only listen.
+/// Accepts any certificate, as libpq does without a root certificate. This protects only against passive eavesdropping.
 #[derive(Debug)]
 struct Unverified(Arc<CryptoProvider>);
 
@@ -135,7 +135,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> MakeTlsConnect<S> for E
     }
 }
 
-/// Encrypts one connection.
+/// Performs the TLS handshake of one connection.
 pub(crate) struct Connector(TlsConnector, ServerName<'static>);
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> TlsConnect<S> for Connector {

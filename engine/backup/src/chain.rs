@@ -1,13 +1,13 @@
-//! The files of one database's copy: each names the one before it, and a small note names the newest.
+//! The file chain of one database's backup. Each file references its predecessor, and a manifest references the newest.
 //!
 //! ```text
-//! DATABASE/0000000007-HASH.rows    files ([`crate::file`]); the number grows, the hash is the beginning of its SHA-256
-//! DATABASE/newest.json             the note, and its SHA-256 on a line of its own
+//! DATABASE/0000000007-HASH.rows    data files ([`crate::file`]): an increasing number and a prefix of the SHA-256
+//! DATABASE/newest.json             the manifest, and its SHA-256 on a separate line
 //! DATABASE/archive                 present if a node relies on these files as its log archive
 //! ```
 //!
-//! A copy is what can be reached from its note, so that one that is cut short anywhere leaves the last good state.
-//! A file that is missing, changed, or of another copy is found by its hash.
+//! A backup consists of the files reachable from its manifest, so an interrupted write leaves the last good state.
+//! Hashes detect files that are missing, modified or from another backup.
 
 use bytes::Bytes;
 use object_store::path::Path;
@@ -23,13 +23,13 @@ use crate::progress::Progress;
 
 const NOTE: &str = "newest.json";
 
-/// How often a reader restarts because a writer merged the files that it was reading.
+/// The maximum number of read attempts when a writer concurrently merges the files being read.
 pub(crate) const READ_ATTEMPTS_MAX: u32 = 10;
 
-/// What is read of the end of a file at first; the contents of most fit.
+/// The size of the first read from the end of a file. Most tables of contents fit in it.
 const TAIL_BYTES: u64 = 64 << 10;
 
-/// What the newest file of a copy is, and how far it goes.
+/// The manifest of a backup: its newest file and its progress in each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Newest {
     format: u32,
@@ -38,9 +38,9 @@ pub(crate) struct Newest {
     pub(crate) file: Option<FileName>,
     /// The number that the next file gets.
     pub(crate) next_number: u64,
-    /// The moment up to which nothing is missing, in microseconds since 2000-01-01 UTC.
+    /// The time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
     pub(crate) at: Option<i64>,
-    /// By shard.
+    /// The progress of each shard, indexed by shard.
     pub(crate) progress: Vec<Progress>,
     /// Whether every writer so far marks its archives. Earlier releases do not, and they drop this field.
     #[serde(default)]
@@ -50,7 +50,7 @@ pub(crate) struct Newest {
 const NOTE_FORMAT: u32 = 1;
 
 impl Newest {
-    /// That of a copy without files.
+    /// Creates the manifest of an empty backup.
     pub(crate) fn of_new(database: &str, shards: u16) -> Self {
         let progress = vec![Progress::default(); usize::from(shards)];
         let database = database.to_owned();
@@ -70,12 +70,12 @@ impl Newest {
         self.file.is_none() && self.next_number > 1
     }
 
-    /// The events that have happened.
+    /// Returns the number of committed events.
     pub(crate) fn events(&self) -> u64 {
         self.progress.iter().map(|shard| shard.events).sum()
     }
 
-    /// Where to go on.
+    /// Returns the position after the last entry of each shard.
     pub(crate) fn positions(&self) -> Positions {
         let mut positions = Positions::default();
         for (shard, progress) in (0..).map(ShardId).zip(&self.progress) {
@@ -110,7 +110,7 @@ impl Newest {
     }
 }
 
-/// SHA-256 in hexadecimal digits.
+/// Returns the SHA-256 of `bytes` in hexadecimal.
 pub(crate) fn hash_of(bytes: &[u8]) -> String {
     use std::fmt::Write as _;
     Sha256::digest(bytes).iter().fold(String::new(), |mut text, byte| {
@@ -119,12 +119,12 @@ pub(crate) fn hash_of(bytes: &[u8]) -> String {
     })
 }
 
-/// What the storage knows a note by, so that it is only replaced by who has read it.
+/// The object store's version of a manifest, used to replace the manifest conditionally.
 #[derive(Clone, Debug)]
 pub(crate) struct NoteVersion(pub(crate) object_store::UpdateVersion);
 
 impl Location {
-    /// An error of the storage.
+    /// Converts an object store error into a [`CopyError`].
     pub(crate) fn failed(&self, error: &object_store::Error) -> CopyError {
         match error {
             object_store::Error::NotFound { path, .. } => CopyError::Missing(path.clone()),
@@ -135,7 +135,7 @@ impl Location {
         }
     }
 
-    /// The note of a database's copy, if there is one.
+    /// Reads the manifest of a database's backup, if one exists.
     pub(crate) async fn read_newest(
         &self,
         database: &str,
@@ -151,7 +151,7 @@ impl Location {
         Ok(Some((Newest::decode(&bytes)?, version)))
     }
 
-    /// Replaces the note, unless somebody else has done so since `before` was read.
+    /// Replaces the manifest, unless another writer has replaced it since `before` was read.
     pub(crate) async fn write_newest(
         &self,
         newest: &Newest,
@@ -160,7 +160,7 @@ impl Location {
         use object_store::PutMode;
         let payload = newest.encode()?;
         let note = path(&newest.database, NOTE);
-        // A directory has a lock instead.
+        // A directory is protected by a lock file instead of conditional writes.
         let mode = match before {
             _ if self.is_directory() => PutMode::Overwrite,
             Some(NoteVersion(version)) => PutMode::Update(version.clone()),
@@ -180,7 +180,7 @@ impl Location {
         }
     }
 
-    /// The notes of all databases that have copies here, the one that goes furthest last.
+    /// Reads the manifests of all backups in this location, ordered by their end time.
     pub(crate) async fn all_newest(&self) -> Result<Vec<Newest>, CopyError> {
         let listed = self.store().list_with_delimiter(None).await;
         let listed = listed.map_err(|error| self.failed(&error))?;
@@ -194,7 +194,7 @@ impl Location {
         Ok(all)
     }
 
-    /// Reads a file as a whole, and compares it with its name.
+    /// Reads a whole file and verifies its hash.
     pub(crate) async fn read_file(
         &self,
         database: &str,
@@ -211,7 +211,7 @@ impl Location {
         Ok((contents, bytes))
     }
 
-    /// Reads what a file holds, without its rows.
+    /// Reads a file's table of contents, without its log entries.
     pub(crate) async fn read_contents(
         &self,
         database: &str,
@@ -291,7 +291,7 @@ impl Location {
     }
 }
 
-/// Where a file of a database's copy lies.
+/// Returns the path of a file in a database's backup.
 pub(crate) fn path(database: &str, file: &str) -> Path {
     Path::from(format!("{database}/{file}"))
 }

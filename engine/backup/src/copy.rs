@@ -1,4 +1,4 @@
-//! A copy as it is read: all of its rows in order, or a few.
+//! Opens, lists, reads and verifies backups.
 
 use std::collections::BTreeMap;
 
@@ -14,32 +14,32 @@ use crate::location::Location;
 use crate::progress::Progress;
 use crate::writer::FILE_BYTES;
 
-/// The files that are read ahead.
+/// The number of files that are downloaded concurrently.
 const READ_AHEAD: usize = 2;
 
-/// A copy of a database's logs.
+/// A backup of a database's logs, opened for reading.
 #[derive(Debug)]
 pub struct Copy {
     location: Location,
     newest: Newest,
-    /// The oldest first.
+    /// The data files, oldest first.
     files: Vec<(FileName, Contents)>,
-    /// Those that may be merged while it is read.
+    /// The newest files, kept in memory because a writer may merge and delete them during the read.
     held: BTreeMap<String, Bytes>,
 }
 
-/// What a copy was found to hold.
+/// The result of verifying a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Verified {
-    /// The rows of the logs.
+    /// The number of log entries.
     pub rows: u64,
-    /// The events that have happened.
+    /// The number of committed events.
     pub events: u64,
-    /// The files.
+    /// The number of data files.
     pub files: usize,
-    /// Their bytes.
+    /// The total size of the data files.
     pub bytes: u64,
-    /// The moment up to which nothing is missing, in microseconds since 2000-01-01 UTC.
+    /// The time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
     pub at: Option<i64>,
 }
 
@@ -97,37 +97,37 @@ impl Copy {
         Ok(Self { location: location.clone(), newest, files, held })
     }
 
-    /// The database whose copy it is.
+    /// Returns the cluster ID of the backed-up database.
     pub fn database(&self) -> &str {
         &self.newest.database
     }
 
-    /// The number of its shards.
+    /// Returns the number of shards.
     pub fn shards(&self) -> u16 {
         self.newest.shards
     }
 
-    /// The moment up to which nothing is missing, in microseconds since 2000-01-01 UTC.
+    /// Returns the time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
     pub fn at(&self) -> Option<i64> {
         self.newest.at
     }
 
-    /// How far it goes.
+    /// Returns the position after the last entry of each shard.
     pub fn positions(&self) -> Positions {
         self.newest.positions()
     }
 
-    /// The index after the last row of each shard.
+    /// Returns the index after the last entry of each shard.
     pub(crate) fn ends(&self) -> Vec<u64> {
         self.newest.progress.iter().map(|shard| shard.next).collect()
     }
 
-    /// Roles and views, the oldest first.
+    /// Returns the stored versions of the roles and views, oldest first.
     pub(crate) fn catalogs(&self) -> impl DoubleEndedIterator<Item = &Catalog> {
         self.files.iter().flat_map(|(_, contents)| &contents.catalogs)
     }
 
-    /// Gives all rows, those of a shard in order, and checks every file and frame.
+    /// Passes all log entries to `take`, in order within each shard. Verifies every file and frame.
     pub async fn each(
         &self,
         mut take: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), CopyError>,
@@ -160,8 +160,8 @@ impl Copy {
         Ok(())
     }
 
-    /// Reads all of it: every file's hash, every frame's checksum, and that each shard's rows follow each other to where the
-    /// copy says that it ends.
+    /// Reads the whole backup. Verifies file hashes and frame checksums, and that each shard's entries are contiguous
+    /// and end where the manifest specifies.
     pub async fn verify(&self) -> Result<Verified, CopyError> {
         let mut found = vec![Progress::default(); usize::from(self.shards())];
         self.each(|shard, rows| {

@@ -1,36 +1,36 @@
-//! Why a copy cannot be written or read.
+//! The error type of this crate.
 
 use rotabase_engine::db::StoreError;
 
-/// Why a copy cannot be written or read.
+/// An error while reading or writing a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// The storage has failed, or refuses it.
+    /// The storage failed or rejected a request.
     #[error("\"{place}\": {reason}")]
     Storage {
-        /// Which place, as it was named.
+        /// The location, as the user specified it.
         place: String,
-        /// Why.
+        /// The storage's error message.
         reason: String,
     },
-    /// A file that others name is gone.
+    /// A file referenced by the manifest or by another file is missing.
     #[error("file \"{0}\" is missing")]
     Missing(String),
-    /// A file is not what was written.
+    /// A file is corrupt.
     #[error("{0}")]
     Damaged(String),
-    /// It was written by a version that came later.
+    /// A later version of Rotabase wrote the backup, in this format version.
     #[error("it has format {0}, which a later version of Rotabase has written")]
     Newer(u32),
-    /// Others write to the same place.
+    /// Another process is writing to the same location.
     #[error("\"{0}\" is being written to by another process")]
     Busy(String),
-    /// The place holds copies of other databases only.
+    /// The location holds only backups of unrelated databases.
     #[error("\"{place}\" holds the backup of another database ({database})")]
     Foreign {
-        /// Which place, as it was named.
+        /// The location, as the user specified it.
         place: String,
-        /// The database whose copy it is.
+        /// The cluster ID of an existing backup.
         database: String,
     },
     /// The location holds backups of several databases, and the caller selected none.
@@ -44,22 +44,22 @@ pub enum CopyError {
         /// The reason to keep the backup.
         reason: &'static str,
     },
-    /// There is no copy.
+    /// The location holds no backup.
     #[error("there is no backup in \"{0}\"")]
     Empty(String),
-    /// What comes does not follow what is there.
+    /// The new log entries do not continue the log in the backup.
     #[error("{0}")]
     OtherHistory(String),
-    /// What is asked for lies outside what the copy has.
+    /// The requested time or position is outside the backup.
     #[error("{0}")]
     OutOfReach(String),
-    /// The directory that is written to has failed.
+    /// Writing to the target data directory failed.
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
 impl CopyError {
-    /// The same, said of a file.
+    /// Adds the file name to a corruption error.
     pub(crate) fn in_file(self, name: &str) -> Self {
         match self {
             Self::Damaged(what) => Self::Damaged(format!("file \"{name}\" is damaged: {what}")),

@@ -1,10 +1,11 @@
-//! Copies of the log, in a directory or in an object storage, and what is made of them.
+//! Backups and log archives, stored in a directory or an object store.
 //!
-//! A copy consists of the rows of all shards' logs, as a read replica gets them, with roles and views between them
-//! ([`CopyWriter`]). It is read as a whole, to make a database of it up to some instant ([`Copy::restore`]), or a few rows at
-//! a time, where a database has given its oldest ones away ([`Archive`]).
+//! A backup holds the log entries of all shards, as a read replica receives them, and the versions of the roles and
+//! views. [`CopyWriter`] appends to a backup. [`Copy::restore`] reads it to restore a database to a point in time.
+//! [`Archive`] reads individual entries that a node has moved out of its local log.
 //!
-//! This crate must never know where rows come from, nor what happens to a database that is made of them.
+//! The caller supplies the entries and stores the restored ones. This crate neither connects to nodes nor opens
+//! databases.
 
 mod archive;
 mod chain;

@@ -1,4 +1,4 @@
-//! Where copies lie: a directory, or an address of an object storage.
+//! Backup locations: a local directory or the URL of an object store.
 
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, TryLockError};
@@ -13,44 +13,44 @@ use tokio_rustls::rustls::crypto::ring;
 
 use crate::error::CopyError;
 
-/// Who writes to a directory holds a lock on this file.
+/// The file that a writer locks to get exclusive access to a directory.
 const LOCK_FILE: &str = "lock";
 
 /// The prefixes of the environment variables that configure object storage, and the variable that Azure sets for
 /// managed identities. The client would also accept unprefixed names such as `TOKEN`, which belong to other programs.
 const STORAGE_VARIABLES: [&str; 4] = ["AWS_", "AZURE_", "GOOGLE_", "IDENTITY_ENDPOINT"];
 
-/// A place for files that are written once and read again.
+/// A directory or object store that holds backups.
 #[derive(Clone, Debug)]
 pub struct Location {
-    /// As it was named.
+    /// The path or URL, as the user specified it.
     name: String,
     store: Arc<dyn ObjectStore>,
-    /// Where it lies, if it is a directory.
+    /// The path, if the location is a local directory.
     directory: Option<PathBuf>,
 }
 
-/// A place cannot be used.
+/// An error while opening a location.
 #[derive(Debug, thiserror::Error)]
 pub enum LocationError {
-    /// It is no address.
+    /// The name is neither a path nor a supported URL.
     #[error(
         "\"{0}\" is neither a directory nor an address as s3://bucket/folder, gs://… or az://…"
     )]
     Unknown(String),
-    /// The storage refuses it.
+    /// The directory or the object store client could not be set up.
     #[error("could not use \"{name}\": {reason}")]
     Refused {
-        /// As it was named.
+        /// The path or URL, as the user specified it.
         name: String,
-        /// Why.
+        /// The underlying error message.
         reason: String,
     },
 }
 
 impl Location {
-    /// The place that a name means. Object storages take keys, region and endpoint from `environment`, by the names that
-    /// their own tools have (`AWS_ACCESS_KEY_ID` …).
+    /// Opens the location at a path or URL. Object stores read credentials, region and endpoint from `environment`,
+    /// under their vendor's variable names, such as `AWS_ACCESS_KEY_ID`.
     pub fn open(
         name: &str,
         environment: impl IntoIterator<Item = (String, String)>,
@@ -60,7 +60,7 @@ impl Location {
             if path.as_os_str().is_empty() {
                 return Err(LocationError::Unknown(name.to_owned()));
             }
-            // It is going to hold what proves passwords.
+            // Backups contain password verifiers, so only the owner gets access.
             let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
             made.map_err(|error| refused(error.to_string()))?;
             let store = LocalFileSystem::new_with_prefix(path);
@@ -68,7 +68,7 @@ impl Location {
             let directory = Some(path.to_owned());
             return Ok(Self { directory, ..Self::new(name, Arc::new(store)) });
         }
-        // Whoever has installed another one before means it.
+        // Keep the crypto provider if the program has already installed one.
         let _ = ring::default_provider().install_default();
         let url = name.parse().map_err(|_| LocationError::Unknown(name.to_owned()))?;
         let Ok((
@@ -95,23 +95,23 @@ impl Location {
         directory.join(LOCK_FILE).exists()
     }
 
-    /// A storage that is there already.
+    /// Wraps an existing object store.
     pub fn new(name: &str, store: Arc<dyn ObjectStore>) -> Self {
         Self { name: name.to_owned(), store, directory: None }
     }
 
-    /// Its name.
+    /// Returns the path or URL, as the user specified it.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether it is a directory of this machine.
+    /// Whether the location is a local directory.
     pub(crate) fn is_directory(&self) -> bool {
         self.directory.is_some()
     }
 
-    /// Keeps other processes from writing here for as long as the file is open. An object storage compares versions
-    /// instead.
+    /// Locks a directory against other writers until the returned file is closed. Returns `None` for an object store,
+    /// which uses conditional writes instead.
     pub(crate) fn lock(&self) -> Result<Option<File>, CopyError> {
         let Some(directory) = &self.directory else { return Ok(None) };
         let failed = |reason: String| CopyError::Storage { place: self.name.clone(), reason };
@@ -124,7 +124,6 @@ impl Location {
         }
     }
 
-    /// Where files are written and read.
     pub(crate) fn store(&self) -> &Arc<dyn ObjectStore> {
         &self.store
     }
@@ -139,7 +138,7 @@ fn storage_options(
     variables.filter(|(name, _)| STORAGE_VARIABLES.iter().any(|it| name.starts_with(it))).collect()
 }
 
-/// The directory that a name means; none if it is an address of something else.
+/// Returns the directory that `name` denotes, or `None` for a URL with a scheme other than `file`.
 fn directory(name: &str) -> Option<&Path> {
     let path = name.strip_prefix("file://").unwrap_or(name);
     (!path.contains("://")).then(|| Path::new(path))
@@ -150,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_directories_or_addresses() {
+    fn location_names_parse_as_paths_or_urls() {
         assert_eq!(directory("/backup/rotabase"), Some(Path::new("/backup/rotabase")));
         assert_eq!(directory("file:///backup"), Some(Path::new("/backup")));
         assert_eq!(directory("s3://bucket/folder"), None);

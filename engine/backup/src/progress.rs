@@ -1,4 +1,4 @@
-//! How far a copy has come in one shard, and how much has happened there.
+//! Tracks the log position and the committed events of one shard of a backup.
 
 use std::collections::BTreeMap;
 
@@ -9,46 +9,46 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::CopyError;
 
-/// How far a copy has come in one shard.
+/// The progress of a backup in one shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The index of the row that comes next.
+    /// The index of the next log entry.
     pub(crate) next: u64,
-    /// Who proposed the row before it.
+    /// The Raft term of the last entry. `node` is the leader that proposed it.
     term: u64,
     node: u64,
-    /// The entries that count: the sequence of the next one.
+    /// The number of valid event entries, which is also the next expected sequence number.
     entries: u64,
-    /// The events that have happened.
+    /// The number of committed events.
     pub(crate) events: u64,
-    /// The latest time of an entry.
+    /// The highest timestamp of any valid entry.
     pub(crate) latest: u64,
-    /// How many events each prepare without outcome holds, by its index.
+    /// The number of events in each unresolved prepare, by log index.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     prepared: BTreeMap<u64, u64>,
 }
 
-/// What a row is to a copy.
+/// The classification of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
-    /// It has no events, or they were lost before it.
+    /// The entry has no events, or is void because its sequence number shows that a predecessor was lost.
     Nothing,
-    /// An entry that counts.
+    /// A valid event entry, with its timestamp and its step in two-phase commit.
     Entry(Timestamp, Step),
 }
 
 impl Progress {
-    /// Whether the row is the last one that is there, once more.
+    /// Whether `row` has the same index and leader as the last entry.
     pub(crate) fn is_last(&self, row: &LogRow) -> bool {
         row.index.0 + 1 == self.next && row.leader == Leader { term: self.term, node: self.node }
     }
 
-    /// How many entries count so far: the sequence of the next one.
+    /// Returns the number of valid event entries, which is also the next expected sequence number.
     pub(crate) fn entries(&self) -> u64 {
         self.entries
     }
 
-    /// Looks at the next row.
+    /// Advances past the next log entry and classifies it.
     pub(crate) fn take(&mut self, row: &LogRow) -> Result<Seen, CopyError> {
         assert!(row.index.0 == self.next, "rows follow each other");
         self.next += 1;

@@ -1,4 +1,4 @@
-//! Writes the rows of a copy into the logs of a new database, up to where they are wanted.
+//! Produces the log of a restored database from a backup, up to a recovery target.
 
 use bytes::Bytes;
 use rotabase_engine::db::StoreError;
@@ -12,37 +12,38 @@ use crate::error::CopyError;
 use crate::progress::{Progress, Seen};
 use crate::selection::{Selection, Survey, Until};
 
-/// What a database that is made of a copy is to be.
+/// The parameters of a restore.
 #[derive(Clone, Debug, Default)]
 pub struct Wanted {
-    /// Up to where.
+    /// The recovery target.
     pub until: Until,
-    /// Later times become this one, in microseconds since 2000-01-01 UTC: for logs that were written with a clock ahead.
+    /// An upper bound for timestamps, in microseconds since 2000-01-01 UTC. Later timestamps are moved back to it,
+    /// which repairs a log written while a clock was ahead.
     pub latest_time: Option<i64>,
 }
 
-/// What was restored.
+/// The result of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Restored {
-    /// The events that have happened.
+    /// The number of committed events.
     pub events: u64,
-    /// The time of the last one, in microseconds since 2000-01-01 UTC.
+    /// The latest timestamp in the restored log, in microseconds since 2000-01-01 UTC.
     pub last: Option<i64>,
-    /// Roles and views of that time, as the database stores them.
+    /// The roles and views at the recovery target, in their stored format.
     pub catalog: Option<String>,
 }
 
-/// A shard's log, on its way from the copy into the new database.
+/// The state of rewriting one shard's log during a restore.
 #[derive(Debug, Default)]
 struct Rewritten {
-    /// As it was.
+    /// The progress in the backup's log.
     before: Progress,
-    /// As it is going to be.
+    /// The progress in the restored log.
     after: Progress,
 }
 
 impl Copy {
-    /// Gives the rows that a database of what is wanted consists of, in the order of each shard.
+    /// Passes the log entries of the restored database to `write`, in order within each shard.
     pub async fn restore(
         &self,
         wanted: &Wanted,
@@ -96,7 +97,7 @@ impl Copy {
         Ok(survey)
     }
 
-    /// Roles and views as they were: the newest that are known of the time, or the first that are known at all.
+    /// Returns the roles and views at the recovery target, or the oldest stored version if all are later.
     fn catalog_at(&self, until: &Until, last: Option<i64>) -> Option<String> {
         let at = match until {
             Until::End => i64::MAX,
@@ -108,7 +109,7 @@ impl Copy {
     }
 }
 
-/// The same without places inside of entries.
+/// Resets the event ordinals in `positions`, so that only log indexes are compared.
 fn whole(positions: &Positions) -> Positions {
     let mut whole = Positions::default();
     for (shard, position) in positions.iter() {
@@ -118,7 +119,7 @@ fn whole(positions: &Positions) -> Positions {
 }
 
 impl Rewritten {
-    /// The row that stands for one of the copy.
+    /// Converts an entry of the backup into the restored entry: unchanged, blank, truncated or restamped.
     fn rewrite(
         &mut self,
         shard: ShardId,
@@ -152,12 +153,12 @@ impl Rewritten {
     }
 }
 
-/// A row in the place of one whose events are not taken.
+/// Returns a blank entry that replaces an excluded one at the same index.
 fn empty(row: LogRow) -> LogRow {
     LogRow { kind: RowKind::Blank, payload: Bytes::new(), ..row }
 }
 
-/// An entry with its first events only: at least as many, and the transaction of the last one in whole.
+/// Truncates an entry to its first `events` events, plus the rest of the last event's transaction.
 fn beginning(payload: Bytes, events: usize) -> Result<Bytes, String> {
     let entry = Entry::decode_row(payload.clone()).map_err(|error| error.to_string())?;
     let transaction = |number: usize| {

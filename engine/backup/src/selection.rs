@@ -1,8 +1,8 @@
-//! Which entries of a log belong to an instant or a position, transactions in whole or not at all.
+//! Selects the log entries that belong to a recovery target, without splitting transactions.
 //!
-//! The times of a shard's entries need not ascend, so an instant is a set of entries and no place in the log. What does not
-//! belong to it becomes an empty row, and what belongs keeps its place. A transaction over several entries belongs to
-//! where its decision does.
+//! Timestamps need not ascend within a shard, so a point in time selects a set of entries rather than a log prefix.
+//! Excluded entries become blank, and included entries keep their index. A multi-entry transaction is included if its
+//! decision is.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,19 +10,19 @@ use rotabase_engine::entry::{Attempt, Parts, Step};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, Positions, ShardId};
 
-/// Up to where a log is taken.
+/// The recovery target of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Until {
-    /// All of it.
+    /// The end of the backup.
     #[default]
     End,
-    /// What had happened by then, in microseconds since 2000-01-01 UTC.
+    /// A point in time, inclusive, in microseconds since 2000-01-01 UTC.
     Instant(i64),
-    /// What a position covers; shards that it does not name end at the same instant.
+    /// A position token. Shards that the token omits are restored to the latest timestamp that it covers.
     Position(Positions),
 }
 
-/// A step of a transaction over several entries, and where it stands.
+/// A two-phase commit step and its location in the log.
 #[derive(Clone, Debug)]
 struct Stepped {
     shard: u16,
@@ -31,25 +31,26 @@ struct Stepped {
     step: Step,
 }
 
-/// What a first look at all entries has found.
+/// The facts collected in the first pass over all entries.
 #[derive(Debug)]
 pub(crate) struct Survey {
     until: Until,
-    /// The index after the last row of each shard that can be taken.
+    /// The index after the last available entry of each shard.
     ends: Vec<u64>,
     steps: Vec<Stepped>,
-    /// The latest time in shards that a position names.
+    /// The latest timestamp that the target position covers in the shards that it lists.
     latest_named: u64,
-    /// The latest time that may be.
+    /// The upper bound for timestamps, in microseconds.
     latest: Option<i64>,
-    /// Times about that one and after it.
+    /// The timestamps shortly before the upper bound and after it.
     late: BTreeSet<u64>,
 }
 
-/// Times so much before the latest that may be are looked at, too: the later ones need room before it.
+/// Timestamps this close below the upper bound are collected too. They may have to move back so that the later ones fit
+/// below the bound.
 const ROOM_MICROSECONDS: i64 = 1_000_000;
 
-/// The last time that belongs to a microsecond.
+/// Returns the last raw timestamp within a microsecond.
 fn end_of(microseconds: i64) -> u64 {
     Timestamp::from_microseconds(microseconds.saturating_add(1)).0.saturating_sub(1)
 }
@@ -59,7 +60,7 @@ impl Survey {
         Self { until, ends, steps: Vec::new(), latest_named: 0, latest, late: BTreeSet::new() }
     }
 
-    /// Looks at an entry that counts.
+    /// Records a valid event entry.
     pub(crate) fn see(&mut self, shard: ShardId, index: u64, timestamp: Timestamp, step: Step) {
         if let Until::Position(positions) = &self.until {
             let position = positions.get(shard);
@@ -77,7 +78,7 @@ impl Survey {
         }
     }
 
-    /// Decides, once all entries were seen.
+    /// Computes the selection. Call this after all entries have been recorded.
     pub(crate) fn select(self) -> Selection {
         let rule = match &self.until {
             Until::End => Rule::All,
@@ -98,25 +99,25 @@ impl Survey {
 #[derive(Debug)]
 enum Rule {
     All,
-    /// In shards that are named what the position covers, in others what is not later.
+    /// Selects by position in the listed shards, and up to the timestamp in the other shards.
     Named(Positions, u64),
 }
 
-/// Which entries are taken, and what their times become.
+/// The entries to restore and their new timestamps.
 #[derive(Debug)]
 pub(crate) struct Selection {
     rule: Rule,
     ends: Vec<u64>,
-    /// The transactions over several entries that are.
+    /// The multi-entry transactions that are restored as committed.
     committed: BTreeSet<Attempt>,
     times: Times,
 }
 
-/// What becomes of times that are too late: they stand closely before the latest that may be, in their order.
+/// Maps timestamps beyond the upper bound to consecutive values that end at the bound, preserving their order.
 #[derive(Debug)]
 struct Times {
     latest: u64,
-    /// Those that change, ascending.
+    /// The timestamps that change, in ascending order.
     moved: Vec<u64>,
 }
 
@@ -126,7 +127,7 @@ impl Times {
         if moved.last().is_none_or(|last| *last <= latest) {
             return Self { latest, moved: Vec::new() };
         }
-        // From the last one back, until one stands before the places that are taken.
+        // Assign values downward from the bound, until a timestamp needs no move.
         let places = (0..=latest).rev();
         let taken =
             moved.iter().rev().zip(places).take_while(|(time, place)| **time > *place).count();
@@ -144,8 +145,8 @@ impl Times {
 }
 
 impl Selection {
-    /// Finds the transactions that are decided in what is taken. Whether a log had to end earlier for that, because a
-    /// transaction is not there as a whole.
+    /// Finds the transactions that commit within the selection, and truncates logs at incomplete transactions. Returns
+    /// whether a log was truncated, in which case another pass is needed.
     fn settle(&mut self, steps: &[Stepped]) -> bool {
         let mut prepared: BTreeMap<(Attempt, u16), u32> = BTreeMap::new();
         for Stepped { shard, index, step, .. } in steps {
@@ -187,7 +188,7 @@ impl Selection {
         !cuts.is_empty()
     }
 
-    /// Whether an entry belongs to what is taken by its place and time.
+    /// Whether an entry's index and timestamp are within the recovery target.
     fn covers(&self, shard: u16, index: u64, timestamp: u64) -> bool {
         index < self.ends[usize::from(shard)]
             && match &self.rule {
@@ -199,7 +200,7 @@ impl Selection {
             }
     }
 
-    /// Whether an entry is taken.
+    /// Whether an entry is restored.
     pub(crate) fn takes(
         &self,
         shard: ShardId,
@@ -215,7 +216,8 @@ impl Selection {
         }
     }
 
-    /// How many events of the entry at `index` a position covers; none if that is all.
+    /// Returns the number of events that the target position covers in the entry at `index`, or `None` if the position
+    /// does not end in that entry.
     pub(crate) fn covered_events(&self, shard: ShardId, index: u64) -> Option<usize> {
         let Rule::Named(positions, _) = &self.rule else { return None };
         let position = positions.get(shard);
@@ -223,12 +225,12 @@ impl Selection {
         is_last.then(|| position.ordinal() + 1)
     }
 
-    /// The index after the last row of a shard.
+    /// Returns the index after the last restored entry of a shard.
     pub(crate) fn end(&self, shard: ShardId) -> u64 {
         self.ends[usize::from(shard.0)]
     }
 
-    /// The time that an entry or an attempt gets.
+    /// Returns the restored timestamp of an entry or a commit attempt.
     pub(crate) fn time_of(&self, timestamp: Timestamp) -> Timestamp {
         self.times.of(timestamp)
     }
@@ -261,10 +263,10 @@ mod tests {
     }
 
     #[test]
-    fn an_instant_is_a_set_of_times_and_has_transactions_in_whole() {
+    fn time_target_selects_by_timestamp_and_keeps_transactions_whole() {
         let mut survey = Survey::new(Until::Instant(20), vec![9, 9], None);
         let entries = [
-            (1, 1, at(25), prepare(1)), // its machine's clock is ahead
+            (1, 1, at(25), prepare(1)), // this node's clock is ahead
             (0, 1, at(20), decision(1)),
             (1, 2, at(30), Step::Events),
             (1, 3, at(20), outcome(1, 1)),
@@ -282,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_that_ends_within_a_transaction_has_nothing_of_it() {
+    fn incomplete_transaction_at_end_of_backup_is_excluded() {
         let mut survey = Survey::new(Until::End, vec![9, 1], None);
         survey.see(ShardId(0), 3, at(1), decision(1));
         let selection = survey.select();
@@ -294,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_takes_other_shards_to_the_same_instant() {
+    fn position_target_restores_unlisted_shards_to_the_same_time() {
         let mut positions = Positions::default();
         positions.advance(ShardId(0), Position::end_of(rotabase_engine::position::LogIndex(2)));
         let mut survey = Survey::new(Until::Position(positions), vec![9, 9], None);
@@ -310,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn times_that_are_too_late_stand_before_the_latest_in_their_order() {
+    fn late_timestamps_are_clamped_in_order() {
         let mut survey = Survey::new(Until::End, vec![9], Some(100));
         let late = end_of(100);
         let times = [10, late - 1, late, at(900).0, at(901).0];

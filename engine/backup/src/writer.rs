@@ -1,7 +1,8 @@
-//! Adds rows to a copy: what is new becomes files, and the note names them once they are whole.
+//! Appends log entries to a backup. New entries are written as files, and the manifest references a file only once it
+//! is complete.
 //!
-//! Small files are merged with those before them, so that one that is written every few seconds for years is still a few
-//! files, and each row is written a few times at most.
+//! Small files are merged with their predecessors. A backup that is written every few seconds for years therefore has
+//! few files, and each entry is rewritten only a few times.
 
 use std::fs::File;
 
@@ -13,34 +14,34 @@ use crate::error::CopyError;
 use crate::file::{Catalog, Contents, FileBuilder, FileName};
 use crate::location::Location;
 
-/// The bytes at which a file is closed.
+/// The size at which a new file is started.
 pub(crate) const FILE_BYTES: usize = 64 << 20;
 
-/// A copy that rows are added to.
+/// Appends log entries to a backup.
 #[derive(Debug)]
 pub struct CopyWriter {
     location: Location,
     newest: Newest,
     version: Option<NoteVersion>,
-    /// What is not in a file yet.
+    /// The entries and catalog versions that have not been written yet.
     pending: FileBuilder,
-    /// How far it goes with that.
+    /// The manifest as it will be once `pending` is written.
     ahead: Newest,
-    /// The roles and views that are there.
+    /// The latest version of the roles and views.
     catalog: Option<String>,
     written_bytes: u64,
-    /// Held for as long as it is written to.
+    /// The directory lock, held for the lifetime of the writer.
     _lock: Option<File>,
 }
 
-/// What a copy has.
+/// The stored state of a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Saved {
-    /// The events in it that have happened.
+    /// The number of committed events.
     pub events: u64,
-    /// The moment up to which nothing is missing, in microseconds since 2000-01-01 UTC.
+    /// The time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
     pub at: Option<i64>,
-    /// The bytes that were written since it was opened.
+    /// The number of bytes written since the writer was opened.
     pub new_bytes: u64,
 }
 
@@ -83,17 +84,18 @@ impl CopyWriter {
         Ok(Self { location, newest, version, pending, ahead, catalog, written_bytes, _lock: lock })
     }
 
-    /// What has to come next is behind these positions.
+    /// Returns the position after the last pushed entry of each shard.
     pub fn positions(&self) -> Positions {
         self.ahead.positions()
     }
 
-    /// The index of the row of a shard that comes next.
+    /// Returns the index of the next entry to push for a shard.
     pub fn next(&self, shard: ShardId) -> LogIndex {
         LogIndex(self.ahead.progress.get(usize::from(shard.0)).map_or(0, |progress| progress.next))
     }
 
-    /// Where to go on reading: the newest row of each shard comes again, so that it is seen whether it is the same.
+    /// Returns the positions from which to resume streaming. The stream repeats the last entry of each shard, so that a
+    /// diverged log is detected.
     pub fn resume(&self) -> Positions {
         let mut positions = Positions::default();
         for (shard, progress) in (0..).map(ShardId).zip(&self.ahead.progress) {
@@ -104,7 +106,7 @@ impl CopyWriter {
         positions
     }
 
-    /// Takes rows of a shard in their order. Those that are there already are passed over.
+    /// Appends consecutive entries of a shard. Skips entries that the backup already has.
     pub async fn push(&mut self, shard: ShardId, rows: &[LogRow]) -> Result<(), CopyError> {
         for row in rows {
             let progress = self.ahead.progress.get_mut(usize::from(shard.0));
@@ -130,13 +132,13 @@ impl CopyWriter {
             self.pending.push(shard, row)?;
         }
         if self.pending.bytes() >= FILE_BYTES {
-            // Nothing says yet that all shards have come as far.
+            // The backup's end time stays unchanged, because other shards may lag behind.
             self.write_pending().await?;
         }
         Ok(())
     }
 
-    /// Takes roles and views as they are from `at` on.
+    /// Records the roles and views that are valid from `at`, if they have changed.
     pub fn push_catalog(&mut self, at: i64, text: &str) {
         if self.catalog.as_deref() != Some(text) {
             self.catalog = Some(text.to_owned());
@@ -144,14 +146,14 @@ impl CopyWriter {
         }
     }
 
-    /// The bytes that wait to be written, roughly.
+    /// Returns the approximate number of bytes that have not been written yet.
     pub fn pending_bytes(&self) -> usize {
         self.pending.bytes()
     }
 
-    /// Makes everything that was taken part of the copy; nothing is missing up to `at`.
+    /// Writes all pending data and marks the backup as complete up to `at`.
     pub async fn save(&mut self, at: i64) -> Result<Saved, CopyError> {
-        // Not the latest that was ever said: a clock may have been ahead.
+        // Overwrite instead of taking the maximum, because an earlier clock may have been ahead.
         self.ahead.at = Some(at);
         if !self.pending.is_empty() {
             self.write_pending().await?;
@@ -161,7 +163,7 @@ impl CopyWriter {
         Ok(self.saved())
     }
 
-    /// What the copy has now.
+    /// Returns the stored state of the backup.
     pub fn saved(&self) -> Saved {
         Saved { events: self.newest.events(), at: self.newest.at, new_bytes: self.written_bytes }
     }
@@ -187,7 +189,8 @@ impl CopyWriter {
         self.note().await
     }
 
-    /// The newest files as far as they are to be merged with what is new, the newest first, and the one before them.
+    /// Selects the files to merge with `bytes` of new data. Returns the newest file that is kept, and the files to
+    /// merge, newest first.
     async fn absorbed(
         &self,
         mut bytes: usize,
@@ -206,7 +209,7 @@ impl CopyWriter {
         Ok((previous, merged))
     }
 
-    /// Writes a file, and reads it again: what a copy names is there.
+    /// Uploads a file and verifies it by reading it back, before a manifest references it.
     async fn put(&mut self, bytes: Vec<u8>) -> Result<FileName, CopyError> {
         let hash = hash_of(&bytes);
         let number = self.ahead.next_number;
@@ -221,7 +224,7 @@ impl CopyWriter {
         Ok(file)
     }
 
-    /// Has the note name what is there, and removes files that it names no more.
+    /// Writes the manifest and removes the files that it no longer references.
     async fn note(&mut self) -> Result<(), CopyError> {
         self.version = Some(self.location.write_newest(&self.ahead, self.version.as_ref()).await?);
         let before = std::mem::replace(&mut self.newest, self.ahead.clone());
@@ -232,7 +235,7 @@ impl CopyWriter {
     }
 }
 
-/// The roles and views of the newest file that has some.
+/// Returns the latest stored version of the roles and views.
 async fn newest_catalog(
     location: &Location,
     database: &str,
