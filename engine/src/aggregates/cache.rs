@@ -1,10 +1,10 @@
-//! A map with a bound in bytes that gives up what was not used for longest.
+//! A least-recently-used map that tracks the size of its values in bytes. The caller decides when to evict.
 
 use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
 
-/// No slot.
+/// The null link of the LRU list.
 const NONE: usize = usize::MAX;
 
 /// A least-recently-used map. The newest slot is the head of a doubly linked list through the slots.
@@ -18,7 +18,7 @@ pub(crate) struct Lru<K, V> {
     bytes: usize,
 }
 
-/// The slot of a value, which keeps it until the map takes in or gives up another one.
+/// A handle to a value's slot. It is valid until the next insertion or removal.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SlotId(usize);
 
@@ -51,17 +51,17 @@ impl<K: Clone + Eq + Hash, V> Lru<K, V> {
         self.bytes
     }
 
-    /// Where the value stands; does not count as a use.
+    /// Returns the slot of `key` without updating the LRU order.
     pub(crate) fn find(&self, key: &K) -> Option<SlotId> {
         self.places.get(key).copied().map(SlotId)
     }
 
-    /// The value at a place.
+    /// Returns the value in a slot.
     pub(crate) fn at(&mut self, place: SlotId) -> &mut V {
         &mut self.slot(place.0).value
     }
 
-    /// Makes the value at a place the newest.
+    /// Marks a slot as most recently used.
     pub(crate) fn touch(&mut self, SlotId(at): SlotId) {
         if at != self.newest {
             self.unlink(at);
@@ -69,14 +69,14 @@ impl<K: Clone + Eq + Hash, V> Lru<K, V> {
         }
     }
 
-    /// The value, which becomes the newest.
+    /// Returns the value of `key` and marks it as most recently used.
     pub(crate) fn get(&mut self, key: &K) -> Option<&mut V> {
         let place = self.find(key)?;
         self.touch(place);
         Some(self.at(place))
     }
 
-    /// Puts a value of so many bytes, as the newest, in place of what was there.
+    /// Inserts or replaces a value of size `bytes` and marks it as most recently used.
     pub(crate) fn insert(&mut self, key: K, value: V, bytes: usize) {
         self.remove(&key);
         let slot = Slot { key: key.clone(), value, bytes, newer: NONE, older: NONE };
@@ -92,7 +92,7 @@ impl<K: Clone + Eq + Hash, V> Lru<K, V> {
         self.places.insert(key, at);
     }
 
-    /// Says that the value at a place takes another number of bytes now.
+    /// Updates the recorded size of the value in a slot.
     pub(crate) fn resize(&mut self, place: SlotId, bytes: usize) {
         let before = std::mem::replace(&mut self.slot(place.0).bytes, bytes);
         self.bytes = self.bytes - before + bytes;
@@ -107,7 +107,7 @@ impl<K: Clone + Eq + Hash, V> Lru<K, V> {
         Some(slot.value)
     }
 
-    /// Removes the value that was not used for longest, unless it is the only one.
+    /// Removes the least recently used value, unless it is the only one.
     pub(crate) fn pop_oldest(&mut self) -> Option<(K, V)> {
         if self.oldest == self.newest {
             return None;
@@ -171,9 +171,9 @@ mod tests {
     }
 
     proptest! {
-        /// The model is a list from the oldest to the newest.
+        /// Compares the map with a model: a list ordered from least to most recently used.
         #[test]
-        fn it_gives_up_what_was_not_used_for_longest(uses in proptest::collection::vec(any_use(), 0..200)) {
+        fn evicts_the_least_recently_used_value(uses in proptest::collection::vec(any_use(), 0..200)) {
             let mut lru = Lru::new();
             let mut model: Vec<(u8, usize)> = Vec::new();
             for it in uses {

@@ -1,12 +1,11 @@
-//! The aggregates of one shard: their states, folded from the log and kept while they are used.
+//! The cache of one shard's aggregate states, which the shard leader decides commands against.
 //!
-//! [`Aggregates::load`] gives the state that an aggregate has after all *applied* events: from memory, else from its
-//! snapshot and the events after it, which the index finds. [`Aggregates::apply`] keeps what is in memory up to
-//! date as rows are applied. What is proposed and not yet committed is no business of this module: its owner, the
-//! leader of the shard, keeps that beside it.
+//! [`Aggregates::load`] returns an aggregate's state after all *applied* events. On a cache miss, it reads the snapshot
+//! and replays the later events, which it finds through the index. [`Aggregates::apply`] updates the cached states as
+//! log entries are applied. The leader keeps proposed but uncommitted state separately.
 //!
-//! Memory is bounded in bytes. An aggregate that has to leave writes a snapshot if it has gone far enough since its
-//! last one, so that its return is cheap.
+//! The cache has a size limit in bytes. Evicting ("passivating") an aggregate writes a snapshot if enough events have
+//! accumulated since the last one, so that reloading it is cheap.
 
 mod cache;
 pub(crate) mod snapshot;
@@ -23,22 +22,23 @@ use crate::log::{LogRow, LogStore, RowKind};
 use crate::position::{LogIndex, ShardId, Version};
 use crate::writer::{LogWriter, SubmitError, WriteTask};
 
-/// The bytes of aggregate states that all shards of a machine keep in memory, if nothing else is asked for.
+/// The default size in bytes of the aggregate caches of all shards on a node.
 pub const AGGREGATE_CACHE_BYTES_DEFAULT: usize = 256 << 20;
 
-/// An aggregate writes a snapshot when it has this many events since its last one.
+/// The minimum number of events between two snapshots of an aggregate.
 pub const SNAPSHOT_EVENTS: u64 = 256;
 
-/// A large state waits until it has an event for each so many of its bytes, so that snapshots cost no more than events.
+/// A snapshot also requires one new event per this many bytes of state, which keeps the cost of snapshots proportional
+/// to the number of events.
 const SNAPSHOT_STATE_BYTES_PER_EVENT: u64 = 1024;
 
-/// One part in so many of the memory is for log entries that were read for their events.
+/// The cache of recently read log entries gets `1 / ENTRIES_SHARE` of the memory budget.
 const ENTRIES_SHARE: usize = 4;
 
-/// What an aggregate costs in memory beside its state.
+/// The memory that a cached aggregate uses in addition to its state.
 const AGGREGATE_OVERHEAD_BYTES: usize = 128;
 
-/// What the cache did; shared, so that metrics can read it from elsewhere.
+/// Cache counters, shared so that metrics can read them from other threads.
 #[derive(Debug, Default)]
 pub struct AggregateCounters {
     hits: AtomicU64,
@@ -52,22 +52,22 @@ pub struct AggregateCounters {
 /// The values of [`AggregateCounters`] at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AggregateStats {
-    /// Loads answered from memory.
+    /// The number of loads served from the cache.
     pub hits: u64,
-    /// Loads that read the store.
+    /// The number of loads that missed the cache.
     pub misses: u64,
-    /// Aggregates that had to leave memory.
+    /// The number of aggregates evicted from the cache.
     pub passivations: u64,
-    /// Snapshots written.
+    /// The number of snapshots submitted to the writer.
     pub snapshots: u64,
-    /// Aggregates in memory.
+    /// The number of cached aggregates.
     pub aggregates: u64,
-    /// The bytes that they take.
+    /// The estimated size of the cached aggregates in bytes.
     pub bytes: u64,
 }
 
 impl AggregateCounters {
-    /// The values now.
+    /// Returns the current values.
     pub fn read(&self) -> AggregateStats {
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         AggregateStats {
@@ -86,22 +86,22 @@ impl AggregateCounters {
 pub struct LoadedAggregate<'a, S> {
     /// The state.
     pub state: &'a S,
-    /// The version of the newest event in it; 0 if there is none.
+    /// The version of the last applied event, or 0 if there is none.
     pub version: Version,
 }
 
-/// The aggregates of one shard.
+/// The aggregate cache of one shard.
 #[derive(Debug)]
 pub struct Aggregates<D: Domain> {
     shard: ShardId,
     writer: Arc<LogWriter>,
     cached: Lru<D::Id, Cached<D::State>>,
     states_bytes_max: usize,
-    /// Entries that were read last: neighbours in the log are often wanted together, and an entry can be large.
+    /// Recently read log entries. Aggregates from the same entry are often loaded together, and an entry can be large.
     entries: Lru<LogIndex, EntryReader>,
     entries_bytes_max: usize,
     counters: Arc<AggregateCounters>,
-    /// The encoded id of the aggregate at hand.
+    /// A reusable buffer for an encoded aggregate id.
     encoded: Vec<u8>,
 }
 
@@ -109,14 +109,14 @@ pub struct Aggregates<D: Domain> {
 struct Cached<S> {
     state: S,
     version: Version,
-    /// The version of its newest snapshot.
+    /// The version of the aggregate's latest snapshot.
     snapshot: Version,
-    /// Whether the state is with somebody who changes it, and another stands in its place.
+    /// Whether a caller has taken the state with `lend`. If so, `state` is a placeholder.
     lent: bool,
 }
 
 impl<D: Domain> Aggregates<D> {
-    /// The aggregates of `shard`, none in memory yet and at most `bytes_max` later, or one that is larger.
+    /// Creates an empty cache for `shard`. It exceeds `bytes_max` only if a single aggregate or entry does not fit.
     pub fn new(shard: ShardId, writer: Arc<LogWriter>, bytes_max: usize) -> Self {
         let entries_bytes_max = bytes_max / ENTRIES_SHARE;
         Self {
@@ -131,19 +131,19 @@ impl<D: Domain> Aggregates<D> {
         }
     }
 
-    /// What the cache did so far.
+    /// Returns a handle to the cache's counters.
     pub fn counters(&self) -> Arc<AggregateCounters> {
         Arc::clone(&self.counters)
     }
 
-    /// The aggregate after all events whose index update was submitted.
+    /// Returns the aggregate's state after all events whose index updates have been submitted.
     pub fn load(&mut self, id: &D::Id) -> Result<LoadedAggregate<'_, D::State>, StoreError> {
         let place = self.slot_of(id)?;
         let cached = self.cached.at(place);
         Ok(LoadedAggregate { state: &cached.state, version: cached.version })
     }
 
-    /// Where the aggregate is in memory, read if it was not; it becomes the newest.
+    /// Returns the aggregate's cache slot and marks it as most recently used. Loads the aggregate on a miss.
     fn slot_of(&mut self, id: &D::Id) -> Result<SlotId, StoreError> {
         if let Some(place) = self.here(id) {
             count(&self.counters.hits);
@@ -156,8 +156,8 @@ impl<D: Domain> Aggregates<D> {
         Ok(self.cached.find(id).expect("it is cached now"))
     }
 
-    /// Loads the aggregate if that can be done without reading the disk: because it is in memory, or because it is
-    /// known to have no events, as it is with most that are about to be created. Whether it did.
+    /// Loads the aggregate if that needs no disk read, and returns whether it did. This succeeds if the aggregate is
+    /// cached or is known to have no events, like most that are about to be created.
     pub fn load_without_disk(&mut self, id: &D::Id) -> Result<bool, StoreError> {
         if self.here(id).is_some() {
             return Ok(true);
@@ -173,14 +173,15 @@ impl<D: Domain> Aggregates<D> {
         Ok(true)
     }
 
-    /// The aggregate, if it is in memory; does not count as a use.
+    /// Returns the aggregate if it is cached, without updating the LRU order.
     pub fn peek(&mut self, id: &D::Id) -> Option<LoadedAggregate<'_, D::State>> {
         let place = self.here(id)?;
         let cached = self.cached.at(place);
         Some(LoadedAggregate { state: &cached.state, version: cached.version })
     }
 
-    /// Gives the state away, without a copy, to be changed and [put](Self::put) back. Loaded meanwhile, it is read anew.
+    /// Moves the state out of the cache, so that the caller can modify it without a copy and [put](Self::put) it back.
+    /// A load in between reads the state from the store.
     pub fn lend(&mut self, id: &D::Id) -> Result<D::State, StoreError> {
         let place = self.slot_of(id)?;
         let cached = self.cached.at(place);
@@ -190,13 +191,12 @@ impl<D: Domain> Aggregates<D> {
         Ok(state)
     }
 
-    /// Where the state is, if it is in memory and nobody has it.
+    /// Returns the aggregate's slot if its state is cached and not lent.
     fn here(&mut self, id: &D::Id) -> Option<SlotId> {
         self.cached.find(id).filter(|place| !self.cached.at(*place).lent)
     }
 
-    /// Takes a state that the caller has folded already, of events that are applied. Older than what is in memory, it
-    /// is ignored.
+    /// Caches a state that the caller computed from applied events. Ignores a state that is older than the cached one.
     pub fn put(&mut self, id: &D::Id, state: D::State, version: Version) {
         let Some(place) = self.cached.find(id) else {
             let snapshot = Version(0);
@@ -212,7 +212,7 @@ impl<D: Domain> Aggregates<D> {
         self.passivate();
     }
 
-    /// Counts the bytes of a state that has changed, and writes a snapshot if one is due.
+    /// Updates the recorded size of a changed state, and writes a snapshot if one is due.
     fn measure(&mut self, id: &D::Id, place: SlotId) {
         let cached = self.cached.at(place);
         let bytes = state_bytes::<D>(&cached.state);
@@ -223,8 +223,8 @@ impl<D: Domain> Aggregates<D> {
         }
     }
 
-    /// Applies the events of an entry that is not void to the aggregates in memory. Its index update must have been
-    /// submitted before, so that an aggregate loaded from now on has them too.
+    /// Applies the events of a non-void entry to the cached aggregates. The entry's index update must already be
+    /// submitted, so that later loads include these events too.
     pub fn apply(&mut self, entry: &CommittedEntry) -> Result<(), StoreError> {
         assert_eq!(entry.shard, self.shard, "an entry of this shard");
         for (_, event) in entry.events() {
@@ -241,7 +241,7 @@ impl<D: Domain> Aggregates<D> {
         Ok(())
     }
 
-    /// Forgets all states: of a shard that nobody asks any more.
+    /// Empties the cache. Used when the shard no longer receives commands on this node.
     pub fn clear(&mut self) {
         self.cached = Lru::new();
         self.entries = Lru::new();
@@ -279,7 +279,7 @@ impl<D: Domain> Aggregates<D> {
         self.passivate();
     }
 
-    /// Lets aggregates go while there are too many bytes; the newest always stays.
+    /// Evicts least recently used aggregates until the cache fits its limit. Always keeps the most recent one.
     fn passivate(&mut self) {
         while self.cached.bytes() > self.states_bytes_max {
             let Some((id, cached)) = self.cached.pop_oldest() else { break };
@@ -299,7 +299,8 @@ impl<D: Domain> Aggregates<D> {
         self.cached.insert(id.clone(), Cached { snapshot, ..cached }, bytes);
     }
 
-    /// Submits a snapshot if the writer has room: there will be another opportunity.
+    /// Submits a snapshot and returns whether the writer accepted it. A full queue is harmless, because the snapshot is
+    /// attempted again later.
     fn submit_snapshot(&mut self, id: &D::Id, state: &D::State, version: Version) -> bool {
         self.encoded.clear();
         D::encode_id(id, &mut self.encoded);
@@ -310,7 +311,7 @@ impl<D: Domain> Aggregates<D> {
                 count(&self.counters.snapshots);
                 true
             }
-            // A poisoned store is reported to those who wait for it.
+            // The writer reports a poisoned store to the tasks that wait for it.
             Err(SubmitError::Full(_) | SubmitError::Failed(_)) => false,
         }
     }
@@ -322,7 +323,7 @@ impl<D: Domain> Aggregates<D> {
     }
 }
 
-/// Reads the entry of a row that the index names.
+/// Reads the log entry at a location found in the index. Returns it with its size in bytes.
 pub(crate) fn read_entry(
     store: &LogStore,
     shard: ShardId,
@@ -334,7 +335,7 @@ pub(crate) fn read_entry(
     Ok((EntryReader::new(row.payload)?, bytes))
 }
 
-/// What a row with events lets happen.
+/// Decodes a log entry and resolves the events that take effect with it, reading its prepare if necessary.
 pub(crate) fn resolve(
     store: &LogStore,
     shard: ShardId,
@@ -348,8 +349,8 @@ pub(crate) fn resolve(
     })
 }
 
-/// Folds the events of an aggregate with versions above `version` into `state`, up to `until` if it is given.
-/// `read` gives the entries.
+/// Applies ("folds") an aggregate's events after `version` to `state`, up to and including `until` if it is set. `read`
+/// fetches log entries.
 pub(crate) fn fold<D: Domain>(
     store: &LogStore,
     (shard, aggregate): (ShardId, &[u8]),

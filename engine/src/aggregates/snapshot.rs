@@ -1,6 +1,6 @@
 //! Aggregate snapshots: the state of an aggregate at a version, so that loading it does not read its whole history.
 //!
-//! They are a cache: a snapshot that is damaged, or that this version cannot read, is as good as none.
+//! Snapshots are only a cache. One that is corrupt or has an unknown format is ignored.
 //!
 //! ```text
 //! key    shard u16 . aggregate
@@ -16,7 +16,7 @@ use crate::record;
 const FORMAT: u8 = 1;
 const HEADER_BYTES: usize = 1 + 8;
 
-/// The row that keeps the state of an aggregate.
+/// Appends the key and value of an aggregate's snapshot to `rows`.
 pub(crate) fn row<D: Domain>(
     shard: ShardId,
     aggregate: &[u8],
@@ -32,7 +32,7 @@ pub(crate) fn row<D: Domain>(
     rows.push(&key, &value);
 }
 
-/// The state of an aggregate that was kept, if there is one that can be read.
+/// Reads an aggregate's snapshot. Returns `None` if it is missing or cannot be decoded.
 pub(crate) fn read<D: Domain>(
     db: &Db,
     families: Families,
@@ -45,7 +45,7 @@ pub(crate) fn read<D: Domain>(
     Ok(read.flatten())
 }
 
-/// Reads the value of a snapshot.
+/// Verifies and decodes the stored value of a snapshot.
 pub(crate) fn decode<D: Domain>(
     id: &D::Id,
     key: &[u8],
@@ -62,7 +62,7 @@ pub(crate) fn decode<D: Domain>(
     Ok((D::decode_state(id, state)?, version))
 }
 
-/// The aggregate in the key of a snapshot.
+/// Splits a snapshot key into its shard and encoded aggregate id.
 pub(crate) fn aggregate_of(key: &[u8]) -> Option<(ShardId, &[u8])> {
     let (shard, aggregate) = key.split_first_chunk()?;
     Some((ShardId(u16::from_be_bytes(*shard)), aggregate))

@@ -1,4 +1,4 @@
-//! Writes an entry while its commands are being decided.
+//! Encodes a log entry incrementally while its commands are being decided.
 
 use std::hash::Hasher;
 
@@ -15,13 +15,14 @@ use crate::env::Timestamp;
 use crate::position::{ENTRY_EVENTS_MAX, Version};
 use crate::varint::{write_bytes, write_unsigned};
 
-/// Checksum, aggregate, version, event type, schema version, metadata and payload length at their longest.
+/// The maximum size of an event record without its payload: checksum, aggregate id, version, event type, schema
+/// version, metadata index and payload length.
 const RECORD_OVERHEAD_MAX: usize = CHECKSUM_BYTES + 2 + AGGREGATE_ID_BYTES_MAX + 10 + 3 + 3 + 3 + 4;
 
-/// Why something did not go into an entry. The entry is as it was before.
+/// The reason why an event or metadata could not be added. The entry is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EntryError {
-    /// There is no room left: finish this entry and start another.
+    /// The entry is full. The caller should finish it and start another.
     #[error("a log entry is full")]
     Full,
     /// The event is too long for any entry.
@@ -32,23 +33,22 @@ pub enum EntryError {
     MetadataTooLong(usize),
 }
 
-/// An entry that is being written. Its bytes are bounded: what would pass a bound is refused, and the entry
-/// stays as it was.
+/// An entry under construction. An addition that would exceed a size limit fails and leaves the entry unchanged.
 #[derive(Debug, Default)]
 pub struct EntryBuilder {
     metadata: Vec<u8>,
-    // Invariant: ascending starts of the encoded metadata in `metadata`.
+    // Invariant: the ascending start offsets of the encoded items in `metadata`.
     metadata_starts: Vec<usize>,
     records: Vec<u8>,
-    // Invariant: ascending starts of the records in `records`.
+    // Invariant: the ascending start offsets of the records in `records`.
     offsets: Vec<u32>,
-    // Where in `records` the record stands that holds an aggregate's id.
+    // For each aggregate, the offset in `records` of the record that stores its id.
     aggregates: HashTable<u32>,
-    // The event that is being encoded.
+    // A reusable buffer for encoding one event.
     payload: Vec<u8>,
 }
 
-/// A place in an entry that is being written, to come back to.
+/// A savepoint for [`EntryBuilder::rollback`].
 #[derive(Clone, Copy, Debug)]
 pub struct Mark {
     events: usize,
@@ -56,22 +56,22 @@ pub struct Mark {
 }
 
 impl EntryBuilder {
-    /// An entry without events.
+    /// Creates an empty builder.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How many events it holds.
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.offsets.len()
     }
 
-    /// Whether it holds no event.
+    /// Returns whether the entry has no events.
     pub fn is_empty(&self) -> bool {
         self.offsets.is_empty()
     }
 
-    /// How many bytes [`EntryBuilder::finish`] would give.
+    /// Returns an upper bound on the size of the result of [`EntryBuilder::finish`].
     pub fn bytes(&self) -> usize {
         self.bytes_with(0, 0, 0)
     }
@@ -88,7 +88,8 @@ impl EntryBuilder {
             + record_bytes
     }
 
-    /// Adds metadata and returns its number, for the events that follow. What was added last is not added again.
+    /// Adds metadata and returns the index by which events refer to it. Reuses the most recently added metadata if it
+    /// is equal.
     pub fn metadata(&mut self, metadata: &Metadata) -> Result<u16, EntryError> {
         let mut encoded = Vec::with_capacity(64);
         encode_metadata(metadata, &mut encoded);
@@ -129,7 +130,7 @@ impl EntryBuilder {
         pushed
     }
 
-    /// Adds an event that is encoded already.
+    /// Adds an already encoded event.
     pub fn push(
         &mut self,
         aggregate: &[u8],
@@ -171,7 +172,7 @@ impl EntryBuilder {
         Ok(())
     }
 
-    /// Writes the id, or how far back the record stands that holds it.
+    /// Writes the aggregate id, or the distance back to an earlier record that stores it.
     fn write_aggregate(&mut self, aggregate: &[u8], offset: u32) {
         let hash = hash(aggregate);
         let records = &self.records;
@@ -188,12 +189,12 @@ impl EntryBuilder {
             .insert_unique(hash, offset, |holder| self::hash(aggregate_at(records, *holder)));
     }
 
-    /// Where the entry stands now.
+    /// Returns a savepoint at the current end of the entry.
     pub fn mark(&self) -> Mark {
         Mark { events: self.offsets.len(), metadata: self.metadata_starts.len() }
     }
 
-    /// Takes out what came after `mark`.
+    /// Removes the events and metadata that were added after `mark`.
     pub fn rollback(&mut self, mark: Mark) {
         assert!(mark.events <= self.offsets.len(), "a mark of this entry");
         assert!(mark.metadata <= self.metadata_starts.len(), "a mark of this entry");
@@ -214,12 +215,12 @@ impl EntryBuilder {
         }
     }
 
-    /// The bytes of an entry whose events happen when it is committed.
+    /// Returns the encoded entry. Its events take effect as soon as it is committed.
     pub fn finish(self, timestamp: Timestamp, sequence: u64) -> Bytes {
         self.finish_step(timestamp, sequence, &Step::Events)
     }
 
-    /// The bytes of the entry as a step of a transaction: up to [`super::STEP_BYTES_MAX`] more than of one that is none.
+    /// Returns the entry encoded as a two-phase commit step, which adds up to [`super::STEP_BYTES_MAX`] bytes.
     pub fn finish_step(self, timestamp: Timestamp, sequence: u64, step: &Step) -> Bytes {
         let mut count = Vec::with_capacity(3);
         write_unsigned(
@@ -228,7 +229,7 @@ impl EntryBuilder {
         );
         let mut encoded_step = Vec::new();
         step.encode(&mut encoded_step);
-        // With all of it: an entry of a long statement has megabytes, which would be moved for a few bytes more.
+        // Reserve space for the step too. Otherwise a few extra bytes could reallocate an entry of several megabytes.
         let mut out = Vec::with_capacity(self.bytes() + encoded_step.len());
         out.push(FORMAT_VERSION);
         out.push(step.kind());
@@ -251,7 +252,7 @@ impl EntryBuilder {
     }
 }
 
-/// The id that the record at `offset` holds.
+/// Returns the aggregate id stored in the record at `offset`.
 fn aggregate_at(records: &[u8], offset: u32) -> &[u8] {
     let at = place(offset) + CHECKSUM_BYTES;
     assert!(records[at] == 0, "the record holds an id");
@@ -276,7 +277,7 @@ fn place(offset: u32) -> usize {
     usize::try_from(offset).expect("an offset fits memory")
 }
 
-/// Flags of a metadata's optional parts.
+/// Flags for the optional metadata fields.
 pub(super) const CORRELATION: u8 = 1;
 pub(super) const TRANSACTION: u8 = 2;
 pub(super) const NOTE: u8 = 4;

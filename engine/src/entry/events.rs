@@ -1,5 +1,5 @@
-//! The events of a decoded entry. They stay where they are among its bytes: what is kept of each is where it stands, so
-//! that millions of them can wait to be folded.
+//! The events of a decoded entry. Ids and payloads stay in the entry's buffer, and each event stores only their
+//! offsets. This keeps memory low while millions of events wait for the projections.
 
 use std::fmt;
 use std::ops::Range;
@@ -9,22 +9,22 @@ use bytes::Bytes;
 use crate::domain::EventKind;
 use crate::position::Version;
 
-/// An event as it is stored: not yet decoded, but verified.
+/// A verified event whose payload is not yet decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredEvent<'e> {
-    /// The aggregate, as [`crate::domain::Domain::encode_id`] wrote it.
+    /// The aggregate id, as encoded by [`crate::domain::Domain::encode_id`].
     pub aggregate: &'e [u8],
-    /// The event's number in its aggregate.
+    /// The aggregate's version after this event.
     pub version: Version,
-    /// Its type and schema version.
+    /// The event type and schema version.
     pub kind: EventKind,
-    /// Its payload, in that schema version.
+    /// The payload, encoded in that schema version.
     pub payload: &'e [u8],
-    /// Which of the entry's metadata belongs to it.
+    /// The event's index into the entry's metadata table.
     pub metadata: u16,
 }
 
-/// Where an event stands among the bytes of its entry, and what needs no bytes.
+/// An event's fixed-size fields, and the locations of its id and payload in the entry's buffer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EventPlace {
     pub(super) version: Version,
@@ -35,7 +35,7 @@ pub(super) struct EventPlace {
 }
 
 impl EventPlace {
-    /// The event that stands there in the bytes of its entry.
+    /// Returns the event, borrowing its id and payload from `bytes`, the entry's buffer.
     pub(super) fn stored<'e>(&self, bytes: &'e [u8]) -> StoredEvent<'e> {
         let Self { version, aggregate, payload, kind, metadata } = *self;
         let (aggregate, payload) = (aggregate.of(bytes), payload.of(bytes));
@@ -43,7 +43,7 @@ impl EventPlace {
     }
 }
 
-/// Where some bytes stand among others.
+/// A byte range within an entry's buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BytesPlace {
     start: u32,
@@ -51,7 +51,7 @@ pub(super) struct BytesPlace {
 }
 
 impl BytesPlace {
-    /// An entry is shorter than [`super::ENTRY_BYTES_MAX`] and a step.
+    /// Both values fit in 32 bits, because an entry is at most [`super::ENTRY_BYTES_MAX`] plus a step.
     pub(super) fn new(start: usize, length: usize) -> Self {
         let number = |number| u32::try_from(number).expect("an entry is below 4 GB");
         Self { start: number(start), length: number(length) }
@@ -71,42 +71,42 @@ pub struct StoredEvents {
 }
 
 impl StoredEvents {
-    /// Events that stand at these places.
+    /// Creates the list from a buffer and the locations of the events in it.
     pub(super) fn new(bytes: Bytes, places: Vec<EventPlace>) -> Self {
         Self { bytes, places }
     }
 
-    /// How many they are.
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.places.len()
     }
 
-    /// Whether there is none.
+    /// Returns whether there are no events.
     pub fn is_empty(&self) -> bool {
         self.places.is_empty()
     }
 
-    /// The event with this ordinal.
+    /// Returns the event with this ordinal, or `None` if it is out of range.
     pub fn get(&self, ordinal: usize) -> Option<StoredEvent<'_>> {
         self.places.get(ordinal).map(|place| place.stored(&self.bytes))
     }
 
-    /// The event with this ordinal, which has to be one of them.
+    /// Returns the event with this ordinal, which must be in range.
     pub fn at(&self, ordinal: usize) -> StoredEvent<'_> {
         self.places[ordinal].stored(&self.bytes)
     }
 
-    /// All of them in order.
+    /// Iterates over the events in order.
     pub fn iter(
         &self,
     ) -> impl DoubleEndedIterator<Item = StoredEvent<'_>> + ExactSizeIterator + Clone {
         self.places.iter().map(|place| place.stored(&self.bytes))
     }
 
-    /// The ordinals of those that follow each other and are of one aggregate.
+    /// Returns the ordinal range of each run of consecutive events of the same aggregate.
     pub fn by_aggregate(&self) -> impl Iterator<Item = Range<usize>> {
         let id = |place: &EventPlace| place.aggregate.of(&self.bytes);
-        // Mostly they name the same bytes.
+        // Equal ids usually share one byte range, so compare the ranges first.
         let same =
             move |a: &EventPlace, b: &EventPlace| a.aggregate == b.aggregate || id(a) == id(b);
         let mut next = 0;
@@ -132,7 +132,7 @@ impl fmt::Debug for StoredEvents {
     }
 }
 
-/// Copies what the events hold.
+/// Copies the ids and payloads into a new buffer.
 impl<'e> FromIterator<StoredEvent<'e>> for StoredEvents {
     fn from_iter<I: IntoIterator<Item = StoredEvent<'e>>>(events: I) -> Self {
         let mut bytes = Vec::new();
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_of_one_aggregate_that_follow_each_other_are_together() {
+    fn consecutive_events_are_grouped_by_aggregate() {
         let event = |aggregate, version| StoredEvent {
             aggregate,
             version: Version(version),

@@ -1,8 +1,8 @@
-//! A log entry: the events of one batch of commands, as they are stored, replicated and fed.
+//! The format of a log entry, which holds the events of one batch of commands.
 //!
-//! An entry is encoded once, when its commands have been decided, and never again: the same bytes go to the
-//! log, to the other voters and to the feed. `docs/internals/format.md` draws them. The header has a checksum and so has
-//! each event, so that one event can be read, and trusted, without reading its neighbours.
+//! An entry is encoded once, as its commands are decided. The same bytes then go to the
+//! log, to the other voters and to the feed. `docs/internals/format.md` specifies them. The header and each event
+//! have separate checksums, so that one event can be read and verified without reading the others.
 //!
 //! ```text
 //! format version   1 byte      1
@@ -15,20 +15,20 @@
 //! metadata table               a count, and for each: flags, user, application, [correlation], [transaction], [note],
 //!                              [undoes]
 //! step             kinds 1 to 3 only, see [`Step`]
-//! header crc32c    4 bytes     of all before it
-//! offset table     4 bytes/event, where each record starts among the records
+//! header crc32c    4 bytes     of all preceding bytes
+//! offset table     4 bytes/event, each record's offset from the first record
 //! event records                one after the other, without gaps
 //!
 //! event record:
 //! crc32c           4 bytes     of the event's ordinal, its aggregate id and the rest of the record
-//! aggregate                    0, a length and the id; or how many bytes before this record the record stands
+//! aggregate                    0, a length and the id; or the distance in bytes back to an earlier record
 //!                              that holds the same id
 //! version, event type, schema version, metadata, payload length: varints
 //! payload
 //! ```
 //!
-//! [`EntryBuilder`] writes that while a batch is being decided; [`EntryReader`] reads one event of it;
-//! [`Entry::decode`] reads all. A flipped bit anywhere is an error.
+//! [`EntryBuilder`] writes an entry while a batch is being decided. [`EntryReader`] reads single events, and
+//! [`Entry::decode`] reads all of them. The checksums detect a flipped bit anywhere in the entry.
 
 mod builder;
 mod events;
@@ -50,15 +50,15 @@ use crate::domain::DecodeError;
 use crate::env::Timestamp;
 use crate::position::{LogIndex, Position, ShardId};
 
-/// The longest payload of one event.
+/// The maximum size of an event's payload.
 pub const EVENT_BYTES_MAX: usize = 1 << 20;
 
-/// The longest encoded entry. A batch that would be longer becomes several entries.
+/// The maximum size of an encoded entry. A larger batch is split into several entries.
 pub const ENTRY_BYTES_MAX: usize = 8 << 20;
 
 const _: () = assert!(EVENT_BYTES_MAX < ENTRY_BYTES_MAX, "an event fits in a log entry");
 
-/// The longest stored form of one [`Metadata`].
+/// The maximum encoded size of one [`Metadata`].
 pub const METADATA_BYTES_MAX: usize = 16 << 10;
 
 const _: () = assert!(
@@ -66,65 +66,67 @@ const _: () = assert!(
     "an entry has room for any one event"
 );
 
-/// The format that is written and read.
+/// The only entry format version that is written and read.
 const FORMAT_VERSION: u8 = 1;
 
-/// Format version, kind, timestamp, sequence, event count, metadata bytes, event bytes.
+/// The size of the fixed header: format version, kind, timestamp, sequence, event count, metadata length and event
+/// length.
 const HEADER_BYTES: usize = 1 + 1 + 8 + 8 + 4 + 4 + 4;
 
 const CHECKSUM_BYTES: usize = 4;
 const OFFSET_BYTES: usize = 4;
 
-/// The checksum of an event record. The ordinal and the aggregate are part of it, so that neither the offset
-/// table nor a shared id can pass off one event for another.
+/// Computes the checksum of an event record. It covers the ordinal and the aggregate id, so that a corrupt offset table
+/// or id back-reference cannot substitute one event for another.
 fn record_checksum(ordinal: u32, aggregate: &[u8], rest: &[u8]) -> u32 {
     let checksum = crc32c::crc32c(&ordinal.to_be_bytes());
     crc32c::crc32c_append(crc32c::crc32c_append(checksum, aggregate), rest)
 }
 
-/// Who asked for a change, as far as the client said; stored once for each command's events.
+/// The origin of a change, as reported by the client. Consecutive events with equal metadata share one stored copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
     /// The session user.
     pub user: String,
     /// `application_name` of the session.
     pub application: String,
-    /// The client's own id for what it does (`rotabase.correlation_id`), if it gave one.
+    /// The client-supplied `rotabase.correlation_id`, if set.
     pub correlation: Option<String>,
-    /// The transaction that the events belong to: all that one statement, or one block, wrote.
+    /// The id of the events' transaction, which is a single statement or an explicit transaction.
     pub transaction: Option<uuid::Uuid>,
-    /// Why it was done, in the words of who did it (`rotabase.note`).
+    /// The client's reason for the change (`rotabase.note`), if set.
     pub note: Option<String>,
-    /// The transactions whose changes were taken back with it.
+    /// The ids of the transactions that this transaction undoes.
     pub undoes: Box<[uuid::Uuid]>,
 }
 
 /// A decoded entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The time that all its events carry.
+    /// The timestamp of all events in the entry.
     pub timestamp: Timestamp,
-    /// When its events were decided: its timestamp, but before that for an outcome with the events of its prepare.
-    /// What a statement did at about the same time has about the same here, in any shard.
+    /// The time at which the events were decided. It equals `timestamp`, except in an outcome that has taken over the
+    /// events of its prepare, where it is the prepare's timestamp. A statement's concurrent work has similar values in
+    /// all shards.
     pub decided: Timestamp,
-    /// How many entries with events the shard had before this one: what the leader decided it on. A gap means
-    /// that an earlier proposal was lost, and the entry is void.
+    /// The number of earlier entries with events in the shard, which identifies the state that the leader decided
+    /// against. A gap means that an earlier proposal was lost, and makes this entry void.
     pub sequence: u64,
-    /// The metadata that its events name.
+    /// The metadata table, which the events refer to by index.
     pub metadata: Vec<Metadata>,
-    /// Its events in order; those of one aggregate have consecutive versions.
+    /// The events in order. Events of the same aggregate have consecutive versions.
     pub events: StoredEvents,
-    /// What it does for them.
+    /// The entry's role in two-phase commit, if any.
     pub step: Step,
 }
 
 impl Entry {
-    /// The bytes of the entry. Equal metadata that stand side by side become one.
+    /// Encodes the entry. Adjacent equal metadata are stored once.
     pub fn encode(&self) -> Result<Bytes, EntryError> {
         self.encode_first(self.events.len())
     }
 
-    /// The same with its first `count` events only.
+    /// Encodes the entry with only its first `count` events.
     pub fn encode_first(&self, count: usize) -> Result<Bytes, EntryError> {
         let mut builder = EntryBuilder::new();
         let mut numbers = Vec::with_capacity(self.metadata.len());
@@ -140,22 +142,22 @@ impl Entry {
         Ok(builder.finish_step(self.timestamp, self.sequence, &self.step))
     }
 
-    /// Reads and verifies all of an entry. Ids and payloads stay where they are in `bytes`.
+    /// Decodes an entry and verifies all its checksums. Ids and payloads are not copied out of `bytes`.
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         let reader = EntryReader::new(bytes)?;
         let events = reader.events()?;
         Ok(Self::of(reader, events))
     }
 
-    /// The same for the payload of a log row, which was verified with the row: the events' own checksums are for who reads
-    /// one of them.
+    /// Like [`Entry::decode`], but skips the per-event checksums. Use it for bytes that the checksum of the stored log
+    /// entry has already verified.
     pub fn decode_row(bytes: Bytes) -> Result<Self, DecodeError> {
         let reader = EntryReader::new(bytes)?;
         let events = reader.events_of_verified()?;
         Ok(Self::of(reader, events))
     }
 
-    /// The same for whoever asks what happens with it: the events of a prepare do not, and are left out.
+    /// Like [`Entry::decode_row`], but omits the events of a prepare, which take effect only with its outcome.
     pub fn decode_happening(bytes: Bytes) -> Result<Self, DecodeError> {
         let reader = EntryReader::new(bytes)?;
         let only_prepares = matches!(reader.step(), Step::Prepare { .. });
@@ -175,8 +177,8 @@ impl Entry {
         }
     }
 
-    /// The prepare that has to be read before it is known what happens with this entry: that of an outcome which
-    /// commits and does not hold the events itself.
+    /// Returns the index of the prepare that holds this entry's events, if this entry is a commit outcome without
+    /// events of its own.
     pub fn pending_on(&self) -> Option<LogIndex> {
         match &self.step {
             Step::Outcome { commit: true, prepared, .. } if self.events.is_empty() => {
@@ -186,7 +188,7 @@ impl Entry {
         }
     }
 
-    /// This outcome with the events that it lets happen: those of its prepare.
+    /// Returns this outcome with the events and metadata of its prepare.
     #[must_use]
     pub fn with_events_of(self, prepare: Self) -> Self {
         let Self { metadata, events, timestamp: decided, .. } = prepare;
@@ -194,17 +196,18 @@ impl Entry {
     }
 }
 
-/// An entry with all the events that it lets happen, and where their bytes are.
+/// An entry together with the events that take effect with it, and the location of those events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resolved {
-    /// The entry; an outcome has the events of its prepare.
+    /// The entry. A commit outcome includes the events of its prepare.
     pub entry: Arc<Entry>,
-    /// The log entry that holds the events: itself, or the prepare.
+    /// The index of the log entry that stores the events: this entry or its prepare.
     pub held_at: LogIndex,
 }
 
 impl Resolved {
-    /// The entry at `index` with what it lets happen. `prepare` reads an earlier entry of the same log.
+    /// Resolves the entry at `index`. If it needs the events of its prepare, calls `prepare` to read that earlier entry
+    /// from the same log.
     pub fn new<E>(
         index: LogIndex,
         entry: Entry,
@@ -217,7 +220,8 @@ impl Resolved {
         Ok(Self { entry: Arc::new(entry.with_events_of(prepare)), held_at: prepared })
     }
 
-    /// Whether the feed shows it: it is of no transaction, or events of one happen with it.
+    /// Returns whether the entry appears in the feed: it is a single-round entry, or a two-phase commit step with which
+    /// events take effect.
     pub fn happens(&self) -> bool {
         match self.entry.step {
             Step::Events => true,
@@ -226,19 +230,19 @@ impl Resolved {
     }
 }
 
-/// An entry that is committed, and where.
+/// A committed entry and its location in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedEntry {
-    /// Its shard.
+    /// The shard whose log holds the entry.
     pub shard: ShardId,
-    /// Its index in the shard's log.
+    /// The entry's index in the shard's log.
     pub index: LogIndex,
-    /// What it holds.
+    /// The decoded entry.
     pub entry: Arc<Entry>,
 }
 
 impl CommittedEntry {
-    /// The events and their positions.
+    /// Returns the events with their positions.
     pub fn events(&self) -> impl Iterator<Item = (Position, StoredEvent<'_>)> {
         self.entry
             .events
@@ -247,7 +251,7 @@ impl CommittedEntry {
             .map(|(ordinal, event)| (Position::new(self.index, ordinal), event))
     }
 
-    /// The watermark that covers the entry.
+    /// Returns the position of the end of the entry, a watermark that covers all its events.
     pub fn end(&self) -> Position {
         Position::end_of(self.index)
     }

@@ -1,5 +1,5 @@
-//! Reads an entry, as a whole or one event of it. Nothing is believed before its checksum agrees, or that of the log row
-//! that it was read with.
+//! Decodes a whole entry or single events of it. Data is returned only after a checksum has verified it: either its
+//! own, or that of the stored log entry.
 
 use bytes::Bytes;
 use uuid::Uuid;
@@ -63,42 +63,42 @@ impl EntryReader {
         Ok(Self { bytes, timestamp, sequence, metadata, step, count, offsets_at, records_at })
     }
 
-    /// The time that all its events carry.
+    /// Returns the timestamp of the entry's events.
     pub fn timestamp(&self) -> Timestamp {
         self.timestamp
     }
 
-    /// How many entries with events the shard had before this one.
+    /// Returns the number of earlier entries with events in the shard.
     pub fn sequence(&self) -> u64 {
         self.sequence
     }
 
-    /// What it does for its events.
+    /// Returns the entry's role in two-phase commit.
     pub fn step(&self) -> &Step {
         &self.step
     }
 
-    /// The metadata that its events name.
+    /// Returns the metadata table.
     pub fn metadata(&self) -> &[Metadata] {
         &self.metadata
     }
 
-    /// The metadata that its events name.
+    /// Consumes the reader and returns the metadata table.
     pub fn into_metadata(self) -> Vec<Metadata> {
         self.metadata
     }
 
-    /// How many events it holds.
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.count
     }
 
-    /// Whether it holds no event.
+    /// Returns whether the entry has no events.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// Reads and verifies one event, without looking at the others.
+    /// Reads and verifies one event without decoding the others.
     pub fn event(&self, ordinal: usize) -> Result<StoredEvent<'_>, DecodeError> {
         if ordinal >= self.count {
             return Err(error(format!("it has {} events, not an event {ordinal}", self.count)));
@@ -112,13 +112,13 @@ impl EntryReader {
         self.read_events(true)
     }
 
-    /// Reads all events of an entry whose bytes were verified as a whole: their own checksums are not computed again.
+    /// Reads all events without checking their checksums. The caller must have verified the entry's bytes as a whole.
     pub fn events_of_verified(&self) -> Result<StoredEvents, DecodeError> {
         self.read_events(false)
     }
 
     fn read_events(&self, verifies: bool) -> Result<StoredEvents, DecodeError> {
-        // The offset table is as long as this, so the memory is bounded by the entry's length.
+        // The entry holds an offset for each event, so its size bounds this allocation.
         let mut places = Vec::with_capacity(self.count);
         let (mut expected, mut holder) = (0, None);
         for ordinal in 0..self.count {
@@ -140,7 +140,8 @@ impl EntryReader {
         fixed(&mut table).expect("the table's length was checked")
     }
 
-    /// Reads the record at `offset`, and says how long it is. `holder` is the record that held the last aggregate id.
+    /// Reads the record at `offset` and returns the event and the record's length. `holder` caches the record that
+    /// stored the previous event's aggregate id.
     fn record(
         &self,
         ordinal: usize,
@@ -184,7 +185,7 @@ impl EntryReader {
         Ok((EventPlace { version, aggregate, payload, kind, metadata }, length))
     }
 
-    /// The aggregate id that the record at `offset` holds.
+    /// Returns the location of the aggregate id stored in the record at `offset`.
     fn id_held_at(&self, offset: usize) -> Result<BytesPlace, DecodeError> {
         let record = &self.bytes[self.records_at + offset..];
         let mut reader = Reader::new(WHAT, record);
@@ -195,7 +196,8 @@ impl EntryReader {
         self.id_behind(&mut reader, offset, record.len())
     }
 
-    /// The aggregate id that comes next in a record, of which `reader` has so many `bytes` from the start on.
+    /// Reads an aggregate id from `reader` and returns its location. `reader` was created over the `bytes` bytes that
+    /// start at the record at `offset`.
     fn id_behind(
         &self,
         reader: &mut Reader<'_>,
@@ -211,7 +213,7 @@ impl EntryReader {
     }
 }
 
-/// A record that holds an aggregate id, by its offset.
+/// The offset of a record that stores an aggregate id, and the location of that id.
 #[derive(Clone, Copy, Debug)]
 struct Holder {
     at: usize,

@@ -1,4 +1,5 @@
-//! Changes when an entry happened, and nothing else: for logs that are written anew.
+//! Rewrites the timestamp, sequence and attempt id of an encoded entry, for use when a log is rewritten. The events are
+//! unchanged.
 
 use bytes::Bytes;
 
@@ -6,12 +7,13 @@ use super::{Attempt, CHECKSUM_BYTES, EntryReader, HEADER_BYTES};
 use crate::domain::DecodeError;
 use crate::env::Timestamp;
 
-/// Where time and sequence stand in the header.
+/// Byte offsets of the header fields.
 const TIMESTAMP_AT: usize = 2;
 const SEQUENCE_AT: usize = TIMESTAMP_AT + 8;
 const METADATA_BYTES_AT: usize = SEQUENCE_AT + 8 + 4;
 
-/// The entry with another time and another sequence, and as a step of another attempt if it is one of an attempt.
+/// Returns a copy of the entry with a new timestamp and sequence. If the entry is a two-phase commit step, `attempt`
+/// maps its attempt id to the new one.
 pub fn restamp(
     entry: &Bytes,
     timestamp: Timestamp,
@@ -42,7 +44,7 @@ mod tests {
     use crate::position::{ShardId, Version};
 
     #[test]
-    fn only_the_time_is_another() {
+    fn restamp_changes_only_timestamp_sequence_and_attempt() {
         let (then, now) = (Timestamp(90), Timestamp(7));
         let attempt = Attempt::new(Timestamp(80), 3);
         let parts = Parts(vec![(ShardId(1), 2)]);

@@ -1,14 +1,14 @@
-//! What an entry does for its events: most let them happen, those of a transaction over several entries prepare,
-//! decide, or end it.
+//! An entry's role in two-phase commit. The events of most entries take effect when the entry is committed.
+//! A transaction that spans several entries logs prepares, one decision, and outcomes instead.
 //!
 //! ```text
-//! participant   … prepare ………………………… outcome …      events happen at the outcome, if it commits
-//! deciding      …………………… decision …                   its own events happen at the decision
+//! participant   … prepare ………………………… outcome …      events take effect at a commit outcome
+//! deciding      …………………… decision …                   its own events take effect at the decision
 //! ```
 //!
-//! A transaction is committed if and only if the log of its deciding shard holds a decision that says so. A prepare
-//! keeps the bytes of its events; its outcome, in the same log, only points at it. So each event is written once,
-//! and its position is where it happened: that of the outcome, or of the decision.
+//! A transaction is committed if and only if the log of its deciding shard holds a commit decision. A prepare
+//! stores its events, and the outcome in the same log only refers to it, so each event is written once.
+//! An event's position is that of the entry with which it takes effect: the outcome or the decision.
 //!
 //! ```text
 //! length u32, then:
@@ -28,13 +28,13 @@ use crate::env::Timestamp;
 use crate::position::{LogIndex, SHARDS_MAX, ShardId};
 use crate::varint::{Reader, write_unsigned};
 
-/// The longest encoded step.
+/// The maximum size of an encoded step.
 pub const STEP_BYTES_MAX: usize = 16 << 10;
 
 const PART_BYTES_MAX: usize = 3 + 5;
 const FIXED_BYTES_MAX: usize = 4 + 16 + 1 + 10 + 3;
 
-/// A `usize` of [`SHARDS_MAX`], for the assertion below.
+/// [`SHARDS_MAX`] as a `usize`, for the assertion below.
 const PARTS_MAX: usize = 1024;
 
 const _: () = assert!(SHARDS_MAX == 1024, "PARTS_MAX is SHARDS_MAX");
@@ -48,24 +48,24 @@ const KIND_PREPARE: u8 = 1;
 const KIND_DECISION: u8 = 2;
 const KIND_OUTCOME: u8 = 3;
 
-/// One attempt to commit a transaction over several entries. Never used for another attempt, whatever became of it: it
-/// is made of a time that its machine gave nothing else, later than all that its logs hold.
+/// The id of one attempt at a two-phase commit. It is never reused, whatever the result: it combines the node's id with
+/// a timestamp that is unique on that node and later than all timestamps in its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Attempt(pub Uuid);
 
 impl Attempt {
-    /// The attempt that a machine begins at a time which it gives nothing else.
+    /// Creates an attempt id from a node id and a timestamp that is unique on that node.
     pub fn new(timestamp: Timestamp, machine: u64) -> Self {
         Self(Uuid::from_u64_pair(timestamp.0, machine))
     }
 
-    /// The attempt that the same machine would have begun at another time.
+    /// Returns the attempt id with the same node and another timestamp.
     #[must_use]
     pub fn at(self, timestamp: Timestamp) -> Self {
         Self::new(timestamp, self.0.as_u64_pair().1)
     }
 
-    /// When it began.
+    /// Returns the time at which the attempt began.
     pub fn timestamp(self) -> Timestamp {
         Timestamp(self.0.as_u64_pair().0)
     }
@@ -77,60 +77,60 @@ impl fmt::Display for Attempt {
     }
 }
 
-/// In how many entries of which shards the events of a transaction happen. Whoever has applied all of them has
-/// seen all of the transaction.
+/// For each shard, the number of entries with which a transaction's events take effect. A reader that has applied all
+/// of these entries has seen the whole transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parts(pub Vec<(ShardId, u32)>);
 
 impl Parts {
-    /// The entries in `shard`.
+    /// Returns the number of entries in `shard`.
     pub fn of(&self, shard: ShardId) -> u32 {
         self.0.iter().find(|(of, _)| *of == shard).map_or(0, |(_, entries)| *entries)
     }
 
-    /// The entries in all shards.
+    /// Returns the number of entries in all shards.
     pub fn entries(&self) -> u64 {
         self.0.iter().map(|(_, entries)| u64::from(*entries)).sum()
     }
 }
 
-/// What an entry does for its events.
+/// An entry's role in two-phase commit, which determines when its events take effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Step {
-    /// They happen as soon as the entry is committed: all that one shard decided at a time.
+    /// An ordinary batch of one shard. Its events take effect as soon as the entry is committed.
     #[default]
     Events,
-    /// They are decided and their aggregates held, until an outcome says what becomes of them.
+    /// Stores decided events and reserves their aggregates until an outcome commits or aborts them.
     Prepare {
-        /// The attempt.
+        /// The id of the commit attempt.
         attempt: Attempt,
-        /// The shard whose log says whether it commits.
+        /// The shard whose log holds the decision.
         deciding: ShardId,
     },
-    /// The transaction commits, and the events of this very entry happen; or it never will.
+    /// Commits or aborts the transaction for good. On commit, this entry's own events take effect.
     Decision {
-        /// The attempt.
+        /// The id of the commit attempt.
         attempt: Attempt,
-        /// Whether it commits.
+        /// Whether the transaction commits.
         commit: bool,
-        /// Where its events happen; empty if it does not commit.
+        /// The transaction's number of entries per shard. Empty on abort.
         parts: Parts,
     },
-    /// What was prepared happens, or never will.
+    /// Commits or aborts the events of an earlier prepare, according to the decision.
     Outcome {
-        /// The attempt.
+        /// The id of the commit attempt.
         attempt: Attempt,
-        /// Whether it committed.
+        /// Whether the transaction committed.
         commit: bool,
-        /// The prepare, in the same log.
+        /// The index of the prepare in the same log.
         prepared: LogIndex,
-        /// Where the events of the transaction happen; empty if it did not commit.
+        /// The transaction's number of entries per shard. Empty on abort.
         parts: Parts,
     },
 }
 
 impl Step {
-    /// The attempt; none for an entry that is no part of one.
+    /// Returns the attempt id, or `None` if the entry is not part of a two-phase commit.
     pub fn attempt(&self) -> Option<Attempt> {
         match self {
             Self::Events => None,
@@ -140,7 +140,7 @@ impl Step {
         }
     }
 
-    /// Whether the events that the entry holds, or points at, happen with it.
+    /// Returns whether the events that the entry stores or refers to take effect with it.
     pub fn lets_happen(&self) -> bool {
         match self {
             Self::Events => true,
@@ -149,7 +149,7 @@ impl Step {
         }
     }
 
-    /// The transaction that commits with this entry, and where else its events happen.
+    /// Returns the attempt id and the entry counts if this is a decision or an outcome that commits.
     pub fn committed(&self) -> Option<(Attempt, &Parts)> {
         match self {
             Self::Decision { attempt, commit: true, parts }
@@ -167,7 +167,7 @@ impl Step {
         }
     }
 
-    /// Appends what its kind does not say; nothing for [`Step::Events`].
+    /// Appends the step's fields, but not its kind. Appends nothing for [`Step::Events`].
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let Some(attempt) = self.attempt() else { return };
         let start = out.len();
@@ -190,7 +190,7 @@ impl Step {
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
-    /// Reads what [`Step::encode`] wrote for the kind; says how many bytes that were.
+    /// Decodes the output of [`Step::encode`] for `kind`. Also returns the number of bytes read.
     pub(super) fn decode(kind: u8, bytes: &[u8]) -> Result<(Self, usize), DecodeError> {
         if kind == KIND_EVENTS {
             return Ok((Self::Events, 0));
@@ -276,7 +276,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_step_reads_back(step in steps()) {
+        fn step_round_trips(step in steps()) {
             let mut bytes = Vec::new();
             step.encode(&mut bytes);
             bytes.push(7);
@@ -284,7 +284,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_read_or_refused(kind: u8, bytes: Vec<u8>) {
+        fn decoding_arbitrary_bytes_does_not_panic(kind: u8, bytes: Vec<u8>) {
             let _ = Step::decode(kind, &bytes);
         }
     }

@@ -1,11 +1,11 @@
-//! The airplane aggregate: registered once, flying rotations one after the other.
+//! The airplane aggregate: an airplane's type, minimum ground time and assigned rotations.
 
 use smallvec::SmallVec;
 
 use super::domain::{Decision, revised};
 use super::{AggregateId, AircraftType, Event, MinimumGroundTime, Refusal, RotationId};
 
-/// An airplane: what is known of it while it is registered.
+/// The state of an airplane aggregate, which is empty unless the airplane is registered.
 ///
 /// ```
 /// # use rotabase_engine::domain::Domain;
@@ -22,22 +22,22 @@ pub struct Airplane {
 /// The rotations of an airplane, by id. Most airplanes have one, or a few.
 pub(super) type Rotations = SmallVec<[RotationId; 1]>;
 
-/// What is known of a registered airplane.
+/// The attributes of a registered airplane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registered {
-    /// Its type, if it is known.
+    /// The aircraft type, if known.
     pub aircraft_type: Option<AircraftType>,
-    /// The least time it must stand between two legs.
+    /// The minimum time on the ground between two legs.
     pub minimum_ground_time: MinimumGroundTime,
-    /// The rotations it flies, in the order of their ids. When it flies which, their legs say.
+    /// The assigned rotations, sorted by id. The times of their legs determine the order in which they are flown.
     pub rotations: Rotations,
-    /// Counts its changes: 1 where its first statement says nothing else.
+    /// The change counter for optimistic locking. It starts at 1 unless the INSERT specifies a value.
     pub revision: i64,
 }
 
-/// What commands do.
+/// Accessors and command handlers.
 impl Airplane {
-    /// What is known of it; none while it is not registered.
+    /// Returns the airplane's attributes, or `None` if it is not registered.
     pub fn registered(&self) -> Option<&Registered> {
         self.registered.as_ref()
     }
@@ -85,7 +85,7 @@ impl Airplane {
             events.extend(current.replace_rotation(id, rotation)?);
         }
         if events.len() > 1 {
-            // They are one change.
+            // Each event increments the revision, but the command must count as one change.
             events.push(Event::Revised { revision: current.revision.wrapping_add(1) });
         }
         Ok(events)
@@ -102,7 +102,7 @@ impl Airplane {
         Ok(events)
     }
 
-    /// Gives it a rotation beside those that it has.
+    /// Assigns a rotation in addition to the existing ones.
     pub(super) fn add_rotation(
         &self,
         id: AggregateId,
@@ -139,12 +139,13 @@ fn unassigned<'r>(rotations: impl Iterator<Item = &'r RotationId>) -> Decision {
 }
 
 impl Registered {
-    /// Whether the airplane has a rotation.
+    /// Returns whether `rotation` is assigned to the airplane.
     pub fn flies(&self, rotation: RotationId) -> bool {
         self.rotations.binary_search(&rotation).is_ok()
     }
 
-    /// Has a rotation, or none, take the place of the one that the airplane has. Of several nobody could say which one.
+    /// Replaces the airplane's only rotation with `rotation`, or unassigns it for `None`. Does nothing if `rotation` is
+    /// already assigned. Refuses if the airplane has several, because the one to replace is ambiguous.
     fn replace_rotation(
         &self,
         id: AggregateId,
@@ -162,7 +163,7 @@ impl Registered {
     }
 }
 
-/// What events change.
+/// Event handlers.
 impl Airplane {
     pub(super) fn was_registered(
         &mut self,
@@ -216,7 +217,7 @@ impl Airplane {
         current.revision = current.revision.wrapping_add(1);
     }
 
-    /// The state of a snapshot.
+    /// Creates the state from a decoded snapshot.
     pub(super) fn restored(registered: Option<Registered>) -> Self {
         Self { registered }
     }

@@ -1,9 +1,9 @@
-//! The airport aggregate: registered once, with the least time an airplane must stand there, and its time zone.
+//! The airport aggregate: an airport's minimum ground time and time zone.
 
 use super::domain::{Decision, revised};
 use super::{AggregateId, Event, MinimumGroundTime, Refusal, TimeZoneName};
 
-/// An airport: its minimum ground time while it is registered, and its time zone where that is known.
+/// The state of an airport aggregate, which is empty unless the airport is registered.
 ///
 /// ```
 /// # use rotabase_engine::domain::Domain;
@@ -23,19 +23,19 @@ pub struct Airport {
     revision: i64,
 }
 
-/// What commands do.
+/// Accessors and command handlers.
 impl Airport {
-    /// The least time an airplane must stand there; none while it is not registered.
+    /// Returns the minimum ground time, or `None` if the airport is not registered.
     pub fn minimum_ground_time(&self) -> Option<MinimumGroundTime> {
         self.minimum_ground_time
     }
 
-    /// The time zone that it is in, if that is known.
+    /// Returns the airport's time zone, if known.
     pub fn time_zone(&self) -> Option<TimeZoneName> {
         self.time_zone
     }
 
-    /// Counts its changes: 1 where its first statement says nothing else.
+    /// Returns the change counter for optimistic locking. It starts at 1 unless the INSERT specifies a value.
     pub fn revision(&self) -> i64 {
         self.revision
     }
@@ -92,7 +92,7 @@ impl Airport {
     }
 }
 
-/// What events change.
+/// Event handlers.
 impl Airport {
     pub(super) fn registered(&mut self, minimum_ground_time: MinimumGroundTime) {
         assert!(self.minimum_ground_time.is_none(), "an airport is registered once");

@@ -1,24 +1,23 @@
-//! Dates and times as text: the proleptic Gregorian calendar behind day numbers, and the forms in which days,
-//! instants and ground times are printed.
+//! Converts between day numbers and the proleptic Gregorian calendar, and formats dates, timestamps and ground times.
 
 use std::fmt;
 
 use super::value::{DayOfOrigin, MinimumGroundTime, UtcTime};
 
-/// Minutes of a day.
+/// The number of minutes in a day.
 pub const DAY_MINUTES: i64 = 24 * 60;
 
 const MINUTE_MICROSECONDS: i64 = 60_000_000;
 const DAY_MICROSECONDS: i64 = DAY_MINUTES * MINUTE_MICROSECONDS;
 
-/// Days from 0000-03-01, where the calendar's arithmetic starts, to 2000-01-01.
+/// The number of days from 0000-03-01, the origin of the calendar arithmetic, to 2000-01-01.
 const EPOCH_DAYS: i64 = 730_425;
 
-/// Days of 400 years, after which the calendar repeats.
+/// The number of days in 400 years, the period of the Gregorian calendar.
 const ERA_DAYS: i64 = 146_097;
 
 impl DayOfOrigin {
-    /// The day of a calendar date; none if there is no such date.
+    /// Converts a calendar date to a day number. Returns `None` if the date does not exist.
     pub fn from_calendar(year: i32, month: u8, day: u8) -> Option<Self> {
         // Years start in March, so that a leap day is the last of its year.
         // Source: Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
@@ -31,19 +30,19 @@ impl DayOfOrigin {
         let day_of_year = (153 * month_from_march + 2) / 5 + i64::from(day) - 1;
         let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
         let days = year_from_march.div_euclid(400) * ERA_DAYS + day_of_era - EPOCH_DAYS;
-        // 30 February would have become a day of March.
+        // The round trip rejects dates such as 30 February, which the arithmetic moves into March.
         i32::try_from(days)
             .ok()
             .map(Self)
             .filter(|it| it.calendar() == (i64::from(year), month, day))
     }
 
-    /// The year (0 is 1 BC), month and day of the calendar.
+    /// Returns the year (0 is 1 BC), month and day.
     pub fn calendar(self) -> (i64, u8, u8) {
         calendar(i64::from(self.0))
     }
 
-    /// The day of the week, from 0 for Monday to 6 for Sunday.
+    /// Returns the day of the week, from 0 for Monday to 6 for Sunday.
     pub fn weekday(self) -> u8 {
         // 2000-01-01 was a Saturday.
         u8::try_from((i64::from(self.0) + 5).rem_euclid(7)).expect("below 7")
@@ -51,13 +50,13 @@ impl DayOfOrigin {
 }
 
 impl UtcTime {
-    /// The instant `minutes` after (or before) midnight UTC of `day`; none if it is out of range.
+    /// Returns midnight UTC of `day` plus `minutes`, which may be negative, or `None` on overflow.
     pub fn at_minute(day: DayOfOrigin, minutes: i64) -> Option<Self> {
         let minutes = (i64::from(day.0) * DAY_MINUTES).checked_add(minutes)?;
         minutes.checked_mul(MINUTE_MICROSECONDS).map(Self)
     }
 
-    /// Minutes since 2000-01-01 00:00 UTC, if it stands on a whole minute.
+    /// Returns the minutes since 2000-01-01 00:00 UTC, or `None` if the time is not a whole minute.
     pub fn whole_minutes(self) -> Option<i64> {
         (self.0 % MINUTE_MICROSECONDS == 0).then_some(self.0 / MINUTE_MICROSECONDS)
     }
@@ -76,7 +75,8 @@ fn calendar(days: i64) -> (i64, u8, u8) {
     (year, u8::try_from(month).expect("1 to 12"), u8::try_from(day).expect("1 to 31"))
 }
 
-/// Writes `2026-03-29` and returns what has to follow the time: years before 1 are counted back, as PostgreSQL does.
+/// Writes a date such as `2026-03-29`. Returns the era suffix, which the caller writes after the time of day. As in
+/// PostgreSQL, years before 1 are written as BC.
 fn write_date(f: &mut fmt::Formatter<'_>, days: i64) -> Result<&'static str, fmt::Error> {
     let (year, month, day) = calendar(days);
     let (year, era) = if year > 0 { (year, "") } else { (1 - year, " BC") };
@@ -95,7 +95,7 @@ fn write_clock(f: &mut fmt::Formatter<'_>, microseconds: u64) -> fmt::Result {
     Ok(())
 }
 
-/// The date in ISO 8601; PostgreSQL's `infinity` for the two days it means so.
+/// Formats the date in ISO 8601. As in PostgreSQL, the extreme values are `infinity` and `-infinity`.
 impl fmt::Display for DayOfOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
@@ -109,7 +109,7 @@ impl fmt::Display for DayOfOrigin {
     }
 }
 
-/// The instant in ISO 8601, in UTC; PostgreSQL's `infinity` for the two instants it means so.
+/// Formats the timestamp in ISO 8601, in UTC. As in PostgreSQL, the extreme values are `infinity` and `-infinity`.
 impl fmt::Display for UtcTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
@@ -125,7 +125,7 @@ impl fmt::Display for UtcTime {
     }
 }
 
-/// The interval as PostgreSQL prints it in its own style: `1 day 00:45:00`.
+/// Formats the interval in PostgreSQL's default style: `1 day 00:45:00`.
 impl fmt::Display for MinimumGroundTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (months, days, microseconds) = self.parts();
@@ -190,14 +190,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn calendar_dates_read_back(days in any::<i32>()) {
+        fn calendar_dates_round_trip(days in any::<i32>()) {
             let (year, month, day) = DayOfOrigin(days).calendar();
             let year = i32::try_from(year).unwrap();
             prop_assert_eq!(DayOfOrigin::from_calendar(year, month, day), Some(DayOfOrigin(days)));
         }
 
         #[test]
-        fn every_instant_prints(time: i64) {
+        fn every_timestamp_can_be_formatted(time: i64) {
             prop_assert!(UtcTime(time).to_string().len() > 5);
         }
     }

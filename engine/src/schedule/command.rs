@@ -1,4 +1,4 @@
-//! Commands: what an aggregate is asked to do. They may be refused, and are not stored.
+//! Commands: requests to change one aggregate. An aggregate may refuse a command. Commands are not stored.
 
 use super::filing::Filing;
 use super::leg::Leg;
@@ -7,64 +7,66 @@ use super::value::{AircraftType, LegId, MinimumGroundTime, RotationId, TimeZoneN
 /// A command to one aggregate of the schedule. A command that changes nothing succeeds and emits no event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Makes an airport known.
+    /// Registers an airport.
     RegisterAirport(MinimumGroundTime),
-    /// Changes the least time an airplane must stand at an airport.
+    /// Changes an airport's minimum ground time.
     ChangeAirportMinimumGroundTime(MinimumGroundTime),
-    /// Says which time zone an airport is in, or that this is not known.
+    /// Sets or clears an airport's time zone.
     SetAirportTimeZone(Option<TimeZoneName>),
-    /// Forgets an airport.
+    /// Removes an airport.
     RemoveAirport,
 
-    /// Makes an airplane known.
+    /// Registers an airplane.
     RegisterAirplane {
-        /// Its type.
+        /// The aircraft type, if known.
         aircraft_type: Option<AircraftType>,
-        /// The least time it must stand between two legs.
+        /// The minimum time on the ground between two legs.
         minimum_ground_time: MinimumGroundTime,
     },
-    /// Changes an airplane; what is none stays.
+    /// Changes an airplane. A field that is `None` keeps its current value.
     ChangeAirplane {
-        /// Its type; the inner option is the value, which may be none.
+        /// The new aircraft type. `Some(None)` clears it.
         aircraft_type: Option<Option<AircraftType>>,
-        /// The least time it must stand between two legs.
+        /// The new minimum ground time.
         minimum_ground_time: Option<MinimumGroundTime>,
-        /// The rotation that it flies, or none; one of several stands for all of them.
+        /// The rotation that replaces the current one. `Some(None)` unassigns it. Naming a rotation that is already
+        /// assigned keeps all of the airplane's rotations.
         rotation: Option<Option<RotationId>>,
     },
-    /// Forgets an airplane.
+    /// Unassigns an airplane's rotations and removes the airplane.
     RemoveAirplane,
-    /// Gives an airplane a rotation to fly; the one it had is released. Refused if it had several.
+    /// Assigns a rotation to an airplane in place of its current one. Refused if it would have to replace one of
+    /// several.
     AssignRotation(RotationId),
-    /// Gives an airplane a rotation to fly beside those that it has.
+    /// Assigns a rotation to an airplane in addition to its existing ones.
     AddRotation(RotationId),
-    /// Takes its rotations off an airplane. With a rotation named, only that one.
+    /// Unassigns the given rotation from an airplane, or all of its rotations for `None`.
     UnassignRotation(Option<RotationId>),
 
-    /// Makes a rotation.
+    /// Creates a rotation with an optional name.
     CreateRotation(Option<String>),
     /// Renames a rotation.
     RenameRotation(Option<String>),
-    /// Removes a rotation that has no legs left; its legs are released in the same statement.
+    /// Removes an empty rotation. Earlier commands of the same statement must remove its legs.
     RemoveRotation,
-    /// Changes nothing and is refused when the rotation does not exist: what another aggregate's command needs
-    /// to be true at the moment of decision.
+    /// Changes nothing, but is refused if the rotation does not exist. Serves as a precondition for a command to
+    /// another aggregate.
     RequireRotation,
     /// Adds a leg to a rotation.
     AddLeg(Box<Leg>),
-    /// Changes a leg of a rotation: whatever it says but its id.
+    /// Replaces all fields of a rotation's leg except its id.
     RescheduleLeg {
-        /// What the leg is to be.
+        /// The new value of the leg.
         leg: Box<Leg>,
-        /// What the leg has to be now, so that no change made meanwhile is undone.
+        /// If set, the command is refused unless the current leg equals this one. This prevents lost updates.
         expected: Option<Box<Leg>>,
     },
-    /// Takes a leg out of a rotation. With an expected leg, refused when the leg differs from it, so that what
-    /// moves elsewhere is what was seen.
+    /// Removes a leg from a rotation.
     RemoveLeg {
-        /// Which leg.
+        /// The id of the leg.
         id: LegId,
-        /// What the leg has to be.
+        /// If set, the command is refused unless the current leg equals this one. This keeps a move to another
+        /// aggregate from losing a concurrent update.
         expected: Option<Box<Leg>>,
     },
 
@@ -72,25 +74,26 @@ pub enum Command {
     ScheduleOpenLeg(Box<Leg>),
     /// Changes an open leg, as [`Command::RescheduleLeg`] does.
     RescheduleOpenLeg {
-        /// What the leg is to be.
+        /// The new value of the leg.
         leg: Box<Leg>,
-        /// What the leg has to be now.
+        /// If set, the command is refused unless the current leg equals this one.
         expected: Option<Box<Leg>>,
     },
-    /// Takes an open leg out of its flight, as [`Command::RemoveLeg`] does.
+    /// Removes an open leg from its flight, as [`Command::RemoveLeg`] does for a rotation.
     CancelOpenLeg {
-        /// Which leg.
+        /// The id of the leg.
         id: LegId,
-        /// What the leg has to be.
+        /// If set, the command is refused unless the current leg equals this one.
         expected: Option<Box<Leg>>,
     },
-    /// Gives an airport, an airplane or a rotation a revision.
+    /// Sets the revision of an airport, an airplane or a rotation.
     Revise(i64),
-    /// Notes what a file says of a flight's legs.
+    /// Records the legs that an SSIM file specifies for a flight.
     FileFlight {
-        /// What it says.
+        /// The new filing.
         filing: Filing,
-        /// The checksum of the filing that this one was compared with, if it has to be the newest.
+        /// The checksum of the filing that the import was merged against. If set, the command is refused unless that
+        /// filing is still current.
         replaced: Option<u32>,
     },
 }

@@ -1,4 +1,4 @@
-//! The schedule as a domain: which aggregate takes which command, and which event changes which aggregate.
+//! Implements [`Domain`] for the schedule by dispatching each command and event to its aggregate type.
 
 use smallvec::SmallVec;
 
@@ -21,18 +21,18 @@ pub struct Schedule;
 /// The state of one aggregate of the schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AggregateState {
-    /// Of an airport.
+    /// The state of an airport.
     Airport(Airport),
-    /// Of an airplane.
+    /// The state of an airplane.
     Airplane(Airplane),
-    /// Of a rotation.
+    /// The state of a rotation.
     Rotation(Rotation),
-    /// Of a flight.
+    /// The state of a flight.
     Flight(Flight),
 }
 
-/// Gives the state of one type of aggregate, or refuses (a command) or panics (an event: a bug of ours,
-/// because only what was decided is recorded).
+/// Defines the accessors for one aggregate type. On a type mismatch, the accessor for commands returns a refusal. The
+/// one for events panics, because only a bug can record an event for the wrong type.
 macro_rules! aggregate {
     ($get:ident, $get_mut:ident, $variant:ident) => {
         fn $get(&self, id: AggregateId) -> Result<&$variant, Refusal> {
@@ -56,7 +56,7 @@ impl AggregateState {
     aggregate!(flight, flight_mut, Flight);
 }
 
-/// What it takes to have a revision.
+/// Returns the events that set the revision to `revision`: none if it already has that value.
 pub(super) fn revised(current: i64, revision: i64) -> Decision {
     if current == revision {
         return Decision::new();
@@ -141,7 +141,7 @@ impl Domain for Schedule {
         }
     }
 
-    /// The rows of tables: a leg is a part of its rotation or flight.
+    /// A part is a table row: a leg, identified by its id, or the aggregate's own row, identified by 0.
     fn changed_part(command: &Command) -> Option<u128> {
         match command {
             Command::RescheduleLeg { leg, .. } | Command::RescheduleOpenLeg { leg, .. } => {
@@ -255,7 +255,8 @@ impl Domain for Schedule {
     }
 
     fn state_bytes(state: &AggregateState) -> usize {
-        // A map's node has room for eleven entries, and six where keys came in ascending order, as those of legs do.
+        // A B-tree node has capacity for eleven entries, but holds six if keys are inserted in ascending order, as legs
+        // usually are.
         const ROTATION_LEG_BYTES: usize =
             (size_of::<(UtcTime, Leg)>() + size_of::<(LegId, UtcTime)>()) * 11 / 6;
         const FLIGHT_LEG_BYTES: usize = size_of::<Leg>() * 11 / 6;

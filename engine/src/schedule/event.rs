@@ -1,106 +1,106 @@
-//! Events: what has happened to an aggregate. They are facts, complete enough to be understood alone, and
-//! never change; a new shape is a new schema version and an upcaster.
+//! Events: immutable, self-contained facts about one aggregate. Changing an event's fields requires a new schema
+//! version and an upcaster.
 
 use super::filing::Filing;
 use super::leg::Leg;
 use super::value::{AircraftType, LegId, MinimumGroundTime, RotationId, TimeZoneName};
 
-/// An event of one aggregate of the schedule, in its newest shape.
+/// An event of one schedule aggregate, in its latest schema version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// An airport became known.
+    /// An airport was registered.
     AirportRegistered {
-        /// The least time an airplane must stand there.
+        /// The minimum time on the ground between two legs at this airport.
         minimum_ground_time: MinimumGroundTime,
     },
-    /// The least time an airplane must stand at an airport changed.
+    /// An airport's minimum ground time changed.
     AirportMinimumGroundTimeChanged {
-        /// What it is now.
+        /// The new minimum ground time.
         minimum_ground_time: MinimumGroundTime,
     },
-    /// It became known which time zone an airport is in, or another one is.
+    /// An airport's time zone was set or cleared.
     AirportTimeZoneChanged {
-        /// What it is now; none if it is not known any more.
+        /// The new time zone, or `None` if it was cleared.
         time_zone: Option<TimeZoneName>,
     },
-    /// An airport was forgotten.
+    /// An airport was removed.
     AirportRemoved,
 
-    /// An airplane became known.
+    /// An airplane was registered.
     AirplaneRegistered {
-        /// Its type.
+        /// The aircraft type, if known.
         aircraft_type: Option<AircraftType>,
-        /// The least time it must stand between two legs.
+        /// The minimum time on the ground between two legs.
         minimum_ground_time: MinimumGroundTime,
     },
-    /// An airplane changed.
+    /// An airplane's type or minimum ground time changed.
     AirplaneChanged {
-        /// Its type now.
+        /// The aircraft type after the change.
         aircraft_type: Option<AircraftType>,
-        /// Its minimum ground time now.
+        /// The minimum ground time after the change.
         minimum_ground_time: MinimumGroundTime,
     },
-    /// An airplane was forgotten.
+    /// An airplane was removed.
     AirplaneRemoved,
-    /// An airplane got a rotation to fly.
+    /// A rotation was assigned to an airplane.
     RotationAssigned {
-        /// Which rotation.
+        /// The assigned rotation.
         rotation: RotationId,
-        /// Whether the airplane keeps those that it has; otherwise it had none.
+        /// Whether the airplane already had other rotations, which it keeps.
         beside: bool,
     },
-    /// An airplane does not fly a rotation any more.
+    /// A rotation was unassigned from an airplane.
     RotationUnassigned {
-        /// Which rotation it had.
+        /// The unassigned rotation.
         rotation: RotationId,
     },
 
-    /// A rotation was made.
+    /// A rotation was created.
     RotationCreated {
-        /// Its name, if it has one.
+        /// The rotation's name, if any.
         name: Option<String>,
     },
-    /// A rotation got another name.
+    /// A rotation was renamed.
     RotationRenamed {
-        /// Its name now.
+        /// The new name, if any.
         name: Option<String>,
     },
-    /// A rotation was removed; it had no legs.
+    /// An empty rotation was removed.
     RotationRemoved,
-    /// A rotation got a leg.
+    /// A leg was added to a rotation.
     LegAdded(Box<Leg>),
-    /// A leg of a rotation changed, and its designator did; this is the whole leg as it is now.
+    /// A rotation's leg changed, including its designator. Holds the complete new leg.
     LegRedesignated(Box<Leg>),
-    /// A leg of a rotation changed; this is the whole leg as it is now.
+    /// A rotation's leg changed but kept its designator. Holds the complete new leg.
     LegRescheduled(Box<Leg>),
-    /// A leg left its rotation.
+    /// A leg was removed from its rotation.
     LegRemoved {
-        /// Which leg.
+        /// The id of the leg.
         id: LegId,
     },
 
-    /// A flight got an open leg.
+    /// An open leg was added to a flight.
     OpenLegScheduled(Box<Leg>),
-    /// An open leg changed, and its designator did; this is the whole leg as it is now.
+    /// An open leg changed, including its designator. Holds the complete new leg.
     OpenLegRedesignated(Box<Leg>),
-    /// An open leg changed; this is the whole leg as it is now.
+    /// An open leg changed but kept its designator. Holds the complete new leg.
     OpenLegRescheduled(Box<Leg>),
-    /// An open leg left its flight.
+    /// An open leg was removed from its flight.
     OpenLegCancelled {
-        /// Which leg.
+        /// The id of the leg.
         id: LegId,
     },
-    /// A statement gave an airport, an airplane or a rotation a revision, which else counts their changes.
+    /// The revision of an airport, an airplane or a rotation was set explicitly. Otherwise each change increments it.
     Revised {
-        /// What it is now.
+        /// The new revision.
         revision: i64,
     },
-    /// A file has said something else of a flight's legs than the one before.
+    /// An SSIM import changed a flight's filing. Holds the complete new filing.
     FlightFiled(Filing),
 }
 
 impl Event {
-    /// The leg as it is from now on, if the event says all of it.
+    /// Returns the new value of the leg, if the event holds a complete leg.
     pub fn leg(&self) -> Option<&Leg> {
         match self {
             Self::LegAdded(leg)
@@ -113,7 +113,7 @@ impl Event {
         }
     }
 
-    /// The leg that it is about; none if it is about what its aggregate is itself.
+    /// Returns the id of the affected leg, or `None` if the event concerns the aggregate itself.
     pub fn leg_id(&self) -> Option<LegId> {
         match self {
             Self::LegRemoved { id } | Self::OpenLegCancelled { id } => Some(*id),

@@ -1,5 +1,5 @@
-//! What a carrier has filed: what schedule files last said of a flight's legs, whatever planners have made of them
-//! since. The next file is compared with it, so that only what the carrier has changed is changed here.
+//! Filings: a flight's legs as the most recent SSIM import specified them, regardless of later edits by planners. The
+//! next import is compared with the filing, so that it applies only the carrier's changes.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::domain::DecodeError;
 
 const DAY_MICROSECONDS: i64 = 86_400_000_000;
 
-/// Legs of a flight of which a file said the same, but for their days.
+/// A run of filed legs of one flight that differ only in their day of origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FiledLegs {
-    /// The leg of the first day, as the file had it.
+    /// The leg of the first day, as filed.
     pub leg: Leg,
-    /// What the file said beside it, in a form that only its readers know.
+    /// The file's additional data for these legs. The encoding is opaque to the engine.
     pub attributes: Arc<[u8]>,
-    /// Their days of origin, ascending; at least one.
+    /// The days of origin in ascending order. Never empty.
     pub days: Vec<DayOfOrigin>,
 }
 
-/// What was filed of a flight, in its stored form; nothing if no file has named it.
+/// The encoded filing of a flight. It is empty if no imported file contained the flight.
 ///
 /// ```
 /// # use rotabase_engine::schedule::Filing;
@@ -35,7 +35,7 @@ pub struct FiledLegs {
 pub struct Filing(Option<Arc<[u8]>>);
 
 impl Filing {
-    /// The filing of these legs.
+    /// Creates a filing from runs of legs.
     pub fn of(legs: &[FiledLegs]) -> Self {
         if legs.is_empty() {
             return Self::default();
@@ -45,18 +45,19 @@ impl Filing {
         Self(Some(stored.into()))
     }
 
-    /// The filing of dated legs, each with what the file said beside it, in the order of their days.
+    /// Creates a filing by grouping dated legs and their attributes into runs. The legs must be sorted by day of
+    /// origin.
     pub fn of_dated<'l>(legs: impl IntoIterator<Item = (&'l Leg, &'l Arc<[u8]>)>) -> Self {
         let mut runs: Vec<(Option<Leg>, FiledLegs)> = Vec::new();
         let mut by_id: FxHashMap<LegId, Vec<usize>> = FxHashMap::default();
         for (leg, attributes) in legs {
-            // What all legs of a run have in common: the leg on the first day there is.
+            // Shifted to day 0, all legs of a run are equal, so this value identifies the run.
             let common = leg.days_later(-leg.designator.day_of_origin.0);
             let same = common.and_then(|common| by_id.get(&common.id));
             let is_same =
                 |run: &&usize| runs[**run].0 == common && runs[**run].1.attributes == *attributes;
             let day = leg.designator.day_of_origin;
-            // Two legs of one day are two runs.
+            // A run has one leg per day, so a second leg on the same day starts a new run.
             let run = same.into_iter().flatten().rev().find(is_same).copied();
             if let Some(run) = run.filter(|run| runs[*run].1.days.last() != Some(&day)) {
                 runs[run].1.days.push(day);
@@ -72,35 +73,35 @@ impl Filing {
         Self::of(&runs)
     }
 
-    /// Reads a stored form, and keeps it as it is.
+    /// Validates an encoded filing and keeps its bytes unchanged.
     pub fn from_stored(stored: &[u8]) -> Result<Self, DecodeError> {
         let legs = codec::filing::decode(stored)?;
         Ok(Self((!legs.is_empty()).then(|| stored.into())))
     }
 
-    /// Whether nothing was filed.
+    /// Returns whether the filing has no legs.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
-    /// Its stored form.
+    /// Returns the encoded filing.
     pub fn stored(&self) -> &[u8] {
         self.0.as_deref().unwrap_or(&[0])
     }
 
-    /// The legs.
+    /// Decodes the runs of legs.
     pub fn legs(&self) -> Result<Vec<FiledLegs>, DecodeError> {
         codec::filing::decode(self.stored())
     }
 
-    /// Tells it from another filing.
+    /// Returns the CRC-32C of the encoded filing, which serves to detect a concurrent import.
     pub fn checksum(&self) -> u32 {
         crc32c::crc32c(self.stored())
     }
 }
 
 impl FiledLegs {
-    /// The legs, one for each day.
+    /// Expands the run into one leg per day.
     pub fn dated(&self) -> impl Iterator<Item = Leg> {
         let first = self.leg.designator.day_of_origin.0;
         self.days.iter().filter_map(move |day| self.leg.days_later(day.0 - first))
@@ -108,8 +109,8 @@ impl FiledLegs {
 }
 
 impl Leg {
-    /// The same leg so many days later, with the id that it has then; none if its id does not say its day, or if there is
-    /// no such day.
+    /// Returns the leg shifted by `days`, with the id for its new day. Returns `None` if the id does not encode a day
+    /// or the result is out of range.
     #[must_use]
     pub fn days_later(&self, days: i32) -> Option<Self> {
         if days == 0 {
@@ -127,12 +128,13 @@ impl Leg {
 }
 
 impl LegId {
-    /// Ids of version 8 say the day of their leg: its upper 12 bits stand behind the version, the lower 8 behind the
-    /// variant (decision 18).
+    /// A version 8 UUID encodes the leg's day in 20 bits. The upper 12 follow the version field, and the lower 8 follow
+    /// the variant field (decision 18).
     const DAY_HIGH: u128 = 0xfff << 64;
     const DAY_LOW: u128 = 0xff << 54;
 
-    /// The id of the same leg so many days later; none if ids of its kind do not say their day.
+    /// Returns the id of the same leg shifted by `days`. Returns `None` if the id does not encode a day or the day is
+    /// out of range.
     #[must_use]
     pub fn days_later(self, days: i32) -> Option<Self> {
         if self.0.get_version_num() != 8 {

@@ -1,6 +1,6 @@
 //! The flight aggregate: the open legs of one carrier, number and suffix.
 //!
-//! A flight needs no registration. Its legs may overlap: nobody flies them yet.
+//! A flight needs no registration. Its legs may overlap, because no airplane is assigned to them yet.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::domain::Decision;
 use super::{AggregateId, Event, Filing, Leg, LegId, Refusal};
 
-/// A flight: its open legs by id, and what was filed of all its legs.
+/// The state of a flight aggregate: its open legs by id, and the filing of all its legs.
 ///
 /// ```
 /// # use rotabase_engine::domain::Domain;
@@ -36,8 +36,8 @@ impl Eq for Flight {}
 
 /// A leg that is compared by its id only.
 ///
-/// In a map from ids, nodes would have the size of some of a rotation's. Allocators keep pieces of one size together, so
-/// what a schedule's open legs take could not be given back once they have gone into rotations.
+/// A map keyed by id would have nodes in the same allocator size class as a rotation's. The two would share pages, so
+/// the memory of open legs could not be released after they move into rotations.
 #[derive(Clone, Copy, Debug)]
 struct ById(Leg);
 
@@ -67,24 +67,24 @@ impl Ord for ById {
     }
 }
 
-/// What commands do.
+/// Accessors and command handlers.
 impl Flight {
-    /// How many open legs it has.
+    /// Returns the number of open legs.
     pub fn leg_count(&self) -> usize {
         self.legs.len()
     }
 
-    /// Its open legs in the order of their ids.
+    /// Returns the open legs, sorted by id.
     pub fn legs(&self) -> impl Iterator<Item = &Leg> {
         self.legs.iter().map(|ById(leg)| leg)
     }
 
-    /// An open leg of it.
+    /// Returns the open leg with this id.
     pub fn leg(&self, id: LegId) -> Option<&Leg> {
         self.legs.get(&id).map(|ById(leg)| leg)
     }
 
-    /// What files have last said of its legs, those in rotations included.
+    /// Returns the flight's latest filing, which also covers legs that are in rotations.
     pub fn filing(&self) -> &Filing {
         &self.filing
     }
@@ -134,7 +134,7 @@ impl Flight {
     }
 }
 
-/// What events change.
+/// Event handlers.
 impl Flight {
     pub(super) fn scheduled(&mut self, leg: Leg) {
         let is_new = self.legs.insert(ById(leg));
@@ -150,7 +150,7 @@ impl Flight {
         let was_here = self.legs.remove(&id);
         assert!(was_here, "only a leg that is here is cancelled");
         if self.legs.is_empty() {
-            // An emptied set keeps a node, and with it the memory around it.
+            // An emptied set keeps its root node, which would pin the allocator's page.
             self.legs = BTreeSet::new();
         }
     }
@@ -159,7 +159,7 @@ impl Flight {
         self.filing = filing;
     }
 
-    /// Adds a leg of a snapshot; false if its id is taken.
+    /// Adds a leg from a snapshot. Returns `false` if its id is a duplicate.
     pub(super) fn restore_leg(&mut self, leg: Leg) -> bool {
         self.legs.insert(ById(leg))
     }

@@ -1,5 +1,5 @@
-//! The payload of an event as JSON, as `events.payload` shows it: field names are the SQL column names, and
-//! keys stand in the order of `jsonb` (shorter ones first, then bytewise).
+//! Renders event payloads as JSON for `events.payload`. Keys are the SQL column names, in `jsonb` order (by length,
+//! then bytewise).
 
 use std::fmt::Write as _;
 
@@ -63,7 +63,7 @@ fn leg_fields(leg: &Leg, object: &mut Object) {
     object.number("itinerary_variation", leg.itinerary_variation);
     object.text("service_type", &leg.service_type);
     object.optional("aircraft_type", leg.aircraft_type.as_ref());
-    // Left out where there is none: so say all payloads that are older than the field.
+    // Omit default values, so that events written before these fields existed render as before.
     if let Some(carrier) = &leg.operating_carrier {
         object.text("operating_carrier", carrier);
     }
@@ -72,7 +72,7 @@ fn leg_fields(leg: &Leg, object: &mut Object) {
     }
 }
 
-/// The first leg, with the last day and the number of days.
+/// Renders a run as its first leg plus its last day and number of days.
 fn filed_legs(filed: &FiledLegs) -> String {
     let mut object = Object { fields: Vec::new() };
     leg_fields(&filed.leg, &mut object);
@@ -83,7 +83,7 @@ fn filed_legs(filed: &FiledLegs) -> String {
     out
 }
 
-/// The fields of an object, with their values as JSON.
+/// A JSON object under construction, with its values already rendered.
 struct Object {
     fields: Vec<(&'static str, String)>,
 }

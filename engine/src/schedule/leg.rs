@@ -8,7 +8,7 @@ use super::value::{
 };
 use super::{AggregateId, FlightId, Refusal};
 
-/// What identifies a leg to people.
+/// The natural key of a leg: its flight, departure airport and day of origin.
 ///
 /// ```
 /// # use rotabase_engine::schedule::{DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Suffix};
@@ -24,13 +24,13 @@ use super::{AggregateId, FlightId, Refusal};
 pub struct FlightDesignator {
     /// The flight: carrier, number, suffix.
     pub flight: FlightId,
-    /// Where the leg departs; it tells the legs of one flight apart.
+    /// The departure airport, which distinguishes the legs of a multi-leg flight.
     pub departure_airport: AirportCode,
-    /// The date on which the flight's first leg departs.
+    /// The local date on which the flight's first leg departs.
     pub day_of_origin: DayOfOrigin,
 }
 
-/// `LH400 FRA`: without the day, which has no unit of its own here; messages add it.
+/// Formats the designator without its day, as in `LH400 FRA`. Callers add the day where they need it.
 impl fmt::Display for FlightDesignator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", AggregateId::Flight(self.flight), self.departure_airport)
@@ -66,54 +66,55 @@ impl fmt::Display for FlightDesignator {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Leg {
-    /// Its identity.
+    /// The leg's id.
     pub id: LegId,
-    /// Its designator.
+    /// The flight, departure airport and day of origin.
     pub designator: FlightDesignator,
-    /// Where it arrives.
+    /// The arrival airport.
     pub arrival_airport: AirportCode,
-    /// When it departs and arrives.
+    /// The departure and arrival times.
     pub block: BlockTime,
     /// Local time minus UTC at the departure airport, in minutes.
     pub departure_utc_offset_minutes: i32,
     /// Local time minus UTC at the arrival airport, in minutes.
     pub arrival_utc_offset_minutes: i32,
-    /// Its place among the legs of its flight, from 1.
+    /// The position of the leg within its flight, starting at 1.
     pub leg_sequence: i32,
-    /// The SSIM itinerary variation it came from, from 1.
+    /// The SSIM itinerary variation, starting at 1.
     pub itinerary_variation: i32,
-    /// Its service type.
+    /// The SSIM service type.
     pub service_type: ServiceType,
-    /// The aircraft type planned for it, if one is.
+    /// The planned aircraft type, if any.
     pub aircraft_type: Option<AircraftType>,
-    /// The carrier that operates it, where that is another one than its designator's: it needs none of our airplanes.
+    /// The operating carrier, if it differs from the designator's carrier. Such a leg needs no airplane from this
+    /// fleet.
     pub operating_carrier: Option<Carrier>,
-    /// Counts its changes, for who compares it with what they have read: 1 where its first statement says nothing else.
+    /// The change counter for optimistic locking. It starts at 1 unless the INSERT specifies a value.
     pub revision: i64,
 }
 
 impl Leg {
-    /// The carrier of its designator.
+    /// Returns the designator's carrier.
     pub fn carrier(&self) -> Carrier {
         self.designator.flight.carrier
     }
 
-    /// The flight number of its designator.
+    /// Returns the designator's flight number.
     pub fn flight_number(&self) -> FlightNumber {
         self.designator.flight.number
     }
 
-    /// The suffix of its designator.
+    /// Returns the designator's suffix.
     pub fn suffix(&self) -> Suffix {
         self.designator.flight.suffix
     }
 
-    /// The aggregate that holds it while it is open.
+    /// Returns the id of the flight aggregate that holds the leg while it is open.
     pub fn flight(&self) -> AggregateId {
         AggregateId::Flight(self.designator.flight)
     }
 
-    /// The leg with an id, as an aggregate has it; refused if it is not there, or not as it was seen.
+    /// Returns the aggregate's `current` leg. Refuses if it is missing or differs from `expected`.
     pub(super) fn as_expected<'l>(
         current: Option<&'l Self>,
         id: LegId,
@@ -126,8 +127,9 @@ impl Leg {
         Ok(current)
     }
 
-    /// What the leg that an aggregate has becomes by this one; none if nothing changes. A statement that saw one revision
-    /// and gives another one changes the leg, whatever else it says.
+    /// Returns the leg that results from updating `current` to `self`, with the next revision, or `None` if nothing
+    /// changes. A revision that differs from the one in `expected` counts as a change, even if all other fields are
+    /// equal.
     pub(super) fn changing(
         &self,
         current: Option<&Self>,
@@ -139,22 +141,22 @@ impl Leg {
         Ok(is_changed.then(|| Self { revision: current.next_revision(), ..*self }))
     }
 
-    /// The revision that it has after its next change.
+    /// Returns the revision that the leg will have after its next change.
     pub fn next_revision(&self) -> i64 {
         self.revision.wrapping_add(1)
     }
 
-    /// Whether another leg says the same, however often it was changed.
+    /// Returns whether the two legs are equal apart from their revisions.
     pub fn says_as(&self, other: &Self) -> bool {
         Self { revision: other.revision, ..*self } == *other
     }
 }
 
-/// The flight that a schedule file proposes for the airplane of a leg.
+/// The flight that an SSIM file proposes as the next one for a leg's airplane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OnwardFlight {
-    /// The flight.
+    /// The onward flight.
     pub flight: FlightId,
-    /// How many days after the arrival it departs, in local time.
+    /// The number of days between the leg's arrival and the onward departure, in local time.
     pub layover: i32,
 }

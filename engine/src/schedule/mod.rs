@@ -1,10 +1,10 @@
-//! The flight schedule: the first domain. Values, aggregates, their commands and events, in the planners' words.
+//! The flight schedule domain: its values, aggregates, commands and events.
 //!
-//! An aggregate is asked by a [`Command`], looks at its own [`AggregateState`] alone, and answers with [`Event`]s or a
-//! [`Refusal`]; its state is the fold of its events. [`Schedule`] ties the four aggregates together; each has a
-//! file of its own with its rules. `codec` gives all of it a stored form, `json` a form to look at.
+//! An aggregate checks a [`Command`] against its own [`AggregateState`] only, and returns [`Event`]s or a [`Refusal`].
+//! Applying its events in order yields its state. [`Schedule`] dispatches to the four aggregate types, each of which
+//! has its rules in its own file. `codec` defines the binary encodings, and `json` renders event payloads for display.
 //!
-//! This module does not know the log or any storage: it is values and pure functions.
+//! The module consists of values and pure functions. It does not depend on the log or on storage.
 
 mod airplane;
 mod airport;
@@ -42,11 +42,11 @@ pub use value::{
 
 use std::fmt;
 
-/// The state of one aggregate, by its former name.
+/// The former name of [`AggregateState`].
 #[deprecated(note = "use `AggregateState`")]
 pub type State = AggregateState;
 
-/// The identity of a flight aggregate: all legs of one carrier, number and suffix that are in no rotation.
+/// The id of a flight aggregate, which holds the open legs of one carrier, number and suffix.
 ///
 /// ```
 /// # use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber};
@@ -64,7 +64,7 @@ pub struct FlightId {
     pub suffix: Suffix,
 }
 
-/// The identity of an aggregate of the schedule, its type included.
+/// The type and id of a schedule aggregate.
 ///
 /// ```
 /// # use rotabase_engine::schedule::AggregateId;
@@ -84,7 +84,7 @@ pub enum AggregateId {
 }
 
 impl AggregateId {
-    /// The aggregate's type as `events.aggregate_type` shows it.
+    /// Returns the aggregate's type name, as shown in `events.aggregate_type`.
     pub fn type_name(&self) -> &'static str {
         match self {
             Self::Airport(_) => "Airport",
@@ -95,7 +95,7 @@ impl AggregateId {
     }
 }
 
-/// The identity within its type, as `events.aggregate_id` shows it: `FRA`, `D-AIZA`, a UUID, `LH400`.
+/// Formats the id without its type, as shown in `events.aggregate_id`: `FRA`, `D-AIZA`, a UUID or `LH400`.
 impl fmt::Display for AggregateId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

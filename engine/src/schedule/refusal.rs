@@ -1,4 +1,4 @@
-//! Refusals: why a command was not decided. They are answers, and leave no trace.
+//! Refusals: the domain rules that can reject a command. A refusal is returned to the caller and is not stored.
 
 use super::AggregateId;
 use super::leg::Leg;
@@ -18,7 +18,7 @@ pub enum Refusal {
     LegsOverlap {
         /// The leg that was to be added or rescheduled.
         added: Box<Leg>,
-        /// The leg that is in its way.
+        /// The existing leg that it overlaps.
         existing: Box<Leg>,
     },
     /// The aggregate has a leg with this id already.
@@ -27,16 +27,16 @@ pub enum Refusal {
     /// The aggregate has no leg with this id.
     #[error("leg {0} is not here")]
     LegMissing(LegId),
-    /// The leg is not what the command expects: another command came between reading and deciding.
+    /// The leg differs from the expected one, because another command changed it after it was read.
     #[error("leg {0} has changed meanwhile")]
     LegChanged(LegId),
-    /// The flight was filed anew: another load came between reading and deciding.
+    /// Another import replaced the flight's filing after it was read.
     #[error("flight {0} has been loaded meanwhile")]
     FilingChanged(AggregateId),
-    /// The rotation still has legs: another command added one between reading and deciding.
+    /// The rotation still has legs, because another command added one after it was read.
     #[error("rotation {0} has legs")]
     RotationHasLegs(AggregateId),
-    /// One rotation was to take the place of several.
+    /// The command would replace the airplane's rotation, but the airplane has several.
     #[error("{} {} flies several rotations", .0.type_name(), .0)]
     SeveralRotations(AggregateId),
     /// An open leg would belong to another flight, which is another aggregate.

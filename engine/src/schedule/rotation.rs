@@ -1,8 +1,7 @@
 //! The rotation aggregate: legs in departure order, no two of which overlap.
 //!
-//! Because no two legs overlap, their order by departure is their order by arrival as well, and no two depart
-//! at the same instant. So a leg can only be in the way of another if it is its neighbour, and each command
-//! costs the logarithm of the number of legs, however long the rotation is.
+//! Because legs do not overlap, departure order equals arrival order, and departure times are unique. An overlap check
+//! therefore examines only a leg's two neighbours, so each command takes O(log n) time in the number of legs.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -10,7 +9,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use super::domain::{Decision, revised};
 use super::{AggregateId, BlockTime, Event, Leg, LegId, Refusal, UtcTime};
 
-/// A rotation: its name and its legs while it exists.
+/// The state of a rotation aggregate: its name and its legs.
 ///
 /// ```
 /// # use rotabase_engine::domain::Domain;
@@ -30,43 +29,44 @@ pub struct Rotation {
     revision: i64,
     // Invariant: keyed by the leg's departure; no two legs overlap.
     legs: BTreeMap<UtcTime, Leg>,
-    // Invariant: one for each of `legs`.
+    // Invariant: maps the id of each leg in `legs` to its key there.
     departures: BTreeMap<LegId, UtcTime>,
 }
 
-/// What commands do.
+/// Accessors and command handlers.
 impl Rotation {
-    /// Whether it exists.
+    /// Returns whether the rotation has been created and not removed.
     pub fn exists(&self) -> bool {
         self.exists
     }
 
-    /// Its name, if it has one.
+    /// Returns the rotation's name, if any.
     pub fn name(&self) -> Option<&str> {
         self.name.as_deref()
     }
 
-    /// Counts the changes of its name: 1 where its first statement says nothing else.
+    /// Returns the change counter for optimistic locking, which counts renames. It starts at 1 unless the INSERT
+    /// specifies a value.
     pub fn revision(&self) -> i64 {
         self.revision
     }
 
-    /// How many legs it has.
+    /// Returns the number of legs.
     pub fn leg_count(&self) -> usize {
         self.legs.len()
     }
 
-    /// Its legs in departure order.
+    /// Returns the legs in departure order.
     pub fn legs(&self) -> impl Iterator<Item = &Leg> {
         self.legs.values()
     }
 
-    /// A leg of it.
+    /// Returns the leg with this id.
     pub fn leg(&self, id: LegId) -> Option<&Leg> {
         self.departures.get(&id).map(|departure| &self.legs[departure])
     }
 
-    /// The first leg in departure order that overlaps `block`, a leg with the id `except` left out.
+    /// Returns the first leg in departure order that overlaps `block`, ignoring the leg with the id `except`.
     pub fn overlapping(&self, block: BlockTime, except: Option<LegId>) -> Option<&Leg> {
         let other = |leg: &&Leg| except != Some(leg.id);
         let before = self.legs.range(..=block.departure()).rev().map(|(_, leg)| leg).find(other);
@@ -158,7 +158,7 @@ impl Rotation {
     }
 }
 
-/// What events change.
+/// Event handlers.
 impl Rotation {
     pub(super) fn created(&mut self, name: Option<&str>) {
         assert!(!self.exists, "a rotation is created once");
@@ -187,7 +187,7 @@ impl Rotation {
 
     pub(super) fn leg_added(&mut self, leg: Leg) {
         assert!(self.exists, "only an existing rotation gets legs");
-        // The neighbours suffice: every other pair was checked when it became one.
+        // Checking the neighbours suffices, because the existing legs do not overlap each other.
         assert!(self.overlapping(leg.block, None).is_none(), "no two legs of a rotation overlap");
         let departure = leg.block.departure();
         let taken = self.departures.insert(leg.id, departure);
@@ -207,7 +207,8 @@ impl Rotation {
         leg
     }
 
-    /// Adds a leg of a snapshot; false if it does not fit.
+    /// Adds a leg from a snapshot. Returns `false` if the rotation does not exist, the id is a duplicate or the leg
+    /// overlaps another.
     pub(super) fn restore_leg(&mut self, leg: Leg) -> bool {
         let fits = self.exists
             && !self.departures.contains_key(&leg.id)

@@ -1,24 +1,24 @@
-//! The small values of the domain. Each can only be built from what is valid; text is read by `FromStr`
-//! alone, which raises lower case and quotes what it refuses.
+//! The value types of the schedule. Constructors validate their input. Text is parsed only by `FromStr`, which converts
+//! codes to upper case and quotes invalid input in its error.
 
 use std::fmt;
 use std::str::FromStr;
 
 use uuid::Uuid;
 
-/// A text is no value of its kind.
+/// The error for text that is not a valid value of its type.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid {what}: \"{text}\" ({rule})")]
 pub struct ValueError {
-    /// The kind of value, in the domain's words.
+    /// The name of the value type, such as "airport code".
     pub what: &'static str,
-    /// What was given.
+    /// The rejected text.
     pub text: String,
-    /// What is allowed.
+    /// A description of the valid values.
     pub rule: &'static str,
 }
 
-/// Defines a code of `min..=max` ASCII characters, kept in place, upper case.
+/// Defines a code type of `min..=max` upper-case ASCII characters, stored inline.
 macro_rules! code {
     ($(#[$doc:meta])* $name:ident, $what:literal, $min:literal..=$max:literal, $allowed:expr, $rule:literal) => {
         $(#[$doc])*
@@ -29,13 +29,13 @@ macro_rules! code {
         }
 
         impl $name {
-            /// The code as text.
+            /// Returns the code as text.
             pub fn as_str(&self) -> &str {
                 let length = self.bytes.iter().position(|byte| *byte == 0).unwrap_or($max);
                 std::str::from_utf8(&self.bytes[..length]).expect("only ASCII gets in")
             }
 
-            /// The code of these bytes, which must be in the stored form: upper case, padded with zero bytes or not.
+            /// Decodes a stored code, which must be upper case and may be padded with zero bytes.
             pub fn from_stored(stored: &[u8]) -> Option<Self> {
                 let allowed: fn(u8) -> bool = $allowed;
                 let length = stored.iter().position(|byte| *byte == 0).unwrap_or(stored.len());
@@ -49,7 +49,7 @@ macro_rules! code {
                 Some(Self { bytes })
             }
 
-            /// The stored form, padded with zero bytes to its full width; it sorts as the texts do.
+            /// Returns the code padded with zero bytes to its full width. The result sorts like the text.
             pub fn stored(&self) -> [u8; $max] {
                 self.bytes
             }
@@ -97,7 +97,7 @@ code!(
     AirportCode, "airport code", 3..=3, |byte| byte.is_ascii_uppercase(), "three letters"
 );
 code!(
-    /// An airplane's registration, its tail.
+    /// An airplane's registration, also called its tail number.
     ///
     /// ```
     /// # use rotabase_engine::schedule::Registration;
@@ -135,8 +135,8 @@ code!(
     ServiceType, "service type", 1..=1, |byte| byte.is_ascii_uppercase(), "one letter"
 );
 
-/// The name of a time zone in the IANA database, such as `Europe/Berlin`. It keeps its capitals; whether there is such a
-/// zone is for others to know.
+/// The name of a time zone in the IANA database, such as `Europe/Berlin`. Case is preserved.
+/// This type does not check that the zone exists.
 ///
 /// ```
 /// # use rotabase_engine::schedule::TimeZoneName;
@@ -150,16 +150,16 @@ pub struct TimeZoneName {
 }
 
 impl TimeZoneName {
-    /// The longest name; those of the database have up to 32 characters.
+    /// The maximum length of a name. The longest IANA name has 32 characters.
     pub const BYTES_MAX: usize = 40;
 
-    /// The name as text.
+    /// Returns the name as text.
     pub fn as_str(&self) -> &str {
         let length = self.bytes.iter().position(|byte| *byte == 0).unwrap_or(Self::BYTES_MAX);
         std::str::from_utf8(&self.bytes[..length]).expect("only ASCII gets in")
     }
 
-    /// The name of these bytes; none if they cannot be one.
+    /// Decodes a stored name. Returns `None` if it is empty, too long or not printable ASCII.
     pub fn from_stored(name: &[u8]) -> Option<Self> {
         let fits = (1..=Self::BYTES_MAX).contains(&name.len());
         if !fits || !name.iter().all(u8::is_ascii_graphic) {
@@ -209,12 +209,12 @@ impl Suffix {
     /// No suffix.
     pub const NONE: Self = Self(None);
 
-    /// The letter, if there is one.
+    /// Returns the letter, if any.
     pub fn letter(self) -> Option<char> {
         self.0.map(char::from)
     }
 
-    /// The suffix of a stored byte: a capital letter, or zero for none.
+    /// Decodes a stored suffix: a capital letter, or zero for none.
     pub fn from_stored(byte: u8) -> Option<Self> {
         match byte {
             0 => Some(Self::NONE),
@@ -223,7 +223,7 @@ impl Suffix {
         }
     }
 
-    /// The stored form; it sorts as suffixes do.
+    /// Returns the stored byte, which sorts like the suffix.
     pub fn stored(self) -> u8 {
         self.0.unwrap_or(0)
     }
@@ -262,12 +262,12 @@ impl fmt::Display for Suffix {
 pub struct FlightNumber(u16);
 
 impl FlightNumber {
-    /// The number, if it is in range.
+    /// Returns the flight number, or `None` if it is out of range.
     pub fn new(number: i64) -> Option<Self> {
         u16::try_from(number).ok().filter(|number| (1..=9999).contains(number)).map(Self)
     }
 
-    /// The number.
+    /// Returns the number as an integer.
     pub fn get(self) -> u16 {
         self.0
     }
@@ -279,7 +279,7 @@ impl fmt::Display for FlightNumber {
     }
 }
 
-/// The date on which a flight, its first leg, departs: days since 2000-01-01, PostgreSQL's `date`.
+/// The local date on which a flight's first leg departs, in days since 2000-01-01 like PostgreSQL's `date`.
 ///
 /// ```
 /// # use rotabase_engine::schedule::DayOfOrigin;
@@ -290,7 +290,7 @@ impl fmt::Display for FlightNumber {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DayOfOrigin(pub i32);
 
-/// An instant: microseconds since 2000-01-01 00:00 UTC, PostgreSQL's `timestamptz`.
+/// A timestamp in microseconds since 2000-01-01 00:00 UTC, like PostgreSQL's `timestamptz`.
 ///
 /// ```
 /// # use rotabase_engine::schedule::{DayOfOrigin, UtcTime};
@@ -300,7 +300,7 @@ pub struct DayOfOrigin(pub i32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UtcTime(pub i64);
 
-/// The time a leg occupies its airplane. It always departs before it arrives.
+/// The interval from a leg's departure to its arrival. The departure is always earlier.
 ///
 /// ```
 /// # use rotabase_engine::schedule::{BlockTime, UtcTime};
@@ -316,29 +316,29 @@ pub struct BlockTime {
 }
 
 impl BlockTime {
-    /// The block time, if `departure` is before `arrival`.
+    /// Returns the block time, or `None` unless `departure` is before `arrival`.
     pub fn new(departure: UtcTime, arrival: UtcTime) -> Option<Self> {
         (departure < arrival).then_some(Self { departure, arrival })
     }
 
-    /// When the leg departs.
+    /// Returns the departure time.
     pub fn departure(self) -> UtcTime {
         self.departure
     }
 
-    /// When the leg arrives.
+    /// Returns the arrival time.
     pub fn arrival(self) -> UtcTime {
         self.arrival
     }
 
-    /// Whether each starts before the other ends; touching is no overlap.
+    /// Returns whether the intervals overlap. Intervals that only touch do not.
     pub fn overlaps(self, other: Self) -> bool {
         self.departure < other.arrival && other.departure < self.arrival
     }
 }
 
-/// The least time an airplane must stand between two legs: a PostgreSQL `interval` that is not negative.
-/// It is kept as it was written (a day stays a day) and compared as PostgreSQL compares intervals.
+/// The minimum time on the ground between two legs, as a non-negative PostgreSQL `interval`.
+/// Months, days and microseconds are stored separately, so `1 day` does not become `24:00:00`.
 ///
 /// ```
 /// # use rotabase_engine::schedule::MinimumGroundTime;
@@ -354,19 +354,20 @@ pub struct MinimumGroundTime {
 }
 
 impl MinimumGroundTime {
-    /// The ground time, if it is not negative and its microseconds fit an `i64`.
+    /// Returns the ground time, or `None` if it is negative or its total microseconds overflow an `i64`.
     pub fn new(months: i32, days: i32, microseconds: i64) -> Option<Self> {
         let ground_time = Self { months, days, microseconds };
         let total = ground_time.total();
         (total >= 0 && i64::try_from(total).is_ok()).then_some(ground_time)
     }
 
-    /// The months, days and microseconds it was written with.
+    /// Returns the months, days and microseconds as they were specified.
     pub fn parts(self) -> (i32, i32, i64) {
         (self.months, self.days, self.microseconds)
     }
 
-    /// The ground time in microseconds: a day has 24 hours and a month 30 days, as PostgreSQL compares intervals.
+    /// Returns the total microseconds, counting 24 hours per day and 30 days per month, as PostgreSQL does to compare
+    /// intervals.
     pub fn microseconds(self) -> i64 {
         i64::try_from(self.total()).expect("checked when it was made")
     }
@@ -377,7 +378,7 @@ impl MinimumGroundTime {
     }
 }
 
-/// Defines an identity that is a UUID.
+/// Defines an id type that wraps a UUID.
 macro_rules! uuid_id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
@@ -393,7 +394,7 @@ macro_rules! uuid_id {
 }
 
 uuid_id!(
-    /// The identity of a leg. It stays when the leg is rescheduled or moves to another rotation.
+    /// The id of a leg. It does not change when the leg is rescheduled or moves to another rotation.
     ///
     /// ```
     /// # use rotabase_engine::schedule::LegId;
@@ -403,7 +404,7 @@ uuid_id!(
     LegId
 );
 uuid_id!(
-    /// The identity of a rotation; its name may change.
+    /// The id of a rotation. Unlike the name, it never changes.
     ///
     /// ```
     /// # use rotabase_engine::schedule::{AggregateId, RotationId};

@@ -1,4 +1,5 @@
-//! What is written behind the log, because it can be computed again: the index, and snapshots of aggregates.
+//! Writes derived data: index updates and aggregate snapshots. It can be recomputed from the log, so it is written
+//! after the log and bypasses the WAL.
 
 use std::sync::Arc;
 
@@ -7,10 +8,10 @@ use crate::db::{Durability, Rows, StoreError};
 use crate::index::IndexUpdate;
 use crate::log::{Families, LogStore};
 
-/// What can be computed again: index and snapshots.
+/// Index updates and snapshots that wait to be written.
 #[derive(Default)]
 pub(super) struct Derived {
-    /// In the order in which they were submitted.
+    /// The index updates in submission order.
     updates: Vec<Arc<IndexUpdate>>,
     snapshots: Vec<Rows>,
     pub(super) bytes: usize,
@@ -31,15 +32,15 @@ impl Derived {
         self.updates.is_empty() && self.snapshots.is_empty()
     }
 
-    /// Adds what comes later.
+    /// Appends data that was submitted later.
     pub(super) fn append(&mut self, mut later: Self) {
         self.updates.append(&mut later.updates);
         self.snapshots.append(&mut later.snapshots);
         self.bytes += later.bytes;
     }
 
-    /// Writes all of it at once. In the order of keys: the events of a busy database are of aggregates that stand
-    /// anywhere, and finding a place for each row by itself costs as much as deciding its command.
+    /// Writes everything as one batch. Index keys are sorted first, because under load they are scattered, and
+    /// inserting each at a random memtable position costs as much as deciding its command.
     fn write(&self, store: &Arc<LogStore>) -> Result<(), StoreError> {
         let Families { index, snapshots, .. } = store.families();
         let mut rows: Vec<(&[u8], Option<&[u8]>)> = Vec::new();
@@ -47,7 +48,7 @@ impl Derived {
             rows.extend(update.rows().map(|(key, value)| (key, Some(value))));
             rows.extend(update.deleted().map(|key| (key, None)));
         }
-        // What was submitted later stays behind what came before.
+        // The sort is stable, so the latest update of a key wins.
         rows.sort_by_key(|(key, _)| *key);
         let mut batch = store.db().batch();
         for (key, value) in rows {
@@ -65,7 +66,7 @@ impl Derived {
 }
 
 impl Shared {
-    /// Writes what comes after rows that are durable. False if there was nothing.
+    /// Writes the derived data of durable log entries. Returns `false` if there was none.
     pub(super) fn step_derive(&self) -> bool {
         let (derived, failed) = {
             let mut queue = self.queue.lock();

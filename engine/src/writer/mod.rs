@@ -1,30 +1,30 @@
-//! The one way into the log: group commit over all shards of a machine.
+//! The log writer, which performs all log writes of a node with group commit across its shards.
 //!
 //! ```text
 //! shards ──submit──▶ queue, bounded in bytes ──▶ one batch, not synced ──▶ one sync ──▶ callbacks, in order
-//!    └── rows are readable at once                                      then index and snapshots, not logged
+//!    └── entries are readable at once                                   then index and snapshots, without WAL
 //! ```
 //!
-//! A write takes whatever has gathered as one batch; a sync makes durable whatever has been written. There is one
-//! write at a time, and one sync, and they go on beside each other. So one sync acknowledges many shards, and the
-//! busier the machine is the more. Votes, truncations and marks go the same way, so their order is the order in
-//! which they were submitted. What is derived gathers, and is written at once when it is worth it.
+//! A write combines the queued tasks into one batch, and a sync makes all written batches durable. One write and
+//! one sync can run concurrently. A sync therefore acknowledges tasks of many shards, and more of them under load.
+//! Votes, truncations and commit marks use the same queue, so they are stored in submission order. Derived data
+//! (index updates and snapshots) accumulates until there is enough for a separate batch.
 //!
 //! # Invariants
 //!
 //! - A callback with `Ok` comes after the sync that made its task durable, and after the callbacks of all tasks
 //!   submitted before it.
-//! - Index and snapshots of a row are written after the row.
-//! - After a failed write or sync nothing is acknowledged any more: what the disk holds is not known then, and
-//!   trying again would prove nothing. The store is poisoned, every task fails, and `on_fatal` is told.
+//! - The index updates and snapshots derived from a log entry are written after that entry.
+//! - After a failed write or sync no further task is acknowledged, because the state of the disk is unknown and
+//!   a successful retry would not prove durability. The store is poisoned, every task fails, and `on_fatal` is called.
 //!
 //! # Threads
 //!
-//! [`LogWriter::start`] has two threads that do the same: whoever has written also syncs, unless the other is
-//! syncing, and then that one syncs once more. So a task that comes alone is handed to a thread once, and under
-//! load one of them writes while the other syncs. A third thread notes each second how much of the storage engine's
-//! log is durable ([`LogStore::note_durable`]). [`LogWriter::stepped`] starts none: a simulation calls
-//! [`LogWriter::step_write`] and [`LogWriter::step_sync`], which are all that the two threads do.
+//! [`LogWriter::start`] starts two identical worker threads. The thread that wrote a batch also syncs it, unless
+//! the other is already syncing and so syncs again. A single task therefore needs only one thread handoff, and under
+//! load one thread writes while the other syncs. A third thread records every second how much of the storage engine's
+//! WAL is durable ([`LogStore::note_durable`]). [`LogWriter::stepped`] starts no threads: a simulation calls
+//! [`LogWriter::step_write`] and [`LogWriter::step_sync`], which run the same steps as the worker threads.
 
 mod derived;
 mod threads;
@@ -44,63 +44,63 @@ use crate::log::{Committed, LogChange, LogRow, LogStore, Mark, meta};
 use crate::planted::{self, Bug};
 use crate::position::{LogIndex, ShardId};
 
-/// The bytes of tasks that wait to be written or synced; a submitter waits when there are more.
+/// The queue limit: the size in bytes of unwritten and unsynced tasks at which submitters must wait.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
 
-/// The bytes of tasks after which a batch is written although more are waiting.
+/// The size in bytes at which a batch is closed, even if more tasks are queued.
 pub const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// Derived data, for which nobody waits, is written when so many bytes of it have gathered: it is visible already, and
-/// computed again after a crash. What is logged has to wait meanwhile, for about a millisecond.
+/// The amount of derived data that triggers writing it. It can be deferred because readers already see it in memory and
+/// recovery recomputes it. Writing it delays log writes by about a millisecond.
 pub const DERIVED_BYTES_MAX: usize = 128 << 10;
 
-/// What is called when a task is durable, or has failed. Called on the thread that syncs: it must be short.
+/// The callback for a task that became durable or failed. It runs on the syncing thread, so it must be short.
 pub type Done = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
-/// Told of the first failure; ends the process in production.
+/// The callback for the store's first failure. In production it ends the process.
 pub type OnFatal = Box<dyn Fn(&StoreError) + Send + Sync>;
 
-/// Told when there is something to write that somebody waits for.
+/// The callback that signals that a stepped writer has tasks to write.
 pub type OnDue = Box<dyn Fn() + Send + Sync>;
 
-/// Something to write.
+/// A task for the log writer.
 pub enum WriteTask {
-    /// Rows that follow the shard's newest.
+    /// Appends entries to a shard's log.
     Append {
         /// The shard.
         shard: ShardId,
-        /// The rows, in order.
+        /// The log entries, in order.
         rows: Vec<LogRow>,
-        /// Called when they are durable.
+        /// Called when the entries are durable.
         done: Done,
     },
-    /// Cuts a shard's log off behind a row, or wholly.
+    /// Removes the end of a shard's log.
     Truncate {
         /// The shard.
         shard: ShardId,
-        /// The last row that stays.
+        /// The index of the last entry to keep, or `None` to remove all entries.
         keep: Option<LogIndex>,
-        /// Called when the cut is durable.
+        /// Called when the truncation is durable.
         done: Done,
     },
-    /// A record of the replication layer, as the vote.
+    /// Stores a metadata record of the replication layer, such as the Raft vote.
     Meta {
         /// The shard.
         shard: ShardId,
         /// The record's name.
         name: &'static str,
-        /// What it says.
+        /// The record's value.
         value: Bytes,
-        /// Called when it is durable.
+        /// Called when the record is durable.
         done: Done,
     },
-    /// Notes what is committed. Nobody waits for it; it becomes durable with what comes after.
+    /// Records a shard's commit position. It has no callback and becomes durable with a later task.
     Committed(ShardId, Committed),
-    /// What the index has to remember of applied rows. Survives a crash only by being computed again.
+    /// Updates the index for applied entries. The update bypasses the WAL and is recomputed after a crash.
     Index(IndexUpdate),
-    /// Aggregate snapshots, of applied rows only.
+    /// Stores aggregate snapshots, which must reflect only applied entries.
     Snapshots(Rows),
-    /// Nothing: calls back when all that was submitted before is durable.
+    /// Writes nothing, and calls back once all earlier tasks are durable.
     Sync(Done),
 }
 
@@ -118,12 +118,12 @@ impl fmt::Debug for WriteTask {
     }
 }
 
-/// Why a task was not taken.
+/// The reason why a task was rejected.
 #[derive(Debug)]
 pub enum SubmitError {
-    /// The queue is full; the task is given back.
+    /// The queue is full. The task is returned to the caller.
     Full(Box<WriteTask>),
-    /// The store is poisoned or shut down. The task was dropped, its callback not called.
+    /// The store is poisoned or shut down. The task was dropped without calling its callback.
     Failed(StoreError),
 }
 
@@ -143,14 +143,14 @@ impl fmt::Debug for LogWriter {
 struct Shared {
     store: Arc<LogStore>,
     queue: Mutex<Queue>,
-    /// There is something to do that nobody does, or the end was announced.
+    /// Wakes the worker threads when there is unclaimed work or the writer shuts down.
     work: Condvar,
-    /// There may be room in the queue.
+    /// Wakes blocked submitters when the queue may have free capacity.
     room: Condvar,
-    /// The end was announced, to the thread that notes what is durable.
+    /// Wakes the thread that records the durable WAL position when the writer shuts down.
     noting: Condvar,
     on_fatal: OnFatal,
-    /// Of a stepped writer.
+    /// Set only for a stepped writer.
     on_due: Option<OnDue>,
 }
 
@@ -158,28 +158,28 @@ struct Shared {
 #[expect(clippy::struct_excessive_bools, reason = "what its two threads do, each by itself")]
 struct Queue {
     tasks: VecDeque<Pending>,
-    /// Written, but not yet durable.
+    /// Batches that are written but not yet durable.
     unsynced: VecDeque<Written>,
-    /// What comes after rows that are durable.
+    /// Derived data whose preceding log entries are durable, so it may be written.
     derived: Derived,
-    /// The bytes of all of them.
+    /// The total size of `tasks`, `unsynced` and `derived`.
     bytes: usize,
-    /// Called as soon as there is room again.
+    /// Callbacks to run as soon as the queue has free capacity.
     waiting: Vec<Box<dyn FnOnce() + Send>>,
     failed: Option<StoreError>,
     closing: bool,
-    /// Whether the tasks are to be written now, and do not wait for one that somebody waits for.
+    /// Whether the queued tasks must be written now. Otherwise they wait for a task that has a callback.
     due: bool,
-    /// The tasks that were accepted, and those after which memory was written out.
+    /// The number of tasks accepted so far. `rested` is its value at the last idle flush.
     accepted: u64,
     rested: u64,
-    /// Whether a thread writes, whether one syncs, and whether one writes what is derived.
+    /// These three flags show whether a thread is writing a batch, syncing, or writing derived data.
     writing: bool,
     syncing: bool,
     deriving: bool,
 }
 
-/// What has to be done for an accepted task.
+/// The write operation of an accepted task.
 enum Action {
     Log(LogChange),
     Index(Arc<IndexUpdate>),
@@ -194,7 +194,7 @@ struct Pending {
     done: Option<Done>,
 }
 
-/// What one batch brought: the marks it moves and the callbacks it owes.
+/// A written batch, with the log marks to advance and the callbacks to run after its sync.
 #[derive(Default)]
 struct Written {
     marks: Vec<Mark>,
@@ -204,7 +204,7 @@ struct Written {
 }
 
 impl LogWriter {
-    /// A writer with its threads.
+    /// Creates a writer and starts its threads.
     pub fn start(store: Arc<LogStore>, on_fatal: OnFatal) -> Result<Arc<Self>, StoreError> {
         let writer = Self::new(store, on_fatal, false, None);
         writer.spawn("log-writer", Shared::work_loop)?;
@@ -223,12 +223,12 @@ impl LogWriter {
         Ok(())
     }
 
-    /// A writer that works only when it is stepped.
+    /// Creates a writer without threads. The caller drives it with `step_write` and `step_sync`.
     pub fn stepped(store: Arc<LogStore>, on_fatal: OnFatal) -> Arc<Self> {
         Self::new(store, on_fatal, true, None)
     }
 
-    /// The same, telling `on_due` when it is to be stepped.
+    /// Like [`LogWriter::stepped`], but calls `on_due` when the writer needs to be stepped.
     pub fn stepped_when_due(store: Arc<LogStore>, on_fatal: OnFatal, on_due: OnDue) -> Arc<Self> {
         Self::new(store, on_fatal, true, Some(on_due))
     }
@@ -245,13 +245,13 @@ impl LogWriter {
         Arc::new(Self { shared, threads: Mutex::default(), stepped })
     }
 
-    /// The store that it writes into.
+    /// Returns the underlying log store.
     pub fn store(&self) -> &Arc<LogStore> {
         &self.shared.store
     }
 
-    /// Takes a task if there is room. Rows are readable, and cut-off rows gone, when this returns. The tasks of
-    /// one shard must come from one caller at a time.
+    /// Submits a task unless the queue is full. On return, appended entries are readable and truncated entries are
+    /// gone. The tasks of one shard must come from one caller at a time.
     pub fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError> {
         let queue = self.shared.queue.lock();
         if queue.bytes >= QUEUE_BYTES_MAX && queue.failed.is_none() && !queue.closing {
@@ -261,7 +261,8 @@ impl LogWriter {
         self.shared.accept(queue, task).map_err(SubmitError::Failed)
     }
 
-    /// Takes a task, waiting for room if need be. A stepped writer has nobody to wait for and takes it at once.
+    /// Submits a task, blocking while the queue is full. A stepped writer never blocks, because no thread would drain
+    /// its queue.
     pub fn submit(&self, task: WriteTask) -> Result<(), StoreError> {
         let mut queue = self.shared.queue.lock();
         while !self.stepped
@@ -274,8 +275,8 @@ impl LogWriter {
         self.shared.accept(queue, task)
     }
 
-    /// Calls `notify` once there is room: at once, or when enough has become durable, or when the store fails. For
-    /// callers that must not block.
+    /// Calls `notify` as soon as the queue has free capacity, which may be immediately, or when the store fails or
+    /// shuts down. For callers that must not block.
     pub fn when_room(&self, notify: Box<dyn FnOnce() + Send>) {
         let mut queue = self.shared.queue.lock();
         if queue.bytes >= QUEUE_BYTES_MAX && queue.failed.is_none() && !queue.closing {
@@ -286,35 +287,35 @@ impl LogWriter {
         }
     }
 
-    /// The bytes that wait to be written or synced.
+    /// Returns the size in bytes of the tasks that wait to be written or synced.
     pub fn queued_bytes(&self) -> usize {
         self.shared.queue.lock().bytes
     }
 
-    /// Why the store is poisoned, if it is.
+    /// Returns the error that poisoned the store, if any.
     pub fn failure(&self) -> Option<StoreError> {
         self.shared.queue.lock().failed.clone()
     }
 
-    /// Poisons the store: for whoever finds out by other means that it cannot be trusted any more.
+    /// Poisons the store. For callers that detect corruption or a storage failure outside the writer.
     pub fn poison(&self, error: &StoreError) {
         self.shared.fail(error);
     }
 
-    /// Writes what has gathered, as one batch. False if there was nothing.
+    /// Writes the queued tasks as one batch. Returns `false` if there were none.
     pub fn step_write(&self) -> bool {
         assert!(self.stepped, "the threads write");
         self.shared.step_write()
     }
 
-    /// Makes durable what was written, and calls back. False if there was nothing.
+    /// Syncs the written batches, runs their callbacks and writes derived data. Returns `false` if there was no work.
     pub fn step_sync(&self) -> bool {
         assert!(self.stepped, "the threads sync");
         let synced = self.shared.step_sync();
         self.shared.step_derive() || synced
     }
 
-    /// Finishes what was submitted, refuses everything else, and waits for the threads.
+    /// Completes the submitted tasks, rejects new ones and joins the threads.
     pub fn shutdown(&self) {
         let waiting = {
             let mut queue = self.shared.queue.lock();
@@ -332,7 +333,7 @@ impl LogWriter {
         }
         let threads = std::mem::take(&mut *self.threads.lock());
         let own = std::thread::current().id();
-        // A callback may hold the last handle: its thread ends by itself.
+        // A callback may drop the last handle on a worker thread. That thread cannot join itself and exits on its own.
         for thread in threads.into_iter().filter(|thread| thread.thread().id() != own) {
             if thread.join().is_err() {
                 self.shared.fail(&StoreError::Io("a writer thread panicked".to_owned()));
@@ -350,7 +351,7 @@ impl Drop for LogWriter {
 }
 
 impl Shared {
-    /// Takes a task under the queue's lock, so that the log and the queue see one order.
+    /// Accepts a task while holding the queue's lock, so that the log and the queue see tasks in the same order.
     fn accept(
         &self,
         mut queue: parking_lot::MutexGuard<'_, Queue>,
@@ -369,7 +370,7 @@ impl Shared {
         queue.tasks.push_back(pending);
         queue.accepted += 1;
         queue.due |= is_due;
-        // Who writes looks for more when that is done.
+        // A thread that is writing checks for more tasks afterwards, so it needs no wakeup.
         let is_unattended = is_due && !queue.writing;
         drop(queue);
         if is_unattended {
@@ -410,7 +411,7 @@ impl Shared {
         }
     }
 
-    /// Writes what has gathered, as one batch. False if there was nothing.
+    /// Writes the queued tasks as one batch. Returns `false` if there were none.
     fn step_write(&self) -> bool {
         let tasks = self.take_tasks();
         if tasks.is_empty() {
@@ -444,7 +445,7 @@ impl Shared {
                 written.bytes -= derived.bytes;
                 written.derived = derived;
             }
-            // Before the batch is handed over, so that who syncs cannot take it for written.
+            // Poison the store before queueing the batch, so that the syncing thread cannot acknowledge it.
             Err(error) => self.fail(&error),
         }
         if planted::has(Bug::AckBeforeSync) {
@@ -454,7 +455,7 @@ impl Shared {
         true
     }
 
-    /// Makes durable what was written, and calls back. False if there was nothing.
+    /// Syncs the written batches and runs their callbacks. Returns `false` if there were none.
     fn step_sync(&self) -> bool {
         let batches = std::mem::take(&mut self.queue.lock().unsynced);
         if batches.is_empty() {
@@ -489,7 +490,7 @@ impl Shared {
         true
     }
 
-    /// There is room for so many bytes more.
+    /// Frees `bytes` of queue capacity and wakes waiting submitters.
     fn release(&self, mut queue: parking_lot::MutexGuard<'_, Queue>, bytes: usize) {
         queue.bytes -= bytes;
         let waiting = queue.take_waiting();
@@ -510,7 +511,7 @@ impl Shared {
         tasks
     }
 
-    /// Poisons the store. Tasks that wait go through the same steps, and fail there in order.
+    /// Poisons the store. Queued tasks still pass through the write and sync steps, where they fail in order.
     fn fail(&self, error: &StoreError) {
         let mut queue = self.queue.lock();
         let first = queue.failed.is_none();
@@ -544,7 +545,7 @@ impl Queue {
     }
 }
 
-/// The task that writes a record of the replication layer.
+/// Builds the task that stores a metadata record of the replication layer.
 fn meta_task(shard: ShardId, name: &str, value: &[u8], done: Option<Done>) -> Pending {
     let key = meta::key(shard, name.as_bytes());
     let mut value = value.to_vec();

@@ -1,17 +1,17 @@
-//! The threads of a writer: two that write and sync, whichever is due, and one that notes what is durable.
+//! The log writer's threads: two workers that write and sync, and one thread that records the durable WAL position.
 
 use std::time::Duration;
 
 use super::{DERIVED_BYTES_MAX, Queue, Shared};
 
-/// When nothing has come for so long, memory that holds rows is written out.
+/// The idle time after which memtables are flushed.
 const REST: Duration = Duration::from_secs(1);
 
-/// How often it is noted how much of the write-ahead log is durable, so that a loss of more is found.
+/// The interval for recording the durable WAL position, which lets recovery detect the loss of synced data.
 const NOTE_EVERY: Duration = Duration::from_secs(1);
 
 impl Shared {
-    /// Does what is due until the writer is shut down.
+    /// Runs a worker thread: syncs, writes derived data and writes batches until shutdown or failure.
     pub(super) fn work_loop(&self) {
         let mut queue = self.queue.lock();
         loop {
@@ -39,7 +39,7 @@ impl Shared {
                 queue.writing = false;
             } else if queue.is_over() {
                 drop(queue);
-                // The other one may be waiting for what this one has done.
+                // The other worker may be waiting for this one to finish.
                 self.work.notify_all();
                 return;
             } else if queue.rested == queue.accepted {
@@ -57,7 +57,7 @@ impl Shared {
         }
     }
 
-    /// Notes now and then how much of the write-ahead log is durable.
+    /// Periodically records how much of the WAL is durable.
     pub(super) fn note_loop(&self) {
         let mut queue = self.queue.lock();
         let mut noted = 0;
@@ -75,7 +75,7 @@ impl Shared {
         }
     }
 
-    /// Has what is in memory written out, so that a crash leaves little to be read and computed again.
+    /// Starts a memtable flush, so that recovery after a crash has little to replay and recompute.
     fn rest(&self) {
         if let Err(error) = self.store.begin_flush() {
             self.fail(&error);
@@ -84,25 +84,26 @@ impl Shared {
 }
 
 impl Queue {
-    /// Whether a thread should write.
+    /// Returns whether a thread should write a batch.
     fn wants_write(&self) -> bool {
         let is_due = self.due || self.closing || self.failed.is_some();
         is_due && !self.writing && !self.tasks.is_empty()
     }
 
-    /// Whether a thread should sync.
+    /// Returns whether a thread should sync.
     fn wants_sync(&self) -> bool {
         !self.syncing && !self.unsynced.is_empty()
     }
 
-    /// Whether a thread should write what is derived.
+    /// Returns whether a thread should write derived data.
     fn wants_derive(&self) -> bool {
         let is_ending = self.closing || self.failed.is_some();
         let is_due = is_ending || self.derived.bytes >= DERIVED_BYTES_MAX;
         is_due && !self.deriving && !self.derived.is_empty()
     }
 
-    /// Whether nothing is left to be done, and nothing will come, but for what another thread is doing.
+    /// Returns whether a worker may exit: the writer is closing or has failed, its queues are empty, and no write or
+    /// sync is in progress.
     fn is_over(&self) -> bool {
         let is_ending = self.closing || self.failed.is_some();
         let is_done = self.tasks.is_empty() && self.unsynced.is_empty() && self.derived.is_empty();

@@ -1,4 +1,4 @@
-//! Values to test laws with.
+//! Proptest strategies for the schedule's values, commands and events.
 
 use proptest::option;
 use proptest::prelude::*;
@@ -139,7 +139,7 @@ pub(crate) fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// What files have said of a few legs, each on days of its own.
+/// Generates a filing of up to three runs, each with its own days.
 fn filing() -> impl Strategy<Value = Filing> {
     let days = prop::collection::btree_set(0..400_i32, 0..9);
     let attributes = prop::collection::vec(any::<u8>(), 0..5);
@@ -152,7 +152,7 @@ fn filing() -> impl Strategy<Value = Filing> {
     prop::collection::vec(legs, 0..4).prop_map(|legs| Filing::of(&legs))
 }
 
-/// Legs out of a small world, so that they meet: few ids, one day, one flight.
+/// Generates legs from a small domain (eight ids, one day, three flights), so that they often collide.
 pub(crate) fn small_leg() -> impl Strategy<Value = Leg> {
     (0..8_u128, 0..48_i64, 1..8_i64, 1..4_i64, any::<bool>()).prop_map(
         |(id, start, length, number, other)| {
@@ -186,7 +186,7 @@ pub(crate) fn small_leg() -> impl Strategy<Value = Leg> {
     )
 }
 
-/// Commands to a rotation, an airplane, an airport and a flight of the small world; many are refused.
+/// Generates commands for one rotation, one airplane, one airport and a few flights. Many of them are refused.
 pub(crate) fn command() -> impl Strategy<Value = (AggregateId, Command)> {
     let rotation = || (0..2_u128).prop_map(|it| RotationId(Uuid::from_u128(it)));
     let name = || option::of("[AB]");

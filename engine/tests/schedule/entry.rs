@@ -1,4 +1,4 @@
-//! Entries: what is read is what was written, or an error.
+//! Tests of the log entry format: decoding returns either the encoded data or an error.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -72,7 +72,7 @@ fn entry() -> impl Strategy<Value = Entry> {
 
 proptest! {
     #[test]
-    fn an_entry_reads_back_as_a_whole_and_by_event(entry in entry()) {
+    fn entry_round_trips_as_a_whole_and_by_event(entry in entry()) {
         let bytes = entry.encode().unwrap();
         prop_assert_eq!(Entry::decode(bytes.clone()), Ok(entry.clone()));
         let reader = EntryReader::new(bytes).unwrap();
@@ -91,7 +91,7 @@ proptest! {
             damaged[at] ^= 1 << (at % 8);
             let damaged = Bytes::from(damaged);
             prop_assert!(Entry::decode(damaged.clone()).is_err(), "byte {}", at);
-            // One event alone is what was written, or an error.
+            // Reading a single event must return the original or an error.
             let Ok(reader) = EntryReader::new(damaged) else { continue };
             for (ordinal, event) in entry.events.iter().enumerate() {
                 if let Ok(read) = reader.event(ordinal) {
@@ -102,12 +102,12 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_an_entry_or_an_error(bytes in vec(any::<u8>(), 0..300)) {
+    fn decoding_arbitrary_bytes_does_not_panic(bytes in vec(any::<u8>(), 0..300)) {
         let _ = Entry::decode(Bytes::from(bytes));
     }
 
     #[test]
-    fn what_is_rolled_back_leaves_no_trace(kept in entry(), dropped in entry(), after in entry()) {
+    fn builder_rollback_leaves_no_trace(kept in entry(), dropped in entry(), after in entry()) {
         let fill = |builder: &mut EntryBuilder, entry: &Entry| {
             let metadata = builder.metadata(&entry.metadata[0]).unwrap();
             for it in entry.events.iter() {
@@ -153,7 +153,7 @@ fn ids_and_payloads_are_slices_of_the_entry() {
 }
 
 #[test]
-fn an_entry_never_passes_its_bound() {
+fn entry_never_exceeds_its_size_limit() {
     let mut builder = EntryBuilder::new();
     let metadata = builder.metadata(&Metadata::default()).unwrap();
     let payload = vec![7; EVENT_BYTES_MAX];

@@ -1,7 +1,7 @@
-//! Every version of every event, as it was written once, is read for ever.
+//! Checks that every schema version of every event stays readable.
 //!
-//! `tests/golden/<event>.v<version>` holds the payload in hexadecimal and, below it, what it says. A new event
-//! or version has no file and fails here; `UPDATE_GOLDENFILES=1` writes the missing ones, never an old one.
+//! `tests/golden/<event>.v<version>` holds the type number, the payload in hexadecimal and its JSON rendering. A new
+//! event or version fails until it has a file. `UPDATE_GOLDENFILES=1` writes missing files but never overwrites one.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -42,7 +42,8 @@ fn leg() -> Leg {
     }
 }
 
-/// An event of each type in its newest version. Files of older versions were written when they were new.
+/// Returns a sample event that needs the type's latest schema version. The files of older versions were written when
+/// those were current.
 fn newest(event_type: &EventType) -> Event {
     let minimum_ground_time = MinimumGroundTime::new(0, 1, 2_700_000_000).unwrap();
     let rotation = RotationId(Uuid::from_u128(0xfedc_ba98_7654_3210_fedc_ba98_7654_3210));
@@ -86,7 +87,7 @@ fn newest(event_type: &EventType) -> Event {
     }
 }
 
-/// The leg that an event is about.
+/// Returns the id of the leg that an event concerns.
 fn leg_of(event: &Event) -> Option<LegId> {
     match event {
         Event::LegAdded(leg)
@@ -126,7 +127,7 @@ fn json(event: &Event) -> String {
 }
 
 #[test]
-fn every_version_of_every_event_reads_for_ever() {
+fn every_version_of_every_event_decodes() {
     for event_type in EVENT_TYPES {
         for version in 1..=event_type.schema_version {
             let path = path(event_type.name, version);
@@ -181,7 +182,7 @@ fn every_version_of_every_event_reads_for_ever() {
 }
 
 #[test]
-fn no_golden_file_is_left_over() {
+fn every_golden_file_has_an_event_version() {
     for file in std::fs::read_dir(path("x", 1).parent().unwrap()).unwrap() {
         let name = file.unwrap().file_name().into_string().unwrap();
         let known = |it: &EventType| {
@@ -192,7 +193,7 @@ fn no_golden_file_is_left_over() {
 }
 
 #[test]
-fn an_older_leg_is_the_only_one_of_its_flight() {
+fn version_1_leg_is_upcast_with_defaults() {
     let golden = std::fs::read_to_string(path("LegAdded", 1)).unwrap();
     let stored = from_hexadecimal(golden.lines().nth(1).unwrap());
     let read =
@@ -210,7 +211,7 @@ fn an_older_leg_is_the_only_one_of_its_flight() {
 }
 
 #[test]
-fn a_leg_that_its_own_carrier_operates_is_written_as_it_always_was() {
+fn leg_without_operating_carrier_is_written_as_version_2() {
     let own = || Box::new(Leg { operating_carrier: None, revision: 1, ..leg() });
     for (name, event) in [
         ("LegAdded", Event::LegAdded(own())),

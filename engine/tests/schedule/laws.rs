@@ -1,4 +1,4 @@
-//! What holds for every history.
+//! Property tests of the domain rules and encodings over random command sequences.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{
 
 use crate::arbitrary;
 
-/// All aggregates of a history and their events.
+/// The states and events that result from a sequence of commands.
 #[derive(Default)]
 struct History {
     states: BTreeMap<AggregateId, AggregateState>,
@@ -49,7 +49,7 @@ proptest! {
     }
 
     #[test]
-    fn a_leg_is_refused_only_if_one_is_in_its_way(commands in vec(arbitrary::command(), 0..60), leg in arbitrary::small_leg()) {
+    fn leg_is_accepted_unless_it_conflicts(commands in vec(arbitrary::command(), 0..60), leg in arbitrary::small_leg()) {
         for (id, state) in History::of(&commands).states {
             let AggregateState::Rotation(rotation) = &state else { continue };
             let in_its_way = rotation.legs().find(|it| it.id != leg.id && it.block.overlaps(leg.block));
@@ -60,7 +60,7 @@ proptest! {
     }
 
     #[test]
-    fn replaying_the_events_gives_the_state_that_deciding_gave(commands in vec(arbitrary::command(), 0..120)) {
+    fn replaying_encoded_events_reproduces_the_state(commands in vec(arbitrary::command(), 0..120)) {
         let history = History::of(&commands);
         for (id, state) in &history.states {
             let mut replayed = Schedule::initial(id);
@@ -74,18 +74,18 @@ proptest! {
     }
 
     #[test]
-    fn a_command_repeated_changes_nothing_or_is_refused(commands in vec(arbitrary::command(), 1..60)) {
+    fn repeated_command_changes_nothing_or_is_refused(commands in vec(arbitrary::command(), 1..60)) {
         let mut history = History::of(&commands);
         let (id, command) = commands.last().unwrap();
         let state = history.states.get_mut(id).unwrap();
-        // The last command has been done or was refused; done again, it finds nothing left to do. What makes
-        // or removes something is refused then.
+        // The last command was applied or refused, so repeating it emits no events. A repeated creation or removal is
+        // refused.
         let again = Schedule::decide(id, state, command);
         prop_assert!(again.unwrap_or_default().is_empty());
     }
 
     #[test]
-    fn a_snapshot_reads_back(commands in vec(arbitrary::command(), 0..120)) {
+    fn snapshot_round_trips(commands in vec(arbitrary::command(), 0..120)) {
         for (id, state) in History::of(&commands).states {
             let mut bytes = Vec::new();
             Schedule::encode_state(&state, &mut bytes);
@@ -98,13 +98,13 @@ proptest! {
     }
 
     #[test]
-    fn an_event_reads_back(event in arbitrary::event()) {
+    fn event_round_trips(event in arbitrary::event()) {
         let mut payload = Vec::new();
         let kind = Schedule::encode_event(&event, &mut payload);
         prop_assert_eq!(Schedule::decode_event(kind, &payload), Ok(event));
         prop_assert!(EVENT_TYPES.iter().any(|it| it.number == kind.event_type && kind.schema_version <= it.schema_version));
         for end in 0..payload.len() {
-            // A name may end anywhere; everything else has its length.
+            // A name extends to the end of the payload, so only its truncation can go undetected.
             if let Ok(shorter) = Schedule::decode_event(kind, &payload[..end]) {
                 let named = matches!(shorter, Event::RotationCreated { .. } | Event::RotationRenamed { .. });
                 prop_assert!(named, "{shorter:?}");
@@ -113,7 +113,7 @@ proptest! {
     }
 
     #[test]
-    fn an_id_reads_back_and_sorts_as_its_bytes(one in arbitrary::id(), other in arbitrary::id()) {
+    fn id_encoding_round_trips_and_preserves_order(one in arbitrary::id(), other in arbitrary::id()) {
         let bytes = |id| {
             let mut bytes = Vec::new();
             Schedule::encode_id(id, &mut bytes);
@@ -142,7 +142,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_snapshot_is_an_error_or_a_state(commands in vec(arbitrary::command(), 0..60), at: prop::sample::Index, bit in 0..8_u8) {
+    fn decoding_a_corrupt_snapshot_does_not_panic(commands in vec(arbitrary::command(), 0..60), at: prop::sample::Index, bit in 0..8_u8) {
         for (id, state) in History::of(&commands).states {
             let mut bytes = Vec::new();
             Schedule::encode_state(&state, &mut bytes);

@@ -1,4 +1,4 @@
-//! The rules of the schedule, its stored forms and the entries that hold them.
+//! Tests of the schedule's domain rules, its encodings and the log entry format.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

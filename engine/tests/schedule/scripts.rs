@@ -1,9 +1,10 @@
-//! Runs the scripts in `tests/scripts`: commands above the line, all that came of them below.
+//! Runs the golden scripts in `tests/scripts`. Each block has commands above its separator line and the expected output
+//! below.
 //!
-//! A command is named as the domain names it; its first argument is the aggregate: an airport's code, a
-//! registration, `R1` for a rotation, a flight such as `LH400`. A leg is given as
-//! `1 LH400 FRA MUC dep=0800 arr=0900`: a short id, its flight, its airports, and UTC times of 2026-03-29
-//! (`0100@1` is the day after). `state` prints the aggregate. `UPDATE_GOLDENFILES=1` writes what comes out.
+//! A command has the name of its `Command` variant. Its first argument is the aggregate: an airport code, a
+//! registration, a rotation such as `R1`, or a flight such as `LH400`. A leg is written as
+//! `1 LH400 FRA MUC dep=0800 arr=0900`: a short id, the flight, the airports, and UTC times on 2026-03-29 (`0100@1` is
+//! on the next day). `state` prints the aggregate. `UPDATE_GOLDENFILES=1` rewrites the expected output.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -23,7 +24,7 @@ use uuid::Uuid;
 type Fallible<T> = Result<T, Box<dyn Error>>;
 
 #[test]
-fn the_scripts_of_the_domain_hold() {
+fn domain_scripts_match_their_golden_output() {
     let root = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
         .join("tests/scripts");
     let mut count = 0;
@@ -169,7 +170,7 @@ fn minimum(args: &mut ArgumentConsumer) -> Fallible<Option<MinimumGroundTime>> {
     args.lookup("minutes").map(|it| ground_time(&it.value)).transpose()
 }
 
-/// `type=320`, or `type=""` for none.
+/// Parses `type=320`, or `type=""` for no aircraft type.
 #[expect(clippy::option_option, reason = "an aircraft type may stay, change, or change to none")]
 fn aircraft_type(args: &mut ArgumentConsumer) -> Fallible<Option<Option<AircraftType>>> {
     let read = |text: &str| if text.is_empty() { Ok(None) } else { text.parse().map(Some) };
@@ -214,7 +215,7 @@ fn leg_of(id: LegId, args: &mut ArgumentConsumer) -> Fallible<Box<Leg>> {
     }))
 }
 
-/// A leg and, with `was=0800-0900`, the same leg with those times.
+/// Parses a leg. With `was=0800-0900`, also returns the expected leg, which differs only in these times.
 fn leg_and_before(args: &mut ArgumentConsumer) -> Fallible<(Box<Leg>, Option<Box<Leg>>)> {
     let was = args.lookup("was").map(|it| it.value.clone());
     let leg = leg(args)?;

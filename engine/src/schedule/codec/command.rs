@@ -1,5 +1,5 @@
-//! Commands and refusals as bytes: how they travel from the machine that a client talks to, to the one that decides,
-//! and back. They are never stored; both ends speak the same version of the protocol between machines.
+//! Encodes commands and refusals for transfer between the client's node and the shard leader. They are never stored,
+//! and both nodes use the same version of the peer protocol.
 
 use uuid::Uuid;
 
@@ -222,7 +222,7 @@ fn read_name(reader: &mut Reader<'_>) -> Result<String, DecodeError> {
     reader.text().map(str::to_owned)
 }
 
-/// An aggregate's id, to the end.
+/// Reads an aggregate id that extends to the end of the input.
 fn read_aggregate(reader: &mut Reader<'_>) -> Result<AggregateId, DecodeError> {
     id::decode(reader.take(reader.remaining())?)
 }
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_reads_back_and_a_cut_one_is_an_error() {
+    fn commands_round_trip_and_truncated_ones_fail() {
         for command in commands() {
             let mut bytes = Vec::new();
             encode(&command, &mut bytes);
@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn every_refusal_reads_back() {
+    fn refusals_round_trip() {
         let airport = AggregateId::Airport("FRA".parse().unwrap());
         let id = LegId(Uuid::from_u128(8));
         let refusals = [

@@ -1,5 +1,5 @@
-//! Events as bytes. Numbers and shapes never change: a new shape is a new schema version, and the reader
-//! brings every older one up.
+//! The binary encoding of events. Type numbers and existing layouts never change. A new layout gets a new schema
+//! version, and the decoder upcasts older versions.
 
 use uuid::Uuid;
 
@@ -12,22 +12,23 @@ use crate::schedule::value::{LegId, RotationId};
 use crate::schedule::{Event, Filing, Leg};
 use crate::varint::{Reader, write_signed};
 
-/// A type of event as it is stored.
+/// The description of a stored event type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventType {
-    /// Its number, for ever.
+    /// The type number, which never changes.
     pub number: u16,
-    /// Its name, as `events.event_type` shows it.
+    /// The name, as shown in `events.event_type`.
     pub name: &'static str,
-    /// Its newest schema version. All from 1 to it can be read; an event is written in the oldest one that has all it says.
+    /// The latest schema version. All versions from 1 up to it can be read. An event is written in the oldest version
+    /// that can represent it.
     pub schema_version: u16,
 }
 
-/// Lists the events with their numbers and current schema versions. It is a macro so that an event cannot be
-/// in the enum and not in the table: the `match` would not compile.
+/// Defines the table of event types with their numbers and latest schema versions. The macro also generates an
+/// exhaustive `match`, so an event that is missing from the table is a compile error.
 macro_rules! event_types {
     ($($name:ident = $number:literal version $version:literal;)*) => {
-        /// Every type of event there is.
+        /// All event types.
         pub const EVENT_TYPES: &[EventType] =
             &[$(EventType { number: $number, name: stringify!($name), schema_version: $version }),*];
 
@@ -64,7 +65,7 @@ event_types! {
     Revised = 64 version 1;
 }
 
-/// The name of an event type, as `events.event_type` shows it.
+/// Returns the name of an event type, as shown in `events.event_type`.
 pub fn event_name(event_type: u16) -> Option<&'static str> {
     EVENT_TYPES.iter().find(|it| it.number == event_type).map(|it| it.name)
 }
@@ -84,7 +85,8 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         Event::AirportRemoved | Event::AirplaneRemoved | Event::RotationRemoved => {}
         Event::RotationAssigned { rotation, beside } => {
             out.extend_from_slice(rotation.0.as_bytes());
-            // The bytes are the same; the version says which of both it is, and keeps older programs from misreading it.
+            // Both versions have the same payload. Version 2 encodes `beside`, so that older releases reject the event
+            // instead of misreading it.
             return EventKind { schema_version: 1 + u16::from(*beside), ..kind_of(event) };
         }
         Event::RotationUnassigned { rotation } => out.extend_from_slice(rotation.0.as_bytes()),
@@ -156,7 +158,8 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
     Ok(event)
 }
 
-/// The leg that an event is about, without reading the rest of the event: none if it is about no leg, or too short.
+/// Extracts the leg id from an encoded event without decoding the rest.
+/// Returns `None` if the event concerns no leg or the payload is too short.
 ///
 /// ```
 /// # use rotabase_engine::domain::Domain as _;
@@ -168,7 +171,7 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
 pub fn leg_of_event(kind: EventKind, payload: &[u8]) -> Option<LegId> {
     let at = match (kind.event_type, kind.schema_version) {
         (35 | 36 | 37 | 48 | 49 | 50, 1) => 0,
-        // Behind the flags.
+        // The id follows the flags byte.
         (35 | 36 | 48 | 49, 2..=4) | (38 | 52, 1) => 1,
         _ => return None,
     };
@@ -176,7 +179,7 @@ pub fn leg_of_event(kind: EventKind, payload: &[u8]) -> Option<LegId> {
     Uuid::from_slice(id).ok().map(LegId)
 }
 
-/// Reads a leg and brings it to the newest version.
+/// Reads a leg and upcasts it to the latest version.
 fn read_leg(version: u16, reader: &mut Reader<'_>) -> Result<Box<Leg>, DecodeError> {
     let leg = if version == 1 { leg::decode_v1(reader)? } else { leg::decode(reader)? };
     Ok(Box::new(leg))
@@ -186,7 +189,7 @@ fn read_uuid(reader: &mut Reader<'_>) -> Result<Uuid, DecodeError> {
     reader.array().map(Uuid::from_bytes)
 }
 
-/// A flag, and the name to the end of the payload.
+/// Writes a presence flag and then the name, which extends to the end of the payload.
 fn write_name(name: Option<&str>, out: &mut Vec<u8>) {
     out.push(u8::from(name.is_some()));
     out.extend_from_slice(name.unwrap_or_default().as_bytes());

@@ -1,5 +1,5 @@
-//! Filings as bytes: how many runs of legs there are, and for each the first leg, a bit for each day from there on, and the
-//! attributes.
+//! The binary encoding of filings: the number of runs, and for each run its first leg, a bitmap of days starting at
+//! that leg's day, and its attributes.
 
 use std::sync::Arc;
 
@@ -10,13 +10,13 @@ use crate::schedule::filing::FiledLegs;
 use crate::schedule::value::DayOfOrigin;
 use crate::varint::{Reader, write_bytes, write_unsigned};
 
-/// The most days that a run may span: more than dates of two digits for the year can.
+/// The maximum span of a run in days. It exceeds the range of SSIM's two-digit years.
 const SPAN_DAYS_MAX: usize = 1 << 16;
 
 pub(in crate::schedule) fn encode(legs: &[FiledLegs], out: &mut Vec<u8>) {
     write_unsigned(u64::try_from(legs.len()).expect("a count fits 64 bits"), out);
     for FiledLegs { leg, attributes, days } in legs {
-        // Files know of no revisions.
+        // SSIM files have no revisions.
         leg::encode(&Leg { revision: 1, ..*leg }, out);
         let first = leg.designator.day_of_origin.0;
         assert!(days.first().is_some_and(|day| day.0 == first), "the leg is that of the first day");
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filing_reads_back_and_a_cut_one_is_an_error() {
+    fn filing_round_trips_and_truncated_one_fails() {
         let daily: Vec<i32> = (9000..9200).collect();
         let legs = vec![
             filed(&daily, b"Y"),
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn days_have_one_form() {
+    fn non_canonical_day_bitmaps_are_rejected() {
         let mut stored = vec![1];
         leg::encode(&filed(&[9000], b"").leg, &mut stored);
         let with = |bits: &[u8]| {

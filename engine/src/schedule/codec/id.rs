@@ -1,4 +1,4 @@
-//! Ids of aggregates as bytes: a tag for the type, then the identity. They sort as ids do.
+//! The binary encoding of aggregate ids: a type tag followed by the id. The encoding preserves sort order.
 
 use uuid::Uuid;
 
@@ -43,7 +43,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<AggregateId, DecodeErr
         AIRPORT => AirportCode::from_stored(&reader.array::<3>()?).map(AggregateId::Airport),
         AIRPLANE => {
             let stored = reader.take(reader.remaining())?;
-            // Without padding, so that equal ids have one form.
+            // Reject padding, so that each id has exactly one encoding.
             Registration::from_stored(stored)
                 .filter(|it| it.as_str().len() == stored.len())
                 .map(AggregateId::Airplane)

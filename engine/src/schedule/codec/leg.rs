@@ -1,7 +1,7 @@
-//! Legs as bytes, in each shape they ever had.
+//! The binary encoding of legs, in all schema versions.
 //!
-//! A current leg takes about 45 bytes: codes and the id in place, everything else relative to the day of
-//! origin and, while times stand on whole minutes, in minutes.
+//! A typical leg takes about 45 bytes. The id and the codes have fixed widths. Times are relative to the day of origin,
+//! and are stored in minutes if both are whole minutes.
 
 use uuid::Uuid;
 
@@ -13,22 +13,22 @@ use crate::schedule::value::{
 use crate::schedule::{FlightDesignator, FlightId, Leg};
 use crate::varint::{Reader, write_signed, write_unsigned};
 
-/// The times count minutes, not microseconds.
+/// Flag: times are in minutes instead of microseconds.
 const MINUTES: u8 = 1;
-/// A suffix follows the flight number.
+/// Flag: a suffix follows the flight number.
 const SUFFIX: u8 = 2;
-/// An aircraft type follows the service type.
+/// Flag: an aircraft type follows the service type.
 const AIRCRAFT_TYPE: u8 = 4;
-/// An operating carrier follows. Only version 3 and later have it.
+/// Flag: an operating carrier is present (version 3 and later).
 const OPERATING_CARRIER: u8 = 8;
-/// A revision other than 1 ends the leg. Only version 4 has it.
+/// Flag: a revision other than 1 is the last field (version 4).
 const REVISION: u8 = 16;
 
 const MINUTE_MICROSECONDS: i64 = 60_000_000;
 const DAY_MINUTES: i64 = 1440;
 const DAY_MICROSECONDS: i64 = DAY_MINUTES * MINUTE_MICROSECONDS;
 
-/// The shape of version 1: before legs came from SSIM, they had no place in their flight and no variation.
+/// A leg in schema version 1, which predates SSIM import and has no leg sequence or itinerary variation.
 struct LegV1 {
     id: LegId,
     designator: FlightDesignator,
@@ -40,7 +40,7 @@ struct LegV1 {
     aircraft_type: Option<AircraftType>,
 }
 
-/// Brings a leg of version 1 to version 2: the only leg of its flight, in the only variation.
+/// Upcasts a version 1 leg, setting its leg sequence and itinerary variation to 1.
 fn upcast(leg: &LegV1) -> Leg {
     Leg {
         id: leg.id,
@@ -58,7 +58,7 @@ fn upcast(leg: &LegV1) -> Leg {
     }
 }
 
-/// The version in which a leg is written: the oldest one that has all that it says.
+/// Returns the schema version in which to write `leg`: the oldest version from 2 on that can represent it.
 pub(super) fn version(leg: &Leg) -> u16 {
     match leg {
         Leg { revision: 2.. | ..=0, .. } => 4,
@@ -102,7 +102,7 @@ pub(super) fn encode(leg: &Leg, out: &mut Vec<u8>) {
         write_signed(departure - day * DAY_MINUTES, out);
         write_unsigned((arrival - departure).cast_unsigned(), out);
     } else {
-        // Wrapping, and so exact for every instant; the reader wraps back.
+        // Wrapping arithmetic is lossless for every timestamp, because the decoder wraps back.
         let (departure, arrival) = (leg.block.departure().0, leg.block.arrival().0);
         write_signed(departure.wrapping_sub(day.wrapping_mul(DAY_MICROSECONDS)), out);
         write_unsigned(arrival.wrapping_sub(departure).cast_unsigned(), out);
@@ -165,7 +165,7 @@ pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     })
 }
 
-/// Reads a leg of version 1: everything in fixed widths.
+/// Reads a version 1 leg, in which all fields have fixed widths.
 pub(super) fn decode_v1(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     let id = LegId(Uuid::from_bytes(reader.array()?));
     let flight = FlightId {

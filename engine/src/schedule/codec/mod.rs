@@ -1,8 +1,8 @@
-//! The stored forms of the schedule: ids, events and states as bytes.
+//! The binary encodings of the schedule's ids, events, states, commands and refusals.
 //!
-//! Domain types know nothing of their stored form, so a refactoring never changes it. `docs/internals/format.md` draws
-//! it; `tests/golden/` holds each version of each event for ever. Decoding trusts nothing: any bytes give a
-//! value or an error.
+//! The encodings are separate from the domain types, so that a refactoring cannot change a stored format.
+//! `docs/internals/format.md` specifies them, and `tests/golden/` keeps a sample of every version of every event.
+//! Decoders validate their input: arbitrary bytes yield a value or an error, never a panic.
 
 pub(super) mod command;
 pub(super) mod event;
@@ -28,7 +28,7 @@ fn read_ground_time(reader: &mut Reader<'_>) -> Result<MinimumGroundTime, Decode
         .ok_or_else(|| reader.error("a minimum ground time is negative"))
 }
 
-/// Four bytes; zeros for none.
+/// Writes four bytes, which are zero for `None`.
 fn write_aircraft_type(aircraft_type: Option<AircraftType>, out: &mut Vec<u8>) {
     out.extend_from_slice(&aircraft_type.map_or([0; 4], |it| it.stored()));
 }
@@ -42,7 +42,7 @@ fn read_aircraft_type(reader: &mut Reader<'_>) -> Result<Option<AircraftType>, D
     }
 }
 
-/// A length and the name; empty for none.
+/// Writes the length-prefixed name, which is empty for `None`.
 fn write_time_zone(time_zone: Option<TimeZoneName>, out: &mut Vec<u8>) {
     write_bytes(time_zone.as_ref().map_or("", TimeZoneName::as_str).as_bytes(), out);
 }

@@ -1,5 +1,5 @@
-//! States of aggregates as bytes, for snapshots. A snapshot that does not read is void, so its form may change
-//! with its version byte, and only the newest is read.
+//! The binary encoding of aggregate states for snapshots. An unreadable snapshot is ignored, so the format may change
+//! together with its version byte. Only the latest format of each aggregate type is read.
 
 use super::{
     leg, read_aircraft_type, read_ground_time, read_time_zone, write_aircraft_type,
@@ -13,23 +13,23 @@ use crate::schedule::rotation::Rotation;
 use crate::schedule::{AggregateId, Filing, RotationId, Schedule};
 use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
 
-/// Of a flight.
+/// The format version of a flight without a filing.
 const VERSION_FLIGHT: u8 = 1;
 
-/// Of a flight of which something was filed: that follows its legs.
+/// The format version of a flight whose legs are followed by a filing.
 const VERSION_FILED: u8 = 2;
 
-/// Of what has a revision.
+/// The format version of airports and rotations.
 const VERSION: u8 = 3;
 
-/// Of an airplane, with any number of rotations.
+/// The format version of airplanes.
 const VERSION_AIRPLANE: u8 = 4;
 
 /// The aggregate does not exist.
 const ABSENT: u8 = 0;
-/// The aggregate exists; without its optional part: an airport's time zone, a rotation's name.
+/// The aggregate exists without its optional field (an airport's time zone or a rotation's name).
 const PRESENT: u8 = 1;
-/// The aggregate exists, and its optional part follows.
+/// The aggregate exists and its optional field is present.
 const PRESENT_WITH_OPTION: u8 = 2;
 
 pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
