@@ -1,4 +1,4 @@
-//! `/api/change`: a change of the plan, tried or made. It is all of its statements, or nothing.
+//! `/api/change`: previews or commits an edit from the board, running all its statements in one transaction.
 
 use std::time::Instant;
 
@@ -15,25 +15,25 @@ use crate::receipts::{KEY_BYTES_MAX, Receipt};
 use crate::sessions::{Texts, Told, settings, texts};
 use crate::sql::{notice, result, text_of};
 
-/// How often a change is made again that others were in the way of.
+/// The maximum number of attempts at a change that fails with serialization failures.
 const ATTEMPTS_MAX: usize = 3;
 
-/// The statements of a change, and what its maker wants to know of it.
+/// The request body: the statements of a change, and the violations to report.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Change {
     statements: Vec<Statement>,
-    /// Whether it is only tried.
+    /// Whether to roll the transaction back instead of committing it.
     #[serde(default)]
     preview: bool,
-    /// The rotations whose violations are told, before and after it.
+    /// The rotations whose violations are reported before and after the change.
     #[serde(default)]
     rotations: Vec<String>,
-    /// The legs that may share their designator before or after it.
+    /// The legs whose duplicate-designator violations are reported before and after the change.
     #[serde(default)]
     legs: Vec<String>,
-    /// Why it is made.
+    /// The reason for the change, stored as `rotabase.note`.
     note: Option<String>,
-    /// What it is known by if it is sent again.
+    /// The idempotency key, which identifies the change if the browser resends it.
     key: Option<String>,
 }
 
@@ -42,23 +42,24 @@ struct Statement {
     sql: String,
     #[serde(default)]
     parameters: Vec<Value>,
-    /// How many rows it has to change: it names rows as its maker saw them, and others may have changed them since.
+    /// The expected number of affected rows. Another count means that the rows changed after the client read them.
     rows: Option<u64>,
 }
 
-/// What came of a change.
+/// The result of a previewed or committed change.
 #[derive(Default)]
 struct Made {
     results: Vec<Value>,
     before: Vec<Texts>,
     after: Vec<Texts>,
-    /// Its id, for `undo`.
+    /// The id of the committed change, for `undo`.
     change: Option<String>,
-    /// The first statement that found other rows than expected; nothing was changed then.
+    /// The index of the first statement that affected an unexpected number of rows. If set, the transaction was rolled
+    /// back.
     outdated: Option<usize>,
 }
 
-/// Tries or makes a change.
+/// Previews or commits a change.
 pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<Told<Value>> {
     let receipt = match &change.key {
         Some(key) if key.len() > KEY_BYTES_MAX => {
@@ -80,7 +81,7 @@ pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<T
     let told = visit
         .work(settings, move |session| {
             Box::pin(async move {
-                // Statements outlive a request that is given up, and so does the lock.
+                // The statements can outlive an aborted request, so the lock must move into their task.
                 let _receipt = receipt;
                 if was_begun && let Some(made) = made_before(session, &correlation, begun).await? {
                     return Ok(made);
@@ -120,7 +121,8 @@ fn violations(rows: Vec<Texts>) -> Vec<Value> {
 
 type Outcome<T> = std::result::Result<T, SqlError>;
 
-/// What an earlier request has stored of the same change, through whichever leader.
+/// Looks up whether an earlier request already committed this change. The strong read finds it even after a leader
+/// change.
 async fn made_before(
     session: &mut Session,
     correlation: &str,
@@ -182,7 +184,7 @@ fn attempt_at<'s>(
     })
 }
 
-/// The violations of the rotations and legs that a change is about.
+/// Returns the violations of the rotations and legs that the request lists.
 async fn violations_of(session: &mut Session, change: &Change) -> Outcome<Vec<Texts>> {
     const OF_ROTATIONS: &str =
         "SELECT kind, rotation_id, leg_id, other_leg_id, detail, registration
@@ -199,7 +201,7 @@ async fn violations_of(session: &mut Session, change: &Change) -> Outcome<Vec<Te
     Ok(found)
 }
 
-/// The id of what was stored within a while, as `1 minute`.
+/// Returns the id of the latest change with this correlation id within the past interval `within`, such as `1 minute`.
 pub(crate) async fn change_of(
     session: &mut Session,
     correlation: &str,

@@ -1,4 +1,4 @@
-//! What a request is told that cannot be answered: what psql would show, as JSON, with a status of HTTP beside it.
+//! Error responses: an SQL error as JSON, with a matching HTTP status.
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde_json::json;
 
-/// Why a request is not answered.
+/// The error of a failed request.
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
     pub(crate) status: StatusCode,
@@ -20,23 +20,23 @@ impl Refusal {
         Self { status, error: SqlError::new(state, message) }
     }
 
-    /// The request does not say what it should.
+    /// Returns a 400 error for a malformed request.
     pub(crate) fn malformed(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, SqlState::PROTOCOL_VIOLATION, message)
     }
 
-    /// The request is not one that a page of this console makes.
+    /// Returns a 403 error for a request that is not allowed.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, SqlState::INSUFFICIENT_PRIVILEGE, message)
     }
 
-    /// Nobody is logged in there.
+    /// Returns a 401 error for a request without a valid login.
     pub(crate) fn logged_out() -> Self {
         let state = SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
         Self::new(StatusCode::UNAUTHORIZED, state, "you are not logged in, or not any more")
     }
 
-    /// Adds what to do about it.
+    /// Adds a hint to the error.
     pub(crate) fn with_hint(mut self, hint: &str) -> Self {
         self.error = self.error.with_hint(hint);
         self
@@ -64,7 +64,7 @@ impl From<SqlError> for Refusal {
     }
 }
 
-/// An error as the browser gets it.
+/// Converts an SQL error to the JSON object that the browser receives.
 pub(crate) fn as_json(error: &SqlError) -> serde_json::Value {
     json!({
         "sqlstate": error.state.0,

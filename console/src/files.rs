@@ -1,5 +1,5 @@
-//! The files of the board and the styles of all pages. They are parts of the program; the address of each has a checksum
-//! of all, so a browser keeps them until there are others.
+//! Serves the static assets: scripts, style sheets and the icon. They are embedded in the binary. Each URL contains a
+//! checksum of all assets, so browsers can cache them until any of them changes.
 
 use std::path::{Component, Path as FilePath, PathBuf};
 
@@ -16,7 +16,7 @@ macro_rules! files {
     };
 }
 
-/// All of them, by their paths.
+/// The path and contents of each embedded asset.
 const FILES: &[(&str, &[u8])] = files! {
     "board.css"
     "board/address.js"
@@ -98,10 +98,10 @@ const FILES: &[(&str, &[u8])] = files! {
     "style.css"
 };
 
-/// What stands for the checksum while files are worked on.
+/// Replaces the checksum in URLs when assets are served from a directory, which disables caching.
 const UNSTABLE: &str = "now";
 
-/// Where files come from.
+/// The source of the assets: the embedded files or a development directory.
 pub(crate) struct Files {
     directory: Option<PathBuf>,
     version: String,
@@ -117,12 +117,12 @@ impl Files {
         Self { directory, version }
     }
 
-    /// Where a browser finds a file.
+    /// Returns the versioned URL of an asset.
     pub(crate) fn address(&self, path: &str) -> String {
         format!("/assets/{}/{path}", self.version)
     }
 
-    /// The addresses of the modules of the board, so that they are asked for at once.
+    /// Returns the URLs of all JavaScript modules, so that the board can preload them in parallel.
     pub(crate) fn modules(&self) -> impl Iterator<Item = String> {
         let modules = FILES
             .iter()
@@ -141,7 +141,7 @@ impl Files {
     }
 }
 
-/// Gives a file.
+/// Serves one asset.
 pub(crate) async fn answer(
     State(console): State<Console>,
     Path((version, path)): Path<(String, String)>,
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_has_what_is_in_the_folder() {
+    fn embedded_assets_match_the_directory() {
         let root = FilePath::new(&std::env::var("CARGO_MANIFEST_DIR").unwrap()).join("assets");
         let mut paths = Vec::new();
         found(&root, &root, &mut paths);
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn only_files_of_the_folder_are_given() {
+    fn paths_outside_the_asset_directory_are_rejected() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("assets")).unwrap();
         std::fs::write(directory.path().join("secret"), "x").unwrap();

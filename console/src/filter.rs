@@ -1,18 +1,18 @@
-//! Filters: words that the planner picks, as a condition of SQL over legs.
+//! Translates the board's filter terms into an SQL condition on `legs`.
 
 use serde::Deserialize;
 
 use crate::error::{Refusal, Result};
 
-/// A word of a filter. Several of one kind mean any of them, two kinds mean both.
+/// A filter term. Terms of the same kind are combined with OR, and different kinds with AND.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Word {
     kind: String,
     value: String,
 }
 
-/// What legs are looked for by: the kind of a word, and its condition. `(*)` stands for the list of all values; a condition
-/// with `?` is repeated for each, which has a subquery asked row by row.
+/// The SQL template for each kind of term. A template with `?` is repeated for each value. `(*)` is replaced by the
+/// list of all values instead, because a repeated subquery would be evaluated row by row.
 const CONDITIONS: [(&str, &str); 8] = [
     ("carrier", "carrier = ?"),
     ("service", "service_type = ?"),
@@ -27,7 +27,7 @@ const CONDITIONS: [(&str, &str); 8] = [
         "rotation_id IN (SELECT rotation_id FROM schedule_violations WHERE kind IN (*))",
     ),
     ("changed since", "id IN (SELECT leg_id FROM changes_since(?))"),
-    // What others have loaded before a planner's first change of the week need not be gone through.
+    // Start at the role's first change of the past seven days, to skip earlier bulk loads by other roles.
     (
         "changed by",
         "id IN (SELECT leg_id FROM changes_since((SELECT coalesce(min(changed_at), now()) - interval '1 microsecond' \
@@ -35,10 +35,11 @@ const CONDITIONS: [(&str, &str); 8] = [
     ),
 ];
 
-/// Of `violations`, the word that means any kind.
+/// The value of a `violations` term that matches every kind of violation.
 const ANY: &str = "any";
 
-/// The condition that a filter stands for, none for all legs. Its values are quoted, so that it can be read and copied.
+/// Returns the SQL condition for a filter, or `None` if the filter is empty. Values are inlined as quoted literals, so
+/// that users can read and copy the condition.
 pub(crate) fn condition(words: &[Word]) -> Result<Option<String>> {
     let mut kinds = Vec::new();
     for (kind, condition) in CONDITIONS {
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn words_of_one_kind_mean_any_and_kinds_mean_all() {
+    fn terms_combine_with_or_within_a_kind_and_with_and_across_kinds() {
         assert_eq!(of(&[]).unwrap(), None);
         let words = [("carrier", "RB"), ("airport", "FRA"), ("carrier", "X'")];
         let condition =

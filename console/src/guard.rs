@@ -1,5 +1,5 @@
-//! Who may ask at all. A port of this machine is open to every page on the internet that its browsers show, so an
-//! address proves nothing: a request has to come from a page of this console.
+//! The middleware that protects against DNS rebinding, cross-site request forgery and unencrypted remote access. Any
+//! website can make a browser send requests to a local port, so the client's address alone proves nothing.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -13,23 +13,23 @@ use axum::response::{IntoResponse, Response};
 use crate::error::{Refusal, Result};
 use crate::{Console, ConsoleOptions, pages, proxy};
 
-/// What pages may load and do: only what comes from here. Pictures and files are made in the browser, too.
+/// The Content Security Policy. It allows only same-origin resources, plus images that the browser generates.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; \
     connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The connection that a request comes through.
+/// The connection on which a request arrived.
 #[derive(Clone, Debug)]
 pub struct Peer {
-    /// Its other end.
+    /// The client's address.
     pub address: SocketAddr,
-    /// Whether it is encrypted.
+    /// Whether the connection uses TLS.
     pub is_encrypted: bool,
-    /// Set once it is known whose it is: it may stay open between requests.
+    /// Set after an authenticated request, to let the server keep the connection open between requests.
     pub stays: Arc<AtomicBool>,
 }
 
 impl Peer {
-    /// Whether it is on this machine.
+    /// Returns whether the client has a loopback address.
     pub(crate) fn is_local(&self) -> bool {
         self.address.ip().to_canonical().is_loopback()
     }
@@ -39,7 +39,7 @@ impl Peer {
     }
 }
 
-/// Refuses what others' pages may send, and has browsers keep to what is ours.
+/// Rejects requests that fail the host, TLS or origin checks, and adds security headers to every response.
 pub(crate) async fn guard(
     State(console): State<Console>,
     mut request: Request,
@@ -110,7 +110,8 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     }
 }
 
-/// Whether a server may be called so: a foreign name that leads here is somebody's trick.
+/// Returns whether the `Host` header is an IP address, `localhost` or a configured name. Any other name may be a DNS
+/// rebinding attack.
 fn is_known(host: &str, hosts: &[String]) -> bool {
     let name = without_port(host);
     let is_address = name.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>().is_ok();
@@ -126,7 +127,7 @@ fn without_port(host: &str) -> &str {
     }
 }
 
-/// Whether the page that asks is one of this host.
+/// Returns whether the `Origin` header matches `host`.
 fn is_origin(headers: &HeaderMap, host: &str) -> bool {
     let origin = text(headers, &header::ORIGIN).and_then(|origin| origin.split_once("://"));
     origin.is_some_and(|(_, authority)| authority.eq_ignore_ascii_case(host))
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn only_known_names_are_answered() {
+    fn unknown_host_names_are_rejected() {
         for (host, is_known) in [
             ("127.0.0.1:7480", true),
             ("[::1]:7480", true),
@@ -179,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn other_machines_need_tls_or_a_network_that_is_named() {
+    fn remote_clients_need_tls_or_an_allowed_network() {
         let host = [("host", "10.0.0.1")];
         assert!(!asked("GET", "10.0.0.9", false, &host));
         assert!(asked("GET", "10.0.0.9", true, &host));
@@ -188,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn only_own_pages_change_anything() {
+    fn cross_origin_writes_and_upgrades_are_rejected() {
         let host = ("host", "localhost:1");
         for (more, is_own) in [
             (&[][..], false),

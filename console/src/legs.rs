@@ -1,15 +1,15 @@
-//! `/api/legs` and `/api/days`: legs of some rotations and days in columns, which the browser reads in place, and sums
-//! for each rotation and day where there are too many legs to be told apart.
+//! `/api/legs` and `/api/days`: the board's data in a columnar binary format that the browser reads without copying.
+//! `/api/legs` returns legs. `/api/days` returns totals per rotation and day, for views too dense to show each leg.
 //!
 //! ```text
 //! format    4 bytes, 1        all numbers are little-endian
 //! head      4 bytes           its length
-//! head                        JSON, filled up with blanks to a multiple of 8
-//! columns                     one after the other, each filled up to a multiple of 8
+//! head                        JSON, padded with spaces to a multiple of 8
+//! columns                     one after the other, each padded to a multiple of 8
 //! ```
 //!
-//! The head names codes, rotations and violations; columns refer to the first two by their places. [`LEG_COLUMNS`] and
-//! [`DAY_COLUMNS`] say what there is.
+//! The head lists codes, rotations and violations. Columns refer to codes and rotations by index. [`LEG_COLUMNS`] and
+//! [`DAY_COLUMNS`] define the columns.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -32,20 +32,20 @@ use crate::sessions::{Plan, ask, texts};
 
 const FORMAT: u32 = 1;
 
-/// The legs that one answer has at most.
+/// The maximum number of legs in one response.
 const LEGS_MAX: usize = 200_000;
 
-/// The place of legs without a rotation.
+/// The rotation index of open legs.
 const OPEN: u16 = u16::MAX;
 
-/// The columns of legs in their order, with the bytes of a value.
+/// The columns of `/api/legs` in order, each with its width in bytes.
 pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
     ("id", 16),
-    // Minutes since 1970, if the head says that they are whole. If not, microseconds as floating-point numbers, which have
-    // 8 bytes and are exact: commands name a leg as it was seen.
+    // Minutes since 1970 if the head has `in_minutes` set. Otherwise microseconds as 8-byte floats. They must be exact,
+    // because the board's edits identify a leg by the values that it read.
     ("departure", 4),
     ("arrival", 4),
-    // Since 1970.
+    // Days since 1970.
     ("day", 4),
     ("rotation", 2),
     ("carrier", 2),
@@ -53,7 +53,7 @@ pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
     ("from", 2),
     ("to", 2),
     ("type", 2),
-    // Minutes.
+    // Both UTC offsets are in minutes.
     ("departure_offset", 2),
     ("arrival_offset", 2),
     // ASCII, 0 for none.
@@ -61,13 +61,13 @@ pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
     ("service", 1),
 ];
 
-/// The places of both times among them.
+/// The indexes of the departure and arrival columns.
 const TIMES: RangeInclusive<usize> = 1..=2;
 
-/// The columns of days: for each rotation of the head, a value for each day.
+/// The columns of `/api/days`. Each has one value per day for each rotation in the head.
 pub(crate) const DAY_COLUMNS: [(&str, usize); 2] = [("minutes", 2), ("legs", 1)];
 
-/// Which legs: those of rotations, open ones, or both, that depart in a span of time.
+/// The request body. It selects legs that depart in `from..to`: those of the listed rotations, open legs, or both.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Question {
     #[serde(default)]
@@ -98,18 +98,18 @@ const LEGS: &str = concat!(
     leg_columns!(),
     "WHERE rotation_id = ANY ($1::uuid[]) AND departure_time >= $2 AND departure_time < $3"
 );
-// Whole rows are read of those that are found by columns alone.
+// The subquery scans only cached columns, so full rows are read only for the matches.
 const OPEN_LEGS: &str = concat!(
     leg_columns!(),
     "WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
         AND departure_time >= $1 AND departure_time < $2))"
 );
-/// A season of some lines is so many legs that going over the columns of all is faster than finding each by an index,
-/// which `= ANY` would do.
+/// Totals per rotation and day. A season of several rotations has so many legs that a column scan beats index lookups,
+/// so the query avoids `= ANY`, which would use the index.
 const DAYS: &str = "SELECT rotation_id, departure_time::date, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60
     FROM legs WHERE rotation_id IN (SELECT unnest($1::uuid[])) AND departure_time >= $2 AND departure_time < $3 GROUP BY 1, 2";
 
-/// Violations by what tells them apart: kind, both legs, and what a mark says.
+/// Queries for the violations of rotations: their kind, both legs and the details that the board's marker shows.
 const VIOLATIONS: [&str; 3] = [
     "SELECT 'ground_time', rotation_id, leg_id, next_leg_id, airport, extract(epoch FROM ground_time)::int4 / 60,
             extract(epoch FROM required)::int4 / 60 FROM ground_time_violations WHERE rotation_id = ANY ($1::uuid[])",
@@ -122,13 +122,13 @@ const DESIGNATORS: &str =
     "SELECT 'designator', null, leg_id, null, null, null, null FROM designator_violations
     WHERE day_of_origin BETWEEN $1::timestamptz::date - 1 AND $2::timestamptz::date + 1";
 
-/// Legs with their violations.
+/// Handles `/api/legs`: returns legs and their violations.
 pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Response> {
     let settings = question.plan.clone().settings()?;
     Ok(visit.work(settings, move |session| legs(session, question)).await?.into_bytes())
 }
 
-/// Block minutes and numbers of legs for each day.
+/// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
 pub(crate) async fn answer_days(visit: Visit, Json(question): Json<Question>) -> Result<Response> {
     let settings = question.plan.clone().settings()?;
     Ok(visit.work(settings, move |session| days(session, question)).await?.into_bytes())
@@ -220,7 +220,7 @@ fn days(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<
     })
 }
 
-/// A number of minutes as it fits.
+/// Rounds minutes to a `u16`, saturating.
 #[expect(
     clippy::as_conversions,
     clippy::cast_possible_truncation,
@@ -231,7 +231,7 @@ fn whole(value: f64) -> u16 {
     value.round() as u16
 }
 
-/// A day of the database as one since 1970.
+/// Converts days since 2000 to days since 1970.
 fn since_1970(day: i32) -> i32 {
     i32::try_from(i64::from(day) + UNIX_DAYS).unwrap_or(i32::MAX)
 }
@@ -240,7 +240,7 @@ fn places(rotations: &[String]) -> BTreeMap<Uuid, u16> {
     (0..OPEN).zip(rotations).filter_map(|(place, id)| Some((id.parse().ok()?, place))).collect()
 }
 
-/// Codes that occur, each once.
+/// A dictionary that assigns an index to each distinct code.
 #[derive(Default)]
 struct Codes {
     names: Vec<String>,
@@ -260,7 +260,7 @@ impl Codes {
     }
 }
 
-/// Values column by column.
+/// The response body under construction, with one buffer per column.
 struct Columns(Vec<Vec<u8>>);
 
 impl Columns {
@@ -319,7 +319,7 @@ fn put_leg(
     }
 }
 
-/// An instant in minutes since 1970, if it is a whole one.
+/// Converts a timestamp to minutes since 1970, or returns `None` if it is not a whole minute or is out of range.
 fn minutes(at: &Datum) -> Option<i32> {
     const MINUTE: i64 = 60_000_000;
     let Datum::TimestampTz(at) = at else { return None };

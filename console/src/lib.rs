@@ -1,18 +1,15 @@
-//! The console: the schedule in a browser, for planners who look at lines and bars, and for operators.
+//! The web console: a schedule board for planners, and pages for data, changes and cluster status.
 //!
-//! [`Console::router`] is what an HTTP server serves. Everything that a page shows or does is a statement that runs in a
-//! session of the role that has logged in: there is no rule here, and no power that psql lacks.
+//! An HTTP server serves [`Console::router`]. Pages read and change data with SQL statements in a session of the
+//! logged-in role, so the console has the same privileges and validation as psql. The exception is `live`, which
+//! subscribes to the event log to notify open boards of changes. The crate opens no sockets itself.
 //!
-//! # The life of a request
+//! # Stages of a request
 //!
-//! 1. `guard` lets in what comes from a page of this console, and nobody else's.
-//! 2. `logins` knows the browser by its cookie.
-//! 3. `sessions` runs the statements in a session of that login, and cancels them if the browser gives up.
-//! 4. `pages` makes a page of the rows; what is below `/api/` answers the board, which is a program in the browser.
-//!
-//! # What this crate must never know
-//!
-//! What is behind a session: no log, no shard, no projection. It has no socket either.
+//! 1. `guard` rejects unknown host names, unencrypted remote clients and cross-origin writes.
+//! 2. `logins` identifies the browser by its cookie.
+//! 3. `sessions` runs the statements in a session of that login, and cancels them if the browser disconnects.
+//! 4. `pages` renders the rows as HTML. The routes under `/api/` serve the board, a JavaScript application.
 
 mod change;
 mod error;
@@ -54,43 +51,44 @@ use live::Live;
 use logins::Logins;
 use throttle::Throttle;
 
-/// The longest request that is not a file to load.
+/// The maximum size of an API request body, except for file uploads.
 const REQUEST_BYTES_MAX: usize = 64 << 20;
 
-/// Answers below this are sent as they are.
+/// Responses smaller than this are not compressed.
 const COMPRESSED_BYTES_MIN: u16 = 1024;
 
-/// How often sessions are looked for that nobody has needed for some time.
+/// The interval between checks for expired logins and idle sessions.
 const TIDY_EVERY: Duration = Duration::from_secs(20);
 
-/// What a role has to prove that logs in with the key of the server's start. Without the key it is always a password.
+/// The authentication required of a client that presents the startup key ([`Console::key`]). Without the key, a
+/// password is always required.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Proof {
-    /// Nothing.
+    /// No password is required.
     Nothing,
-    /// Its password, if it has one.
+    /// A password is required if the role has one.
     PasswordIfSet,
-    /// Its password.
+    /// A password is always required.
     #[default]
     Password,
 }
 
-/// How a console is served.
+/// The configuration of a console.
 #[derive(Clone, Debug, Default)]
 pub struct ConsoleOptions {
-    /// The names under which browsers reach it, beside addresses and `localhost`.
+    /// The host names accepted in the `Host` header, in addition to IP addresses and `localhost`.
     pub hosts: Vec<String>,
-    /// The networks that are served without TLS, beside this machine.
+    /// The networks that may connect without TLS, in addition to loopback.
     pub plain_networks: Vec<Network>,
     /// The reverse proxies whose `X-Forwarded-For` and `X-Forwarded-Proto` headers identify the client.
     pub trusted_proxies: Vec<Network>,
-    /// What roles have to prove on this machine, and elsewhere.
+    /// The authentication required with the startup key, for local and for remote clients.
     pub proofs: [Proof; 2],
-    /// Where the browser's files are read from while they are worked on; none for those of the program.
+    /// For development: a directory from which to serve the assets instead of the embedded ones.
     pub directory: Option<PathBuf>,
 }
 
-/// The console of a database. Cloning it is cheap; all clones are one console.
+/// The web console of a database. Clones are cheap and share their state.
 #[derive(Clone)]
 pub struct Console {
     shared: Arc<Shared>,
@@ -100,9 +98,9 @@ struct Shared {
     database: Database,
     options: RwLock<Arc<ConsoleOptions>>,
     random: Arc<dyn Random>,
-    /// What the address has that the server prints at its start.
+    /// The startup key: a random token in the URL that the server prints when it starts.
     key: String,
-    /// Of cookies, which browsers share between ports.
+    /// The name of the login cookie. It includes the port, because browsers share cookies between ports.
     cookie: String,
     logins: Logins,
     throttle: Throttle,
@@ -112,7 +110,7 @@ struct Shared {
 }
 
 impl Console {
-    /// A console that is served on a port. It has to be made within a runtime.
+    /// Creates the console that is served on `port`. Must be called within a Tokio runtime.
     pub fn new(
         database: Database,
         options: ConsoleOptions,
@@ -137,17 +135,18 @@ impl Console {
         Self { shared }
     }
 
-    /// Has other options count from the next request on, but for the directory of files.
+    /// Replaces the options for subsequent requests. A change of `directory` has no effect.
     pub fn configure(&self, options: ConsoleOptions) {
         *self.shared.options.write() = Arc::new(options);
     }
 
-    /// What has to stand behind the console's address for somebody who may do without a password.
+    /// Returns the startup key. A client that passes it in the URL may log in without a password where
+    /// [`ConsoleOptions::proofs`] allows that.
     pub fn key(&self) -> &str {
         &self.shared.key
     }
 
-    /// What a server serves. Each request needs a [`Peer`] among its extensions.
+    /// Returns the console's routes. Each request must have a [`Peer`] in its extensions.
     pub fn router(&self) -> Router {
         let predicate = SizeAbove::new(COMPRESSED_BYTES_MIN)
             .and(NotForContentType::new("application/octet-stream"));
@@ -181,12 +180,12 @@ impl Console {
     }
 }
 
-/// 128 random bits as text.
+/// Returns 128 random bits in hexadecimal.
 fn token(random: &dyn Random) -> String {
     format!("{:016x}{:016x}", random.next_u64(), random.next_u64())
 }
 
-/// Ends what nobody needs any more, as long as there is the console.
+/// Periodically ends expired logins and idle sessions, until the console is dropped.
 async fn tidy(shared: Weak<Shared>) {
     loop {
         tokio::time::sleep(TIDY_EVERY).await;

@@ -1,5 +1,5 @@
-//! `/api/lines`: what the lines of the board are made of, all of it at once: airplanes, rotations, and who flies what.
-//! The browser puts them in order, and packs rotations without an airplane.
+//! `/api/lines`: returns all data for the board's lines in one response: airports, airplanes, rotations and
+//! assignments. The browser sorts the lines and packs unassigned rotations into them.
 
 use axum::Json;
 use futures::future::BoxFuture;
@@ -15,13 +15,13 @@ use crate::filter::{Word, condition};
 use crate::logins::Visit;
 use crate::sessions::{Plan, Told, ask};
 
-/// The rotations that a board may have: weekly ones of 3,000 airplanes for a season.
+/// The maximum number of rotations on a board. It allows weekly rotations for 3,000 airplanes over a season.
 const ROTATIONS_MAX: usize = 100_000;
 
 /// Microseconds from 1970 to 2000.
 pub(crate) const TO_2000: i64 = UNIX_DAYS * 86_400_000_000;
 
-/// What is looked for, and the days whose legs are summed up, if any are.
+/// The request body: a filter, and an optional time range over which to total the matching legs.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Question {
     from: Option<String>,
@@ -43,7 +43,7 @@ const ROTATIONS: &str = "SELECT id, name, legs, first_departure, last_arrival FR
 const VIOLATIONS: &str = "SELECT rotation_id, kind, count(*) FROM schedule_violations
     WHERE rotation_id IS NOT NULL GROUP BY 1, 2";
 
-/// Answers with lists of rows, each of which its reader in the browser names.
+/// Returns an object of row lists. Rows are arrays, which the browser reads by position.
 pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Told<Value>> {
     let condition = condition(&question.filter)?;
     let settings = question.plan.clone().settings()?;
@@ -81,7 +81,7 @@ fn read(
     })
 }
 
-/// Rows as lists; instants are milliseconds since 1970.
+/// Converts rows to JSON arrays. Timestamps become milliseconds since 1970.
 fn rows(reply: &Reply) -> Vec<Vec<Value>> {
     reply.rows.iter().map(|row| row.iter().map(value).collect()).collect()
 }

@@ -1,5 +1,5 @@
-//! `/api/live`: what happens by itself, told to each open board. The events are followed once for all of them, and only
-//! while there is one.
+//! `/api/live`: notifies open boards of changes over a WebSocket. All boards share one event subscription, which runs
+//! only while a board is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,16 +21,16 @@ use tokio::sync::broadcast::{self, error::RecvError};
 use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 
-/// The notes that wait for a board at most; one that has missed some reads everything again.
+/// The maximum number of notifications queued for a board. A board that falls further behind must reload.
 const WAITING_MAX: usize = 1000;
 
-/// The rotations that a note names; where more have changed, a board reads everything again.
+/// The maximum number of rotations in a notification. If more changed, boards must reload.
 const ROTATIONS_MAX: usize = 1000;
 
-/// How long notes are gathered.
+/// The time for which events are collected into one notification.
 const GATHERED_FOR: Duration = Duration::from_millis(100);
 
-/// How often it is looked whether the login still holds.
+/// The interval between checks that a board's login is still valid and that any board is still connected.
 const CHECKED_EVERY: Duration = Duration::from_secs(30);
 
 /// The interval between WebSocket pings. Proxies commonly close a connection after 30 or 60 idle seconds.
@@ -38,7 +38,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(15);
 
 type Notes = broadcast::Sender<Arc<str>>;
 
-/// Follows the events of a database for all boards.
+/// The event subscription that all boards share.
 pub(crate) struct Live {
     database: Database,
     followed: Arc<Mutex<Option<Followed>>>,
@@ -46,7 +46,7 @@ pub(crate) struct Live {
 
 struct Followed {
     notes: Notes,
-    /// Where the next note begins.
+    /// The log positions at which the next notification starts.
     told: Positions,
 }
 
@@ -55,12 +55,13 @@ impl Live {
         Self { database, followed: Arc::default() }
     }
 
-    /// What every statement sees from now on.
+    /// Returns the positions that the projections have applied, which every later statement sees.
     pub(crate) fn positions(&self) -> Positions {
         self.database.projections().positions()
     }
 
-    /// The notes from now on, and where they begin.
+    /// Subscribes to notifications, starting the shared task if necessary. Also returns the positions at which they
+    /// start.
     fn listen(&self) -> (broadcast::Receiver<Arc<str>>, Positions) {
         let mut followed = self.followed.lock();
         let followed = followed.get_or_insert_with(|| {
@@ -92,7 +93,7 @@ async fn follow(
         let mut note = Note::default();
         note.add(&entries?, &mut positions);
         tokio::time::sleep(GATHERED_FOR).await;
-        // Writers that never pause must not hold a note back.
+        // The deadline keeps continuous writes from delaying the notification indefinitely.
         let until = Instant::now() + GATHERED_FOR;
         while Instant::now() < until {
             let more = events.read().await?;
@@ -103,24 +104,24 @@ async fn follow(
         }
         if let Some(followed) = &mut *shared.lock() {
             followed.told.clone_from(&positions);
-            // Nobody may listen any more, which the next round shows.
+            // Sending fails if no board is connected. The loop condition handles that.
             let _ = followed.notes.send(note.text(&positions).into());
         }
     }
     Ok(())
 }
 
-/// Tells a board to read everything again.
+/// Returns the message that makes a board reload all its data.
 fn reload(positions: &Positions) -> String {
     json!({ "reload": true, "position": positions.to_string() }).to_string()
 }
 
-/// What has changed.
+/// A notification that summarises a batch of events.
 #[derive(Default)]
 struct Note {
-    /// Rotations whose legs or names have changed, and by whom.
+    /// The ids of the rotations whose legs or names changed, each with the role that changed it.
     rotations: BTreeMap<String, String>,
-    /// Other kinds of things that have changed.
+    /// The other kinds of data that changed: open legs, airplanes or airports.
     kinds: BTreeSet<&'static str>,
 }
 
@@ -140,7 +141,7 @@ impl Note {
                     Ok(AggregateId::Flight(_)) => _ = self.kinds.insert("open"),
                     Ok(AggregateId::Airplane(_)) => _ = self.kinds.insert("airplanes"),
                     Ok(AggregateId::Airport(_)) => _ = self.kinds.insert("airports"),
-                    // What cannot be read is for `verify` to say.
+                    // Reporting undecodable events is the job of `verify`.
                     Err(_) => {}
                 }
             }
@@ -160,14 +161,14 @@ impl Note {
     }
 }
 
-/// What a board knows when it begins to listen.
+/// The query parameters of a board that connects.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Known {
-    /// A position that all it has read covers.
+    /// A position token that all of the board's data covers.
     after: Option<String>,
 }
 
-/// Tells a board until it goes away, or its login ends.
+/// Upgrades to a WebSocket and sends notifications until the board disconnects or its login ends.
 pub(crate) async fn answer(
     visit: Visit,
     Query(known): Query<Known>,

@@ -1,5 +1,5 @@
-//! `/api/load` and `/api/unload`: files as COPY takes and gives them. A load can be tried first: then the file is loaded
-//! in a block that comes to nothing, and what it would have done is told.
+//! `/api/load` and `/api/unload`: import and export files with COPY. A preview runs the import in a transaction that is
+//! rolled back, and reports its result.
 
 use std::collections::BTreeMap;
 
@@ -19,41 +19,42 @@ use crate::logins::Visit;
 use crate::sessions::Told;
 use crate::sql::notice;
 
-/// What files may be loaded into and unloaded from, beside `ssim`.
+/// The tables that support CSV import and export.
 const TABLES: [&str; 6] =
     ["airports", "airplanes", "rotations", "legs", "airplane_rotations", "leg_rotations"];
 
-/// What separates the values of CSV files, beside commas.
+/// The accepted CSV delimiters other than the comma.
 const DELIMITERS: [&str; 3] = [";", "\t", "|"];
 
-/// The encodings of files, beside UTF-8 and what says itself that it is UTF-16.
+/// The accepted file encodings other than UTF-8 and UTF-16 with a byte order mark.
 const ENCODINGS: [&str; 3] = ["WIN1250", "WIN1251", "WIN1252"];
 
-/// What a file is.
+/// The query parameters of an import or export.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct File {
     /// `ssim` or `csv`.
     format: String,
-    /// Of CSV.
+    /// The table of a CSV file. Defaults to `legs`.
     table: Option<String>,
     delimiter: Option<String>,
     encoding: Option<String>,
-    /// Whether the load is only tried.
+    /// Whether to roll the import back.
     #[serde(default)]
     pub(crate) preview: bool,
-    /// Whether rows that are there get the file's values, or an SSIM file is the whole schedule of its carriers.
+    /// For CSV, whether to update existing rows. For SSIM, whether the file replaces the whole schedule of its
+    /// carriers.
     #[serde(default)]
     replace: bool,
-    /// `plan`; scenarios will be others.
+    /// The import target. Only `plan` is supported. Other values are reserved for scenarios.
     into: Option<String>,
-    /// Why it is loaded.
+    /// The reason for the import, stored as `rotabase.note`.
     note: Option<String>,
-    /// Of what is unloaded: words as JSON.
+    /// For an export, the filter terms as JSON.
     filter: Option<String>,
 }
 
 impl File {
-    /// The table that it is loaded into; none for a schedule.
+    /// Returns the target table of a CSV file, or `None` for an SSIM file or an unknown table.
     pub(crate) fn csv_table(&self) -> Option<&'static str> {
         if self.format == "csv" { self.table().ok() } else { None }
     }
@@ -64,7 +65,7 @@ impl File {
         table.ok_or_else(|| Refusal::malformed(format!("there is no table \"{name}\" for files")))
     }
 
-    /// The settings of the session that loads it. It may take its time.
+    /// Returns the session settings for the COPY, which has no statement timeout.
     pub(crate) fn settings(&self) -> BTreeMap<String, String> {
         let note = self.note.clone().map(|note| ("rotabase.note".to_owned(), note));
         let timeout = ("statement_timeout".to_owned(), "0".to_owned());
@@ -77,7 +78,7 @@ impl File {
             ("ssim", true) => Ok("COPY ssim FROM STDIN WITH (REPLACE)".to_owned()),
             ("csv", _) => {
                 let table = self.table()?;
-                // What is assigned is assigned again without a conflict.
+                // Repeating an assignment is not a conflict, so these tables need no `ON_CONFLICT`.
                 let updates =
                     self.replace && !matches!(table, "airplane_rotations" | "leg_rotations");
                 let conflicts = if updates { ", ON_CONFLICT update" } else { "" };
@@ -120,7 +121,7 @@ fn unknown_format(format: &str) -> Refusal {
     Refusal::malformed(format!("there is no format \"{format}\": it is ssim or csv"))
 }
 
-/// Loads a file, or tells what loading it would do.
+/// Imports a file, or previews the import.
 pub(crate) async fn load(
     visit: Visit,
     Query(file): Query<File>,
@@ -148,7 +149,7 @@ pub(crate) async fn load(
     Ok(told.map(|tag| json!({ "tag": tag, "notices": notices })))
 }
 
-/// Loads what the browser sends.
+/// Streams the request body into a `COPY … FROM STDIN` and returns the command tag.
 pub(crate) async fn copy(
     session: &mut Session,
     sql: &str,
@@ -169,7 +170,7 @@ pub(crate) async fn copy(
     session.finish_copy().await
 }
 
-/// Gives a file.
+/// Exports a file as a download.
 pub(crate) async fn unload(visit: Visit, Query(file): Query<File>) -> Result<Response> {
     let sql = file.unload_statement()?;
     let body = visit.copy_out(file.settings(), sql).await?;

@@ -1,5 +1,5 @@
-//! Logging in and out. A role proves its password, as for psql; whoever has the address that the server printed at its
-//! start may do without one where the server trusts roles on this machine.
+//! Login and logout. A role authenticates with its password, as in psql. A client with the startup key, which is in the
+//! URL that the server prints, needs no password where the server is configured to trust it.
 
 use std::time::Instant;
 
@@ -18,21 +18,21 @@ use crate::logins::{LOGIN_LASTS, Login, Visit};
 use crate::sessions::Told;
 use crate::{Console, Peer, Proof, pages, token};
 
-/// What the form says.
+/// The fields of the login form.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Claim {
     user: String,
     #[serde(default)]
     password: String,
-    /// What stood behind the address.
+    /// The startup key from the URL, if any.
     #[serde(default)]
     key: String,
-    /// The page that was asked for.
+    /// The page to redirect to after login.
     #[serde(default)]
     next: String,
 }
 
-/// Logs a role in, and leads to the page that was asked for.
+/// Logs a role in. Redirects a browser to the requested page, and returns JSON to other clients.
 pub(crate) async fn log_in(
     State(console): State<Console>,
     Extension(peer): Extension<Peer>,
@@ -59,19 +59,19 @@ pub(crate) async fn log_in(
     with_cookie(answer, &cookie)
 }
 
-/// Logs a script out.
+/// Logs an API client out.
 pub(crate) async fn log_out(visit: Visit) -> Response {
     end(&visit, StatusCode::NO_CONTENT)
 }
 
-/// Ends the login and its sessions.
+/// Ends the login and its sessions, and clears the cookie in `answer`.
 pub(crate) fn end(visit: &Visit, answer: impl IntoResponse) -> Response {
     visit.console.shared.logins.remove(&visit.token);
     let cookie = cookie(&visit.console, &visit.peer, "", 0);
     with_cookie(answer.into_response(), &cookie)
 }
 
-/// Who asks, and what may be done.
+/// Handles `/api/me`: returns the current role, its privileges and the server version.
 pub(crate) async fn me(visit: Visit) -> Result<Told<Value>> {
     const SQL: &str = "SELECT current_user, current_setting('is_superuser'), current_setting('server_version'),
         current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
@@ -98,7 +98,8 @@ pub(crate) async fn me(visit: Visit) -> Result<Told<Value>> {
     }))
 }
 
-/// What whoever has the key has to prove. Others can read a key that crosses a network in plain text.
+/// Returns the authentication required of a client with the startup key. Unencrypted remote clients always need a
+/// password, because the key could have been intercepted.
 fn proof_with_key([local, remote]: [Proof; 2], peer: &Peer) -> Proof {
     match (peer.is_local(), peer.is_encrypted) {
         (true, _) => local,
@@ -107,7 +108,7 @@ fn proof_with_key([local, remote]: [Proof; 2], peer: &Peer) -> Proof {
     }
 }
 
-/// Lets a role in; gives the verifier of the password that it has proved, if it had to.
+/// Authenticates a role. Returns its password verifier if a password was required.
 async fn check(console: &Console, peer: &Peer, claim: &Claim) -> Result<Option<ScramVerifier>> {
     let login = console.database().login(&claim.user);
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
@@ -132,7 +133,7 @@ async fn check(console: &Console, peer: &Peer, claim: &Claim) -> Result<Option<S
     }
 }
 
-/// Whether the password fits. That takes as long for a role that does not exist.
+/// Returns whether the password is correct. The check takes equally long for a role that does not exist.
 async fn proves(
     console: &Console,
     peer: &Peer,
@@ -156,7 +157,7 @@ async fn proves(
     Ok(fits && is_known)
 }
 
-/// The page to go to: one of ours, whatever a link says.
+/// Returns `next` if it is a local path, and `/` otherwise. This prevents open redirects.
 fn own_page(next: &str) -> &str {
     let is_own = next.starts_with('/') && !next[1..].starts_with(['/', '\\']);
     if is_own && next.bytes().all(|byte| byte.is_ascii_graphic()) { next } else { "/" }
@@ -180,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_machines_without_tls_always_prove_a_password() {
+    fn remote_clients_without_tls_always_need_a_password() {
         for (address, is_encrypted, proof) in [
             ("127.0.0.1:1", false, Proof::PasswordIfSet),
             ("10.0.0.9:1", true, Proof::Nothing),
@@ -196,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_leads_to_own_pages_alone() {
+    fn login_redirects_only_to_local_paths() {
         for (next, page) in [
             ("/changes?by=ben", "/changes?by=ben"),
             ("", "/"),

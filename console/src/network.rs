@@ -1,17 +1,17 @@
-//! Networks, as `10.0.0.0/8`.
+//! IP networks in CIDR notation, such as `10.0.0.0/8`.
 
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// The addresses that begin with the same bits.
+/// An IP network: an address and a prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
     bits: u8,
 }
 
-/// A text names no network.
+/// The error for text that is not a valid IP network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkError(String);
 
@@ -23,7 +23,7 @@ impl fmt::Display for NetworkError {
 
 impl std::error::Error for NetworkError {}
 
-/// An address as a number that begins with its first bit, and how many bits it has.
+/// Returns the address left-aligned in 128 bits, and its length in bits.
 fn bits_of(address: IpAddr) -> (u128, u8) {
     match address.to_canonical() {
         IpAddr::V4(address) => (u128::from(address.to_bits()) << 96, 32),
@@ -32,7 +32,7 @@ fn bits_of(address: IpAddr) -> (u128, u8) {
 }
 
 impl Network {
-    /// Whether an address is one of it.
+    /// Returns whether the network contains `address`.
     pub fn contains(&self, address: IpAddr) -> bool {
         let ((own, length), (other, other_length)) = (bits_of(self.address), bits_of(address));
         let differs = (own ^ other).leading_zeros();
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_has_the_addresses_with_its_first_bits() {
+    fn network_contains_the_addresses_with_its_prefix() {
         for (network, inside, outside) in [
             ("10.0.0.0/8", "10.255.0.1", "11.0.0.1"),
             ("192.168.1.7", "192.168.1.7", "192.168.1.8"),
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_network_is_refused() {
+    fn invalid_networks_are_rejected() {
         for text in ["", "10.0.0.0/33", "10.0.0/8", "example.com", "10.0.0.0/x"] {
             assert!(text.parse::<Network>().is_err(), "{text}");
         }

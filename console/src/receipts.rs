@@ -1,5 +1,5 @@
-//! The changes that a browser has sent. It sends a change again whose answer was lost, under the same key, and "10 minutes
-//! later" must not become 20.
+//! Idempotency records for `/api/change`. A browser that got no response resends the change with the same key. The
+//! change must not apply twice: a delay of 10 minutes must not become 20.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,21 +7,22 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-/// The changes of a login that are known again.
+/// The number of recent idempotency keys kept per login.
 const RECEIPTS_MAX: usize = 64;
 
-/// The longest key.
+/// The maximum length of an idempotency key.
 pub(crate) const KEY_BYTES_MAX: usize = 64;
 
-/// The correlation id under which a change was begun, and when, if it was. Whoever makes the change holds the lock.
+/// The correlation id and start time of a change's first attempt, if there was one. The request that runs the change
+/// holds the lock.
 pub(crate) type Receipt = Arc<tokio::sync::Mutex<Option<(String, Instant)>>>;
 
-/// Receipts by the keys of their changes, the oldest first.
+/// The receipts of one login with their keys, oldest first.
 #[derive(Default)]
 pub(crate) struct Receipts(Mutex<VecDeque<(String, Receipt)>>);
 
 impl Receipts {
-    /// The receipt of a change, which is empty the first time.
+    /// Returns the receipt for `key`, creating an empty one if the key is new.
     pub(crate) fn of(&self, key: &str) -> Receipt {
         let mut all = self.0.lock();
         if let Some((_, receipt)) = all.iter().find(|(other, _)| other == key) {

@@ -1,7 +1,7 @@
-//! Statements of a request, in a session of its login.
+//! Runs a request's statements in a session of its login.
 //!
-//! A session must not be left in the middle of a statement, while a browser may give a request up at any time: so
-//! statements run in a task of their own, and are cancelled when nobody waits for them any more.
+//! A browser can abort a request at any time, but a session must not be dropped in the middle of a statement.
+//! Statements therefore run in their own task, and are cancelled when the request is dropped.
 
 use std::collections::BTreeMap;
 
@@ -19,23 +19,24 @@ use tokio::sync::mpsc;
 use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 
-/// The pieces of a copy that wait for the browser.
+/// The maximum number of COPY output chunks buffered for the browser.
 const PIECES_MAX: usize = 4;
 
-/// The header that says how much an answer covers, and of a request how much its answer has to.
+/// The header that carries a position token. In a response, it is the position that the data covers. In a request, it
+/// is the position that the response must cover.
 pub(crate) const POSITION: HeaderName = HeaderName::from_static("rotabase-position");
 
-/// Which plan a request is about.
+/// The version of the schedule that a request reads.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(crate) struct Plan {
-    /// An instant of the past.
+    /// A past point in time, for time travel.
     as_of: Option<String>,
-    /// A scenario by its name.
+    /// The name of a scenario. Scenarios are not supported, so any value is rejected.
     scenario: Option<String>,
 }
 
 impl Plan {
-    /// The settings that have a session look at it.
+    /// Returns the session settings that select this version.
     pub(crate) fn settings(self) -> Result<BTreeMap<String, String>> {
         if self.scenario.is_some() {
             return Err(SqlError::unsupported("there are no scenarios yet").into());
@@ -46,13 +47,13 @@ impl Plan {
     }
 }
 
-/// Times as pages and the board read them, whatever a role is used to.
+/// Returns the time zone and output styles that pages and the board expect. They override the role's defaults.
 pub(crate) fn settings() -> BTreeMap<String, String> {
     let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     [("timezone", "UTC"), ("datestyle", "ISO"), ("intervalstyle", "postgres")].map(owned).into()
 }
 
-/// What statements gave, and what the browser is told beside it.
+/// The result of a request's statements, with the session's position token and notices.
 pub(crate) struct Told<T> {
     pub(crate) value: T,
     pub(crate) position: String,
@@ -66,7 +67,7 @@ impl<T> Told<T> {
 }
 
 impl Told<Vec<u8>> {
-    /// Bytes that the browser reads in place.
+    /// Converts the result to a binary response.
     pub(crate) fn into_bytes(self) -> Response {
         let kind = (axum::http::header::CONTENT_TYPE, "application/octet-stream");
         with_position(&self.position, ([kind], self.value).into_response())
@@ -86,7 +87,7 @@ fn with_position(position: &str, mut response: Response) -> Response {
     response
 }
 
-/// Cancels what a session does, unless it is done.
+/// Cancels the session's running statement on drop, unless the handle was cleared.
 struct CancelOnDrop(Option<CancelHandle>);
 
 impl Drop for CancelOnDrop {
@@ -98,7 +99,7 @@ impl Drop for CancelOnDrop {
 }
 
 impl Visit {
-    /// Runs statements in a session of the login, which has these settings meanwhile.
+    /// Runs `work` in a session of the login, with `settings` applied for its duration.
     pub(crate) async fn work<T: Send + 'static>(
         &self,
         settings: BTreeMap<String, String>,
@@ -122,7 +123,7 @@ impl Visit {
             let notices = session.take_notices();
             session.client_waits(false);
             let position = position(&mut session).await;
-            // What a text has left behind is not for the next one: a block, a role, a setting.
+            // The next request must not inherit an open transaction, a role or a setting.
             if leave(&mut session).await {
                 login.keep(session);
             } else {
@@ -139,7 +140,7 @@ impl Visit {
         Ok(told?)
     }
 
-    /// Runs one statement with parameters, and gives its rows.
+    /// Runs one statement with parameters and returns its rows as text.
     pub(crate) async fn rows(
         &self,
         sql: &'static str,
@@ -153,8 +154,8 @@ impl Visit {
         Ok(told.value)
     }
 
-    /// What a `COPY … TO STDOUT` gives, as it comes. What fails before the first rows is an error; what fails later ends
-    /// the body before its end, which a browser tells.
+    /// Streams the output of a `COPY … TO STDOUT`. A failure before the first rows returns an error. A later failure
+    /// aborts the body, which the browser reports as a failed download.
     pub(crate) async fn copy_out(
         &self,
         settings: BTreeMap<String, String>,
@@ -189,17 +190,17 @@ async fn give(
     let mut copy = session.copy_out(sql).await?;
     while let CopyStep::Rows(rows) = copy.source.next().await? {
         if out.send(Ok(rows.bytes.into())).await.is_err() {
-            // The browser has gone.
+            // The browser has disconnected.
             break;
         }
     }
     Ok(())
 }
 
-/// A row as text, null as none.
+/// A row of text values, with `None` for NULL.
 pub(crate) type Texts = Vec<Option<String>>;
 
-/// The rows of a statement as text.
+/// Runs a statement and returns its rows as text.
 pub(crate) async fn texts(
     session: &mut Session,
     sql: &str,
@@ -209,7 +210,7 @@ pub(crate) async fn texts(
     Ok(reply.text_rows(session))
 }
 
-/// What one statement gives.
+/// Runs one statement and returns its complete result.
 pub(crate) async fn ask(
     session: &mut Session,
     sql: &str,
@@ -233,13 +234,13 @@ async fn set(
 async fn position(session: &mut Session) -> String {
     let rows = match ask(session, "SHOW rotabase.position", &[]).await {
         Ok(reply) => reply.text_rows(session),
-        // A block has failed: what it has seen covers nothing.
+        // The transaction is aborted, so there is no position to report.
         Err(_) => Vec::new(),
     };
     rows.into_iter().flatten().flatten().next().unwrap_or_default()
 }
 
-/// Whether a session is as it was at its beginning.
+/// Rolls back any open transaction and resets the session. Returns whether the session can be reused.
 async fn leave(session: &mut Session) -> bool {
     if session.transaction_status() != b'I' && session.run_text("ROLLBACK", &[], 0).await.is_err() {
         return false;

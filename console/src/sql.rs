@@ -1,4 +1,4 @@
-//! `/api/sql`: a text of statements, and what they gave.
+//! `/api/sql`: runs SQL text and returns the results as JSON.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +12,10 @@ use crate::error::{Result, as_json};
 use crate::logins::Visit;
 use crate::sessions::{Plan, Told};
 
-/// The rows that are shown of a result.
+/// The maximum number of rows returned per statement.
 const ROWS_MAX: usize = 10_000;
 
-/// Statements, and how they are to run.
+/// The request body: SQL text with its parameters and session settings.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Question {
     sql: String,
@@ -27,7 +27,7 @@ pub(crate) struct Question {
     plan: Plan,
 }
 
-/// Answers with what the last statement gave, and `before` it the others did.
+/// Returns the result of the last statement, with the results of the earlier ones in its `before` field.
 pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Told<Value>> {
     let Question { sql, parameters, settings: wanted, plan } = question;
     let mut settings = plan.settings()?;
@@ -57,7 +57,7 @@ async fn run(
     Ok(replies.iter().map(|reply| result(reply, session)).collect())
 }
 
-/// What a statement gave, as the browser gets it.
+/// Converts a statement's result to JSON.
 pub(crate) fn result(reply: &Reply, session: &Session) -> Value {
     let columns: Vec<Value> = reply
         .columns
@@ -72,7 +72,7 @@ pub(crate) fn result(reply: &Reply, session: &Session) -> Value {
     })
 }
 
-/// What the browser is told beside results.
+/// Converts a notice to JSON.
 pub(crate) fn notice(notice: &Notice) -> Value {
     let mut told = as_json(&notice.error);
     told["severity"] = json!(match notice.severity {
@@ -85,7 +85,7 @@ pub(crate) fn notice(notice: &Notice) -> Value {
     told
 }
 
-/// A parameter as PostgreSQL writes it: lists are arrays.
+/// Converts a JSON parameter to PostgreSQL's text format. A JSON array becomes an array literal.
 pub(crate) fn text_of(value: &Value) -> Option<String> {
     match value {
         Value::Null => None,
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_are_arrays() {
+    fn json_parameters_convert_to_text_format() {
         for (value, text) in [
             (json!("a"), Some("a")),
             (json!(1.5), Some("1.5")),

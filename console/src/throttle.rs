@@ -1,4 +1,4 @@
-//! Wrong passwords: whoever has sent some has to wait.
+//! Limits the rate of failed password attempts per client address.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// The wrong passwords that an address may send within [`WINDOW`].
+/// The number of failed attempts that an address may make within [`WINDOW`].
 const FAILURES_MAX: u32 = 5;
 
 const WINDOW: Duration = Duration::from_mins(1);
 
-/// The addresses that are known; beyond them, the one whose window began first is forgotten.
+/// The maximum number of tracked addresses. Beyond it, the address with the oldest window is evicted.
 const ADDRESSES_MAX: usize = 4096;
 
-/// Counts the wrong passwords of each address.
+/// Counts the failed password attempts of each address.
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
     failures: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
@@ -22,12 +22,12 @@ pub(crate) struct Throttle {
 }
 
 impl Throttle {
-    /// Passwords are tried one at a time: many that come at once would all be tried before the first one is counted.
+    /// Serialises password checks. Otherwise many concurrent attempts could run before the first failure is counted.
     pub(crate) async fn turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.turns.lock().await
     }
 
-    /// How long an address has to wait until it may try again, if it has to.
+    /// Returns how long `address` must wait before its next attempt, or `None` if it may try now.
     pub(crate) fn wait(&self, address: IpAddr, now: Instant) -> Option<Duration> {
         let failures = self.failures.lock();
         let (since, count) = failures.get(&address)?;
@@ -35,7 +35,7 @@ impl Throttle {
         (*count >= FAILURES_MAX).then_some(left)
     }
 
-    /// An address has sent a wrong password.
+    /// Records a failed attempt from `address`.
     pub(crate) fn note(&self, address: IpAddr, now: Instant) {
         let mut failures = self.failures.lock();
         if failures.len() >= ADDRESSES_MAX {

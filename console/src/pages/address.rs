@@ -1,6 +1,6 @@
-//! Addresses of pages with what they are asked for. Filters are links that differ from their page in one value.
+//! Builds page URLs with query parameters. A filter link is the current URL with one parameter changed.
 
-/// A page's address: its path, and names with values.
+/// The URL of a page: its path and query parameters.
 #[derive(Clone, Debug)]
 pub(super) struct Address {
     path: String,
@@ -8,7 +8,7 @@ pub(super) struct Address {
 }
 
 impl Address {
-    /// The address of a page; what has no value is left out.
+    /// Creates a URL. Parameters with empty values are omitted from its text.
     pub(super) fn new<const N: usize>(
         path: &'static str,
         query: [(&'static str, &str); N],
@@ -17,13 +17,13 @@ impl Address {
         Self { path: path.to_owned(), query: query.into() }
     }
 
-    /// A page below this one.
+    /// Appends `name` to the path.
     pub(super) fn below(mut self, name: &str) -> Self {
         self.path.push_str(name);
         self
     }
 
-    /// The same page asked for something else; an empty value asks for nothing.
+    /// Returns a copy with one parameter replaced. An empty value removes the parameter.
     pub(super) fn with(&self, name: &'static str, value: impl ToString) -> Self {
         let mut other = self.clone();
         other.query.retain(|(it, _)| *it != name);
@@ -49,7 +49,7 @@ impl maud::Render for Address {
     }
 }
 
-/// A text as a value of a query.
+/// Percent-encodes a query parameter value.
 pub(super) fn encoded(text: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte);
     let byte =
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_says_only_what_is_asked_for() {
+    fn url_omits_empty_parameters_and_encodes_values() {
         let page = Address::new("/violations", [("kind", "designator"), ("airport", "")]);
         assert_eq!(page.to_string(), "/violations?kind=designator");
         assert_eq!(page.with("kind", "").to_string(), "/violations");

@@ -1,4 +1,4 @@
-//! The board: a place for the program that draws it.
+//! The board page: the HTML shell that loads the JavaScript application.
 
 use axum::response::Response;
 use maud::html;
@@ -19,7 +19,7 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
         Err(refusal) if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => {
             return frame::answer(&visit, "/", "Board", html! {}, Err(refusal)).await;
         }
-        // The board says by itself what does not work, and tries again.
+        // Ignore other errors: the board's script reports them and retries.
         is_empty => is_empty.unwrap_or(false),
     };
     let body = html! {

@@ -1,4 +1,4 @@
-//! One change: its legs as they were and are, and how to take it back.
+//! The pages of one change: its summary, its legs before and after, and its undo.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 use crate::sessions::texts;
 
-/// The legs that are shown.
+/// The maximum number of legs shown.
 const LEGS_MAX: usize = 500;
 
 pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
@@ -71,7 +71,7 @@ fn facts(change: &Change) -> Markup {
     }
 }
 
-/// The legs of a change, as they were before it and as it left them.
+/// Shows the legs of a change with their values before and after it.
 pub(super) async fn legs(
     Reader(visit): Reader,
     headers: HeaderMap,
@@ -82,7 +82,7 @@ pub(super) async fn legs(
 }
 
 async fn read_legs(visit: &Visit, id: &str) -> Result<Markup> {
-    // As of the instant of the change, nothing but the change has happened since the microsecond before it.
+    // Read as of the change's timestamp, the preceding microsecond contains only this change.
     const LEGS: &str = "SELECT leg_id, effect, before, after FROM changes_since($1::timestamptz - interval '1 microsecond')
         ORDER BY coalesce(before, after) ->> 'departure_time', leg_id LIMIT $2";
     const ROTATIONS: &str = "SELECT id, name FROM rotations WHERE id = ANY ($1::uuid[])";
@@ -150,7 +150,7 @@ fn row(
     }
 }
 
-/// What of a leg can be changed, as a planner calls it.
+/// The editable columns of a leg, with their display names.
 const FIELDS: [(&str, &str); 15] = [
     ("rotation_id", "rotation"),
     ("departure_time", "departs"),
@@ -169,7 +169,7 @@ const FIELDS: [(&str, &str); 15] = [
     ("arrival_utc_offset", "UTC offset at arrival"),
 ];
 
-/// A value as it was and as it is; of times of one day the day goes without saying.
+/// Formats a field's old and new values. Omits the date if both are times on the same day.
 fn difference(field: &str, values: [&Value; 2], names: &BTreeMap<String, String>) -> [String; 2] {
     let days = values.map(|it| it.as_str().and_then(|at| at.get(..10)));
     if field.ends_with("_time") && days[0].is_some() && days[0] == days[1] {
@@ -197,7 +197,7 @@ fn shown(field: &str, value: &Value, names: &BTreeMap<String, String>) -> String
     }
 }
 
-/// Says what taking a change back would do: it is done in a block that comes to nothing.
+/// Previews an undo by running it in a transaction that is rolled back.
 pub(super) async fn ask_undo(Reader(visit): Reader, Path(id): Path<String>) -> Response {
     let body = preview(&visit, &id).await;
     frame::answer(&visit, "/changes", "Undo", html! {}, body).await
@@ -249,7 +249,7 @@ pub(super) struct Reason {
     note: String,
 }
 
-/// Takes a change back, and shows the change that did it.
+/// Undoes a change and redirects to the page of the new change.
 pub(super) async fn undo(
     Reader(visit): Reader,
     Path(id): Path<String>,

@@ -1,4 +1,4 @@
-//! What was changed, the newest first, with a row for each transaction.
+//! The Changes page: one row per transaction, newest first.
 
 use axum::extract::{Path, Query};
 use axum::http::HeaderMap;
@@ -12,35 +12,36 @@ use super::{Reader, counted, frame, read, time, values};
 use crate::error::Result;
 use crate::logins::Visit;
 
-/// The rows of a page.
+/// The number of rows per page.
 const ROWS: usize = 50;
 
-/// The legs of a change up to which its violations are told without being asked for, and up to which they are told at all.
+/// Two limits on the legs of a change. Up to the first, its details load automatically. Up to the second, they load on
+/// a click.
 const LEGS_TOLD_MAX: [u64; 2] = [2000, 100_000];
 
-/// The same of airplanes and airports: each may stand for the legs of a season.
+/// The same two limits for airplanes and airports, each of which can affect a season's legs.
 const OTHERS_TOLD_MAX: [u64; 2] = [20, 200];
 
-/// The changes by others that are counted.
+/// The count at which the number of new changes by other roles is capped.
 const NEWS_MAX: usize = 999;
 
-/// What is asked for.
+/// The query parameters that filter the list.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Filter {
-    /// `others`, `me`, or anybody.
+    /// `others`, `me`, or empty for all roles.
     who: String,
-    /// A role.
+    /// The role that made the change.
     by: String,
-    /// Part of a reason.
+    /// A substring of the change's note.
     find: String,
-    /// Instants.
+    /// `since` and `before` are exclusive bounds on the change's timestamp.
     since: String,
     before: String,
 }
 
 impl Filter {
-    /// Whether every change is asked for.
+    /// Returns whether no filter is set.
     fn is_any(&self) -> bool {
         [&self.who, &self.by, &self.find, &self.since, &self.before]
             .into_iter()
@@ -56,7 +57,7 @@ impl Filter {
     }
 }
 
-/// A change as lists and its own page show it.
+/// A row of the `changes` table.
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) id: String,
@@ -65,9 +66,9 @@ pub(super) struct Change {
     pub(super) application: String,
     pub(super) note: String,
     pub(super) legs: u64,
-    /// Rotations, airplanes, airports.
+    /// The numbers of changed rotations, airplanes and airports.
     pub(super) others: [u64; 3],
-    /// The changes that it takes back.
+    /// The ids of the changes that this one undoes.
     pub(super) undoes: Vec<String>,
     pub(super) undone_by: String,
 }
@@ -100,8 +101,8 @@ impl Change {
         }
     }
 
-    /// A link to more about the change, which a script follows by itself or on a click; only words if that would take too
-    /// long.
+    /// Renders a link to details of the change, which a script loads automatically or on a click. Renders plain text if
+    /// the change is too large to analyse.
     pub(super) fn more(&self, what: &str, text: &str) -> Markup {
         let [_, airplanes, airports] = self.others;
         let fits = |at: usize| {
@@ -113,7 +114,7 @@ impl Change {
         }
     }
 
-    /// What it has touched, as `24 legs, 2 rotations`.
+    /// Summarises the changed rows, as in `24 legs, 2 rotations`.
     pub(super) fn extent(&self) -> String {
         let [rotations, airplanes, airports] = self.others;
         let all = [
@@ -217,7 +218,7 @@ fn row(change: &Change, filter: &Filter, role: &str) -> Markup {
     }
 }
 
-/// Whether it is undone, or takes others back.
+/// Renders links to the change that undid this one, and to the changes that it undoes.
 pub(super) fn standing(change: &Change) -> Markup {
     html! {
         @if !change.undone_by.is_empty() { a href={ "/changes/" (change.undone_by) } { "undone" } " " }
@@ -225,7 +226,7 @@ pub(super) fn standing(change: &Change) -> Markup {
     }
 }
 
-/// Which violations came and went with a change.
+/// Shows how many violations a change added and resolved.
 pub(super) async fn violations(
     Reader(visit): Reader,
     headers: HeaderMap,
@@ -259,7 +260,7 @@ pub(super) struct Since {
     since: String,
 }
 
-/// How many changes others have made since an instant.
+/// Returns the number of changes that other roles have made since a timestamp.
 pub(super) async fn news(
     Reader(visit): Reader,
     Query(Since { since }): Query<Since>,

@@ -1,4 +1,4 @@
-//! The nodes of the database and what they do: what is wrong first, then numbers, sessions, shards, storage and settings.
+//! The Cluster page: problems first, then charts, sessions, nodes, shards, storage and settings.
 
 use axum::Form;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -35,7 +35,7 @@ const STORAGE: &str = "SELECT part, bytes, rows, files FROM rotabase.storage ORD
 const SETTINGS: &str = "SELECT name, setting, unit, default_setting, description, needs_restart
     FROM rotabase.settings WHERE needs_restart IS NOT NULL AND name <> ALL ($1::text[]) ORDER BY name";
 
-/// What the console sets for itself.
+/// The settings that the console overrides in its own sessions, which the page therefore omits.
 const OWN_SETTINGS: &str = "{application_name,session_authorization,statement_timeout,TimeZone,DateStyle,IntervalStyle,\
     rotabase.consistency}";
 
@@ -47,7 +47,7 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
 }
 
 async fn body(visit: &Visit) -> Result<Markup> {
-    // A node that is cut off has to show this, too.
+    // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
     let [nodes, shards, sessions, storage] =
@@ -164,7 +164,7 @@ fn session_rows(rows: &[[String; 8]]) -> Markup {
     }
 }
 
-/// Seconds as `12 s`, `3 min`, `2 h`.
+/// Formats seconds as `12 s`, `3 min` or `2 h`.
 fn duration(seconds: &str) -> String {
     match seconds.parse::<u64>().unwrap_or(0) {
         seconds @ 0..120 => format!("{seconds} s"),
@@ -284,7 +284,7 @@ pub(super) struct Cancel {
     pid: i32,
 }
 
-/// Cancels what a session does.
+/// Cancels the running statement of another session.
 pub(super) async fn cancel(Reader(visit): Reader, Form(Cancel { pid }): Form<Cancel>) -> Response {
     const CANCEL: &str = "SELECT pg_cancel_backend($1)";
     match read(&visit, [(CANCEL, vec![Some(pid.to_string())])]).await {

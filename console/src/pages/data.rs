@@ -1,4 +1,4 @@
-//! What planners keep beside legs: airports, airplanes, rotations and who flies them, as tables that can be edited.
+//! The editable tables of the Data page: airports, airplanes, rotations and assignments.
 
 use std::collections::BTreeMap;
 
@@ -17,20 +17,20 @@ use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 use crate::sessions::Texts;
 
-/// The rows of a page.
+/// The number of rows per page.
 const ROWS: usize = 100;
 
-/// What a form says.
+/// The submitted form fields, by name.
 type Fields = BTreeMap<String, String>;
 
-/// What is asked for.
+/// The query parameters of a table's page.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Asked {
-    /// Part of a name.
+    /// A substring to search for.
     find: String,
     page: usize,
-    /// The row that is being edited.
+    /// The key of the row being edited.
     edit: String,
 }
 
@@ -41,7 +41,7 @@ impl Asked {
     }
 }
 
-/// What the role may do with a table.
+/// The role's privileges on a table.
 struct Rights {
     insert: bool,
     update: bool,
@@ -65,7 +65,7 @@ fn no_table(name: &str) -> Refusal {
     Refusal::new(StatusCode::NOT_FOUND, SqlState("42P01"), message)
 }
 
-/// The tabs of the page Data.
+/// Renders the tabs of the Data page.
 pub(super) fn tabs(current: &str) -> Markup {
     html! {
         nav.tabs aria-label="Tables" {
@@ -138,7 +138,7 @@ fn pages(table: &Table, asked: &Asked, count: usize, has_more: bool) -> Markup {
     }
 }
 
-/// A row of fields that makes one. They are empty, or as they were when no row could be made of them.
+/// Renders the form row for an insert. After a failed insert, it keeps the submitted values.
 fn new_row(table: &Table, typed: Option<&Fields>) -> Markup {
     let typed = typed.filter(|it| it.get("do").is_some_and(|what| what == "insert"));
     let value = |name: &str| typed.and_then(|it| it.get(name)).map_or("", String::as_str);
@@ -214,7 +214,7 @@ fn shown(column: &Column, value: &str) -> String {
     }
 }
 
-/// Makes, changes or deletes a row, and shows the table again.
+/// Inserts, updates or deletes a row, and then shows the table again.
 pub(super) async fn change(
     Reader(visit): Reader,
     Path(name): Path<String>,

@@ -1,4 +1,4 @@
-//! What a change would do to the violations of the schedule, told before it is made.
+//! Previews the effect of a change on the schedule's violations.
 
 use std::collections::BTreeSet;
 
@@ -10,33 +10,33 @@ use super::findings::KINDS;
 use super::{counted, grouped, values};
 use crate::sessions::{Texts, texts};
 
-/// The violations that are named.
+/// The maximum number of violations shown per list.
 const NAMED_MAX: usize = 20;
 
-/// The violations that would come and go.
+/// The violations that a change would add and resolve.
 pub(super) struct Effects {
     appear: Vec<Texts>,
     end: Vec<Texts>,
 }
 
-/// All violations as a session sees them.
+/// Returns all violations that the session sees.
 pub(super) async fn violations(session: &mut Session) -> Result<Vec<Texts>, SqlError> {
     const VIOLATIONS: &str = "SELECT kind, leg_id, other_leg_id, detail FROM schedule_violations";
     texts(session, VIOLATIONS, &[]).await
 }
 
 impl Effects {
-    /// What tells the violations after a change from those before it.
+    /// Computes the difference between the violations before and after a change.
     pub(super) fn between(before: &[Texts], after: &[Texts]) -> Self {
         Self { appear: missing(after, before), end: missing(before, after) }
     }
 
-    /// Whether no violation would come or go.
+    /// Returns whether the change adds and resolves no violations.
     pub(super) fn is_none(&self) -> bool {
         self.appear.is_empty() && self.end.is_empty()
     }
 
-    /// Both lists, or that there is nothing to list.
+    /// Renders both lists, or a message if both are empty.
     pub(super) fn told(&self) -> Markup {
         html! {
             (list("would appear", &self.appear))
@@ -46,7 +46,7 @@ impl Effects {
     }
 }
 
-/// The violations of `these` that are not among the others: a violation stays the same while its kind and legs do.
+/// Returns the violations in `these` that are not in `others`. A violation's kind and legs identify it.
 fn missing(these: &[Texts], others: &[Texts]) -> Vec<Texts> {
     let others: BTreeSet<&[Option<String>]> = others.iter().map(|row| &row[..3]).collect();
     these.iter().filter(|row| !others.contains(&row[..3])).cloned().collect()
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_violation_is_the_same_while_its_kind_and_legs_are() {
+    fn violations_are_identified_by_kind_and_legs() {
         let row = |cells: [&str; 4]| cells.map(|it| Some(it.to_owned())).to_vec();
         let before =
             [row(["ground_time", "a", "b", "stands 10"]), row(["continuity", "a", "b", ""])];

@@ -1,5 +1,5 @@
-//! The violations of the schedule as a page counts, filters and orders them: all of them are read by their keys, and only
-//! those in view with what they are about.
+//! Counts, filters and sorts violations for the Violations page. It reads the keys of all violations, and the details
+//! of only the displayed ones.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,10 @@ use super::{array, read, values};
 use crate::error::Result;
 use crate::logins::Visit;
 
-/// The violations that a page tells apart; it says so if there are more.
+/// The maximum number of violations that the page reads.
 const FINDINGS_MAX: usize = 20_000;
 
-/// The kinds: as SQL names them, their sign on the board, and as a planner does.
+/// The kinds of violations: the SQL name, the symbol on the board and the display name.
 pub(super) const KINDS: [(&str, &str, &str); 4] = [
     ("ground_time", "▲", "Ground time"),
     ("continuity", "≠", "Continuity"),
@@ -21,7 +21,7 @@ pub(super) const KINDS: [(&str, &str, &str); 4] = [
     ("airplane", "‖", "Airplane"),
 ];
 
-/// The times until a violation: their names in addresses and on pages, and the days that they last.
+/// The time filters: the URL value, the display name and the range of days until the leg departs.
 pub(super) const TIMES: [(&str, &str, std::ops::Range<i64>); 5] = [
     ("3", "Next 3 days", 0..3),
     ("7", "Next 7 days", 0..7),
@@ -30,24 +30,24 @@ pub(super) const TIMES: [(&str, &str, std::ops::Range<i64>); 5] = [
     ("past", "Past", i64::MIN..0),
 ];
 
-/// What is asked for.
+/// The query parameters that filter the violations.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Filter {
     pub(super) kind: String,
     pub(super) airport: String,
     pub(super) airplane: String,
-    /// An id.
+    /// A rotation id.
     pub(super) rotation: String,
     pub(super) time: String,
-    /// A part of an airport, airplane or rotation.
+    /// A substring of an airport code, a registration or a rotation name.
     pub(super) find: String,
-    /// The page of rows.
+    /// The page number, starting at 0.
     pub(super) page: usize,
 }
 
 impl Filter {
-    /// The page that asks so, from its first row on.
+    /// Returns the URL of the first page with this filter.
     pub(super) fn address(&self) -> Address {
         let Self { kind, airport, airplane, rotation, time, find, page: _ } = self;
         Address::new(
@@ -63,7 +63,7 @@ impl Filter {
         )
     }
 
-    /// Whether a violation is asked for; `but` names a filter that does not count.
+    /// Returns whether a violation matches the filter, ignoring the criterion named by `but`.
     fn takes(&self, finding: &Finding, but: &str) -> bool {
         let days = || TIMES.iter().find(|(name, _, _)| *name == self.time);
         let is =
@@ -77,7 +77,7 @@ impl Filter {
     }
 }
 
-/// A violation by what tells it apart and what it is found by.
+/// A violation's key and the attributes by which it can be filtered.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Finding {
     pub(super) kind: String,
@@ -86,11 +86,11 @@ pub(super) struct Finding {
     pub(super) other: String,
     pub(super) registration: String,
     pub(super) rotation_name: String,
-    /// Where it is.
+    /// The airport at which the violation occurs.
     pub(super) airport: String,
-    /// When the leg departs, as text that sorts.
+    /// The leg's departure time, as text that sorts chronologically.
     pub(super) departure: String,
-    /// How many days from now that is.
+    /// The number of days from now to the departure, negative for the past.
     days: i64,
 }
 
@@ -102,10 +102,10 @@ impl Finding {
     }
 }
 
-/// All violations, those to come first, then those of the past, the nearest first.
+/// Reads the violations: upcoming ones first, then past ones, each sorted by distance from now.
 pub(super) async fn all(visit: &Visit) -> Result<Vec<Finding>> {
     const VIOLATIONS: &str = "SELECT kind, rotation_id, leg_id, other_leg_id, registration FROM schedule_violations LIMIT $1";
-    // Legs and rotations are looked up by their ids together, which is faster than a join.
+    // Looking up legs and rotations by an array of ids is faster than a join.
     const LEGS: &str = "SELECT id, departure_airport, arrival_airport, departure_time,
             floor(extract(epoch FROM departure_time - now()) / 86400)::int8
         FROM legs WHERE id = ANY (ARRAY(SELECT leg_id FROM schedule_violations LIMIT $1))";
@@ -143,15 +143,15 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<Finding>> {
     Ok(findings)
 }
 
-/// How many violations there are of each value of a filter, if the others stay.
+/// A facet: the number of violations for each value of one criterion, with the other criteria applied.
 pub(super) struct Group {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
-    /// Value, what is shown of it, and the number; the most frequent first.
+    /// Each value with its label and count, most frequent first.
     pub(super) values: Vec<(String, String, usize)>,
 }
 
-/// What a group is about: the value that a filter has, and what is shown of it.
+/// Extracts a facet's value and label from a violation.
 type Value = fn(&Finding) -> (&str, &str);
 
 /// Counts violations by airport, airplane and rotation.
@@ -178,7 +178,7 @@ pub(super) fn groups(findings: &[Finding], filter: &Filter) -> Vec<Group> {
         .collect()
 }
 
-/// How many violations a value of a filter would leave.
+/// Returns how many violations would match if the `kind` or `time` criterion were set to `value`.
 pub(super) fn count(
     findings: &[Finding],
     filter: &Filter,
@@ -193,21 +193,21 @@ pub(super) fn count(
     findings.iter().filter(|it| wanted.takes(it, "")).count()
 }
 
-/// Those that are asked for.
+/// Returns the violations that match the filter.
 pub(super) fn wanted<'f>(findings: &'f [Finding], filter: &Filter) -> Vec<&'f Finding> {
     findings.iter().filter(|it| filter.takes(it, "")).collect()
 }
 
-/// What is shown of a violation.
+/// The details of a displayed violation.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Details {
     pub(super) leg: Leg,
     pub(super) other: Leg,
-    /// Minutes on the ground and those needed, and whether the airport or the airplane needs them.
+    /// The actual and required ground times in minutes, and whether the airport or the airplane sets the requirement.
     pub(super) ground: Option<[String; 3]>,
 }
 
-/// A leg as a row names it.
+/// A leg's flight and airports, for display.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leg {
     pub(super) designator: String,
@@ -215,7 +215,7 @@ pub(super) struct Leg {
     pub(super) to: String,
 }
 
-/// What is shown of violations.
+/// Reads the details of the displayed violations.
 pub(super) async fn details(visit: &Visit, findings: &[&Finding]) -> Result<Vec<Details>> {
     const LEGS: &str =
         "SELECT id, carrier || flight_number || suffix, departure_airport, arrival_airport
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_counts_what_its_values_would_leave() {
+    fn facet_counts_ignore_their_own_criterion() {
         let all = [
             finding("continuity", "FRA", 1),
             finding("continuity", "DEL", 40),
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_names_are_found() {
+    fn search_matches_substrings_ignoring_case() {
         let all = [finding("continuity", "FRA", 1), finding("continuity", "DEL", 1)];
         let filter = Filter { find: "fra 1".into(), ..Filter::default() };
         assert_eq!(wanted(&all, &filter).len(), 1);

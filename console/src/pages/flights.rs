@@ -1,4 +1,4 @@
-//! The flights of some carriers in a few lines, as a timetable has them, and what a file would change of them.
+//! Summarises the flights of some carriers as a timetable, to preview how an import would change them.
 
 use std::collections::BTreeMap;
 
@@ -9,22 +9,22 @@ use rotabase_queries::error::SqlError;
 use super::{array, counted, time, values};
 use crate::sessions::texts;
 
-/// How long the flights may be looked at. A schedule that takes longer has too many of them to be compared.
+/// The timeout for reading the flights. If it expires, the schedule is too large and the comparison is skipped.
 const TIMEOUT: &str = "3s";
 
-/// The legs of carriers beyond which nobody waits to find that out.
+/// The number of legs above which the comparison is not attempted.
 const LEGS_MAX: u64 = 300_000;
 
-/// The flights that are shown.
+/// The maximum number of flights shown.
 const FLIGHTS_MAX: usize = 100;
 
-/// A flight on one route: its number, from and to.
+/// A flight on one route: its designator, departure airport and arrival airport.
 type Flight = [String; 3];
 
-/// Legs of a flight that are alike but for their days.
+/// The legs of a flight that have the same times of day and aircraft type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Series {
-    /// Of departure and arrival, in UTC, and the aircraft type.
+    /// The departure and arrival times in UTC, and the aircraft type.
     times: [String; 3],
     legs: u64,
     /// The first and the last day.
@@ -34,14 +34,15 @@ pub(super) struct Series {
 /// All flights of some carriers.
 pub(super) type Flights = BTreeMap<Flight, Vec<Series>>;
 
-/// Whether there are carriers, with few enough legs for their flights to be compared.
+/// Returns whether `carriers` is not empty and they have few enough legs for a comparison.
 pub(super) async fn are_few(session: &mut Session, carriers: &str) -> Result<bool, SqlError> {
     const LEGS: &str = "SELECT 1 FROM legs WHERE carrier = ANY ($1) HAVING count(*) > $2";
     let parameters = [array(carriers.split(',')), Some(LEGS_MAX.to_string())];
     Ok(!carriers.is_empty() && texts(session, LEGS, &parameters).await?.is_empty())
 }
 
-/// Reads the flights of carriers. There are none if that takes too long; a block that the session is in has failed then.
+/// Reads the flights of `carriers`. Returns `None` on a timeout or another error, which also aborts any open
+/// transaction.
 pub(super) async fn read(session: &mut Session, carriers: &str) -> Option<Flights> {
     const FLIGHTS: &str = "SELECT carrier, flight_number, suffix, departure_airport, arrival_airport, departure_time::time,
             arrival_time::time, aircraft_type, count(*), min(day_of_origin), max(day_of_origin)
@@ -64,10 +65,10 @@ pub(super) async fn read(session: &mut Session, carriers: &str) -> Option<Flight
     Some(flights)
 }
 
-/// A flight with the series that only one side has.
+/// A flight with its series that exist only before, and only after, a change.
 type Change<'f> = (&'f Flight, Vec<&'f Series>, Vec<&'f Series>);
 
-/// What tells flights after a change from those before it: first what is changed, then what goes, then what is new.
+/// Returns the flights that differ: changed ones first, then removed ones, then new ones.
 fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<Change<'f>> {
     fn only<'f>(these: Option<&'f Vec<Series>>, others: Option<&Vec<Series>>) -> Vec<&'f Series> {
         let is_other = |it: &&Series| others.is_none_or(|others| !others.contains(it));
@@ -88,7 +89,7 @@ fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<Change<'f>> {
     changes
 }
 
-/// The flights that differ, as a table.
+/// Renders the flights that differ as a table.
 pub(super) fn told(before: &Flights, after: &Flights) -> Markup {
     let changes = changes(before, after);
     html! {
@@ -125,7 +126,7 @@ fn series(all: &[&Series]) -> Markup {
     }
 }
 
-/// A day as `8 Dec`.
+/// Formats a date as `8 Dec`.
 fn date(day: &str) -> String {
     let weekday = time::weekday(day);
     weekday.split_once(' ').map_or(weekday.clone(), |(_, date)| date.to_owned())
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_told_with_changes_first() {
+    fn diff_lists_changed_then_removed_then_new_flights() {
         let before =
             flights(&[("RB1", &["07:00"]), ("RB2", &["08:00"]), ("RB3", &["09:00", "09:30"])]);
         let after =

@@ -1,4 +1,4 @@
-//! What stands around each page: the head with all pages, and who is logged in.
+//! The layout that all pages share: the HTML document, the navigation bar and error messages.
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -9,7 +9,7 @@ use super::{grouped, read, values};
 use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 
-/// The pages of the head: path, name, and whether only those see it who may read legs.
+/// The navigation entries: path, label, and whether the entry requires SELECT on `legs`.
 const PAGES: [(&str, &str, bool); 6] = [
     ("/", "Board", true),
     ("/violations", "Violations", true),
@@ -19,14 +19,14 @@ const PAGES: [(&str, &str, bool); 6] = [
     ("/cluster", "Cluster", false),
 ];
 
-/// Where files are for those who are not logged in: they are asked for each time, so they need no version.
+/// Asset URLs for pages without a login. They have no real version, so browsers do not cache them.
 const STYLE: &str = "/assets/any/style.css";
 const ICON: &str = "/assets/any/pages/icon.svg";
 
-/// What a head says beside the names of pages.
+/// The state that the navigation bar displays.
 struct Head {
     may_read: bool,
-    /// Whether this node takes no writes.
+    /// Whether this node is a read replica.
     is_replica: bool,
     violations: u64,
 }
@@ -38,7 +38,7 @@ async fn head(visit: &Visit) -> Result<Head> {
     let [may_read, is_replica] = values(rights.into_iter().next().unwrap_or_default());
     let may_read = may_read == "t";
     let mut violations = 0;
-    // A node that is cut off cannot always say, and has other pages to show.
+    // Ignore a failed count, so that a partitioned node can still show its pages.
     if may_read && let Ok([count]) = read(visit, [(VIOLATIONS, Vec::new())]).await {
         let [count] = values(count.into_iter().next().unwrap_or_default());
         violations = count.parse().unwrap_or(0);
@@ -46,7 +46,7 @@ async fn head(visit: &Visit) -> Result<Head> {
     Ok(Head { may_read, is_replica: is_replica == "t", violations })
 }
 
-/// A page with its head.
+/// Renders a page with the navigation bar. `more` is added to the HTML head.
 pub(super) async fn page(
     visit: &Visit,
     path: &str,
@@ -68,7 +68,7 @@ pub(super) async fn page(
     document(&format!("{title} · Rotabase"), &addresses, &more, &body).into_response()
 }
 
-/// A page whose content could be read, or why not.
+/// Renders a page with its body, or with the error that occurred while reading the body.
 pub(super) async fn answer(
     visit: &Visit,
     path: &str,
@@ -87,7 +87,8 @@ pub(super) async fn answer(
     }
 }
 
-/// A part of other pages: whoever follows its link gets a page, and a script, which asks for many, only the part.
+/// Renders a fragment that other pages embed. A navigation gets a full page. A script, which fetches many fragments,
+/// gets only the fragment.
 pub(super) async fn part(
     visit: &Visit,
     headers: &HeaderMap,
@@ -104,7 +105,7 @@ pub(super) async fn part(
     }
 }
 
-/// Why a page cannot be shown, and what the reader may do.
+/// Renders the reason why a page cannot be shown, with advice for the user.
 fn refused(refusal: &Refusal, role: &str) -> Markup {
     let (title, advice) = match refusal.status {
         _ if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => (
@@ -161,12 +162,12 @@ fn document(title: &str, [style, icon]: &[String; 2], more: &Markup, body: &Mark
     }
 }
 
-/// A page without a head, for whoever is not logged in.
+/// Renders a page without the navigation bar, which needs no login.
 pub(super) fn bare(title: &str, body: Markup) -> Markup {
     document(title, &[STYLE.to_owned(), ICON.to_owned()], &html! {}, &body)
 }
 
-/// An error as psql shows it.
+/// Renders an error's message, detail and hint.
 pub(super) fn error(error: &SqlError) -> Markup {
     html! {
         div.error role="alert" {

@@ -1,4 +1,4 @@
-//! `?`: all keys, of the board and of the other pages.
+//! The help page for keyboard shortcuts, opened with `?`.
 
 use axum::response::Response;
 use maud::html;

@@ -1,4 +1,5 @@
-//! What came of a file, or what would come of it: then it is loaded in a block that comes to nothing.
+//! Runs a file import from the Data page and renders its result. A preview runs the import in a transaction that is
+//! rolled back.
 
 use axum::body::Body;
 use axum::extract::Query;
@@ -18,32 +19,32 @@ use crate::load::{File, copy};
 use crate::logins::Visit;
 use crate::sessions::texts;
 
-/// What the browser has seen in a file.
+/// The facts that the browser extracted from the file before uploading it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Seen {
-    /// The carriers whose flights a schedule has.
+    /// The carriers in an SSIM file, separated by commas.
     carriers: String,
 }
 
-/// What came of a file.
+/// The result of an import or its preview.
 struct Loaded {
-    /// The rows of a table, or the legs of a schedule.
+    /// The number of CSV rows or SSIM legs.
     rows: u64,
-    /// How many rows of a table there were not yet.
+    /// In a CSV preview, the number of new rows.
     new: Option<u64>,
-    /// Its id, if anything was changed.
+    /// The id of the resulting change, or empty if nothing was stored.
     change: String,
     trial: Option<Trial>,
 }
 
-/// What a file would change.
+/// The changes that an import would make.
 struct Trial {
     effects: Effects,
     flights: Option<(Flights, Flights)>,
 }
 
-/// Loads a file, or says what that would do. A script asks for it, and shows the answer where the file was chosen.
+/// Imports a file or previews the import. A script calls this and shows the response in the upload form.
 pub(super) async fn answer(
     Reader(visit): Reader,
     Query(file): Query<File>,
@@ -59,7 +60,7 @@ pub(super) async fn answer(
     }
 }
 
-/// An error with a hint for whoever has a form and not a statement.
+/// Replaces a hint about SQL syntax with one that refers to the upload form.
 fn advised(mut error: SqlError) -> SqlError {
     if error.state == SqlState::UNIQUE_VIOLATION && error.hint.is_some() {
         let hint =
@@ -115,12 +116,13 @@ async fn try_out(
     Ok(Loaded { rows, new, change: String::new(), trial: Some(Trial { effects, flights }) })
 }
 
-/// The number in a tag as `COPY 17`.
+/// Parses the row count of a command tag such as `COPY 17`.
 fn count_of(tag: &str) -> u64 {
     tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0)
 }
 
-/// The rows of a table that files add rows to.
+/// Counts the rows of the target table. Returns `None` for SSIM files and `leg_rotations`, where an import adds no
+/// table rows of its own.
 async fn count(
     session: &mut Session,
     table: Option<&str>,
@@ -133,7 +135,7 @@ async fn count(
 
 fn shown(loaded: &Loaded, table: Option<&str>, notices: &[Notice]) -> Markup {
     let figures = notices.iter().find_map(|it| figures(&it.error.message));
-    // How a schedule deviates from its format is of interest to whoever wrote it; what is odd about a table, to the planner.
+    // Collapse SSIM format warnings, which concern the file's author. Show CSV warnings, which concern the planner.
     let is_remark = |it: &&Notice| figures.is_some() && matches!(it.severity, Severity::Warning);
     let remarks: Vec<&Notice> = notices.iter().filter(is_remark).collect();
     html! {
@@ -159,7 +161,7 @@ fn shown(loaded: &Loaded, table: Option<&str>, notices: &[Notice]) -> Markup {
             }
             @match &loaded.trial {
                 Some(Trial { effects, flights }) => {
-                    // The numbers of a schedule have said it already.
+                    // Omit "no violations" if the SSIM summary already reports that.
                     @if figures.is_none() || !effects.is_none() { (effects.told()) }
                     @if let Some((before, after)) = flights { (flights::told(before, after)) }
                 }
@@ -180,8 +182,8 @@ fn figure(number: &str, what: &str) -> Markup {
     html! { li.quiet[number == "0"] { b { (number) } " " (what) } }
 }
 
-/// The numbers in what the database says of a schedule, each with what it counts:
-/// `17 legs: 3 new, 2 re-timed; 1 violation appeared, 0 ended`.
+/// Splits the summary notice of an SSIM import into numbers and their labels. An example notice is `17 legs: 3 new, 2
+/// re-timed; 1 violation appeared, 0 ended`.
 fn figures(message: &str) -> Option<Vec<(String, String)>> {
     let (legs, rest) = message.split_once(": ")?;
     let mut figures: Vec<(String, String)> = Vec::new();
@@ -190,7 +192,7 @@ fn figures(message: &str) -> Option<Vec<(String, String)>> {
             Some((number, what)) if number.bytes().all(|it| it.is_ascii_digit() || it == b',') => {
                 figures.push((number.to_owned(), what.to_owned()));
             }
-            // The part before it goes on.
+            // A part without a leading number continues the previous label.
             _ => {
                 let (_, what) = figures.last_mut()?;
                 what.push_str(", ");
@@ -207,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_said_of_a_schedule_is_told_in_numbers() {
+    fn import_summary_is_split_into_numbers_and_labels() {
         let said = "1,204 legs: 3 new, 18 re-timed; 2 violations appeared; 4 left their rotations, where they overlap others";
         let figures = figures(said).unwrap();
         let told: Vec<String> =

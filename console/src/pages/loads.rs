@@ -1,4 +1,4 @@
-//! Files: a schedule or a table comes in, after a look at what it would change, or goes out.
+//! The Files tab of the Data page: imports SSIM and CSV files with a preview, and offers exports.
 
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
@@ -9,7 +9,7 @@ use super::{Reader, frame, grouped, read, values};
 use crate::error::Result;
 use crate::logins::Visit;
 
-/// What files may be loaded into and made of: as the API names them, as a planner does, and an example of a heading.
+/// The tables available as CSV: the API name, the display name and an example header line.
 const CSV: [(&str, &str, &str); 6] = [
     (
         "legs",

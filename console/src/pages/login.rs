@@ -1,4 +1,4 @@
-//! Where a role logs in, and out.
+//! The login page and the logout action.
 
 use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -10,7 +10,7 @@ use super::{Reader, frame};
 use crate::error::Refusal;
 use crate::{Console, Proof, login};
 
-/// The role that every database has.
+/// The built-in role that every database has.
 const OWNER: &str = "rotabase";
 
 const TITLE: &str = "Log in · Rotabase";
@@ -21,7 +21,7 @@ pub(super) struct Asked {
     key: String,
     #[serde(default)]
     next: String,
-    /// Whether the browser was logged in before.
+    /// Non-empty if the browser's previous login has ended.
     #[serde(default)]
     ended: String,
 }
@@ -72,7 +72,7 @@ fn form(user: &str, key: &str, next: &str) -> Markup {
     }
 }
 
-/// The page again, with why the role is not in.
+/// Renders the login page again, with the reason why the login failed.
 pub(crate) fn login_again(refusal: &Refusal, user: &str, key: &str, next: &str) -> Response {
     let back = Address::new("/login", [("key", key), ("next", next)]);
     let body = card(&html! {
@@ -83,7 +83,7 @@ pub(crate) fn login_again(refusal: &Refusal, user: &str, key: &str, next: &str) 
     (refusal.status, frame::bare(TITLE, body)).into_response()
 }
 
-/// Ends a login, and leads to where the next one begins.
+/// Ends the login and redirects to the login page.
 pub(super) async fn leave(Reader(visit): Reader) -> Response {
     login::end(&visit, Redirect::to("/login"))
 }

@@ -1,4 +1,4 @@
-//! What is said of an address that has no page.
+//! The 404 response for unknown URLs.
 
 use axum::extract::{FromRequestParts as _, Request, State};
 use axum::http::StatusCode;

@@ -1,4 +1,5 @@
-//! The pages, made of typed templates that escape whatever they show. All but the board work without scripts.
+//! The console's HTML pages, rendered from typed templates that escape all values. All pages except the board work
+//! without JavaScript.
 
 mod address;
 mod board;
@@ -43,7 +44,7 @@ use crate::sessions::{Texts, settings, texts};
 pub(crate) use login::login_again;
 pub(crate) use samples::{Samples, sample};
 
-/// The addresses of all pages.
+/// Returns the routes of all pages.
 pub(crate) fn router() -> Router<Console> {
     Router::new()
         .route("/", get(board::page))
@@ -68,7 +69,7 @@ pub(crate) fn router() -> Router<Console> {
         .fallback(missing::page)
 }
 
-/// Who reads a page. Whoever is not logged in is led to where that can be done.
+/// Extracts the login of a page request. Without one, it redirects to the login page.
 struct Reader(Visit);
 
 impl FromRequestParts<Console> for Reader {
@@ -83,7 +84,7 @@ impl FromRequestParts<Console> for Reader {
             if is_part(&parts.headers) {
                 return refusal.into_response();
             }
-            // The browser sends what it was given when it was logged in.
+            // A cookie without a valid login means that the login has ended.
             let mut cookies = parts.headers.get_all(header::COOKIE).iter();
             let name = console.shared.cookie.as_str();
             let was_in = cookies.any(|it| it.to_str().is_ok_and(|it| it.contains(name)));
@@ -92,25 +93,25 @@ impl FromRequestParts<Console> for Reader {
     }
 }
 
-/// Whether a browser asks for a page, and no program for an answer.
+/// Returns whether the request is a GET for an HTML page, as opposed to an API call.
 pub(crate) fn is_wanted(method: &Method, headers: &HeaderMap) -> bool {
     method == Method::GET && are_accepted(headers)
 }
 
-/// Whether pages are what the reader understands.
+/// Returns whether the client accepts HTML.
 pub(crate) fn are_accepted(headers: &HeaderMap) -> bool {
     let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
     accepted.is_some_and(|it| it.contains("text/html"))
 }
 
-/// Whether a script asks for a part of a page, and nobody for a page.
+/// Returns whether the request is a script's fetch of a page fragment, as opposed to a navigation.
 fn is_part(headers: &HeaderMap) -> bool {
     headers.get("sec-fetch-dest").is_some_and(|it| it == "empty")
 }
 
 fn to_login(uri: &Uri, was_in: bool) -> Response {
     let next = uri.path_and_query().map_or("/", |it| it.as_str());
-    // The key of the address is for the page that logs in.
+    // Pass the startup key on to the login page.
     let key =
         uri.query().and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("key=")));
     let asked = match key {
@@ -122,13 +123,13 @@ fn to_login(uri: &Uri, was_in: bool) -> Response {
     Redirect::to(&asked.to_string()).into_response()
 }
 
-/// What somebody reads whom no page of this console may answer.
+/// Renders the error page for a request that `guard` rejected.
 pub(crate) fn refused(refusal: &Refusal) -> Response {
     let body = html! { main.page { (frame::error(&refusal.error)) } };
     (refusal.status, frame::bare("Rotabase", body)).into_response()
 }
 
-/// An error as a page of its own.
+/// Renders an error as a standalone page, with links to the board and the login.
 fn failed(refusal: &Refusal) -> Response {
     let body = html! {
         main.page {
@@ -142,7 +143,7 @@ fn failed(refusal: &Refusal) -> Response {
 /// A statement with its parameters.
 type Statement = (&'static str, Vec<Option<String>>);
 
-/// The rows of some statements, which one session answers one after the other. Their times are in UTC.
+/// Runs the statements in order in one session and returns their rows. Times are in UTC.
 async fn read<const N: usize>(
     visit: &Visit,
     statements: [Statement; N],
@@ -150,7 +151,7 @@ async fn read<const N: usize>(
     read_with(visit, settings(), statements).await
 }
 
-/// The same in a session with these settings.
+/// Like `read`, with the given session settings.
 async fn read_with<const N: usize>(
     visit: &Visit,
     settings: BTreeMap<String, String>,
@@ -170,31 +171,31 @@ async fn read_with<const N: usize>(
     Ok(told.value)
 }
 
-/// Whether there are no legs.
+/// Returns whether the schedule has no legs.
 async fn is_empty(visit: &Visit) -> Result<bool> {
     const LEGS: &str = "SELECT 1 FROM legs LIMIT 1";
     let [rows] = read(visit, [(LEGS, Vec::new())]).await?;
     Ok(rows.is_empty())
 }
 
-/// What a page says that would show something of legs.
+/// Renders the message that pages show for an empty schedule.
 fn no_legs() -> Markup {
     html! { "There are no legs yet. " a href="/data" { "Load a schedule" } ", as an SSIM file or from a table." }
 }
 
-/// The values of a row, null as nothing; those that it lacks are empty.
+/// Converts a row to `N` strings. NULL and missing values become empty strings.
 fn values<const N: usize>(row: Texts) -> [String; N] {
     let mut row = row.into_iter();
     std::array::from_fn(|_| row.next().flatten().unwrap_or_default())
 }
 
-/// Ids as an array of PostgreSQL.
+/// Formats the non-empty ids as a PostgreSQL array literal.
 fn array<'i>(ids: impl IntoIterator<Item = &'i str>) -> Option<String> {
     let ids: Vec<&str> = ids.into_iter().filter(|id| !id.is_empty()).collect();
     Some(format!("{{{}}}", ids.join(",")))
 }
 
-/// A number with its thousands apart, as `1,500,568`.
+/// Formats a number with thousands separators, as in `1,500,568`.
 fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
@@ -207,7 +208,7 @@ fn grouped(number: u64) -> String {
     text
 }
 
-/// As in `1 leg`, `2 legs`.
+/// Formats a count with its noun, as in `1 leg` or `2 legs`.
 fn counted(number: u64, one: &str) -> String {
     let end = if number == 1 { "" } else { "s" };
     format!("{} {one}{end}", grouped(number))
@@ -218,7 +219,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_their_thousands_apart() {
+    fn counts_have_thousands_separators_and_plurals() {
         for (number, text) in
             [(0, "0 legs"), (1, "1 leg"), (999, "999 legs"), (1_500_568, "1,500,568 legs")]
         {

@@ -1,5 +1,5 @@
-//! Statements as a planner or an operator types them: their rows, their plan, and what the database says beside them.
-//! Nothing is changed unless that is switched on.
+//! The SQL page: runs statements and shows their rows, plans and notices. Transactions are read-only by default, unless
+//! the user allows changes.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -20,13 +20,13 @@ use crate::error::{Refusal, Result};
 use crate::logins::Visit;
 use crate::sessions::Texts;
 
-/// The rows that are shown of a result; as CSV there are all.
+/// The maximum number of rows shown per result. A CSV download has no limit.
 const ROWS_MAX: usize = 1000;
 
-/// What stands before a statement whose plan is asked for.
+/// The prefix added to a statement to show its plan.
 const EXPLAIN: &str = "EXPLAIN ANALYZE ";
 
-/// Statements to begin with.
+/// Example queries, with their titles.
 const EXAMPLES: [(&str, &str); 6] = [
     (
         "Short turns, and who brought them",
@@ -64,23 +64,24 @@ const EXAMPLES: [(&str, &str); 6] = [
 #[serde(default)]
 pub(super) struct Asked {
     sql: String,
-    /// Whether it may change anything.
+    /// Present if the user allows changes.
     write: Option<String>,
     /// `rows`, `plan` or `csv`.
     give: String,
 }
 
-/// What a text gave.
+/// The results of running SQL text.
 struct Given {
-    /// The columns of each statement, its rows as text, whether there are more, and its tag.
+    /// The reply of each statement, with its rows as text.
     results: Vec<(Reply, Vec<Texts>)>,
     notices: Vec<Notice>,
     took: Duration,
-    /// Whether it has left a block open, which has come to nothing.
+    /// Whether the text left a transaction open, which was then rolled back.
     is_open: bool,
 }
 
-/// The page with a statement in it that is not run: a link must not do anything.
+/// Shows the page with a prefilled statement. It does not run the statement, because following a link must have no
+/// effect.
 pub(super) async fn page(Reader(visit): Reader, Query(asked): Query<Asked>) -> Response {
     let answer = html! { section #answer data-part {} };
     show(&visit, &asked, answer).await
@@ -125,13 +126,13 @@ async fn run_text(visit: &Visit, sql: String, settings: BTreeMap<String, String>
     Ok(Given { results, notices: told.notices, took, is_open })
 }
 
-/// The rows of a query as a file.
+/// Returns the rows of a query as a CSV download.
 async fn csv(visit: &Visit, asked: &Asked) -> Result<Response> {
     let query = asked.sql.trim().trim_end_matches(';');
     let rows = visit
         .copy_out(settings(asked), format!("COPY ({query}\n) TO STDOUT WITH (FORMAT csv, HEADER)"));
     let rows = rows.await.map_err(|mut refusal: Refusal| {
-        // It is a place in another text.
+        // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;
         refusal
     })?;
@@ -191,7 +192,7 @@ fn group<'s>(title: &str, statements: impl Iterator<Item = (&'s str, &'s str, &'
     }
 }
 
-/// What the role may read: names, a first query, and columns.
+/// Returns the relations that the role can read, each with a sample query and its column names.
 async fn tables(visit: &Visit) -> Result<Vec<[String; 3]>> {
     const TABLES: &str = "SELECT table_name, 'SELECT * FROM ' || quote_ident(table_name) || ' LIMIT 100',
             string_agg(column_name, ', ' ORDER BY ordinal_position)
@@ -220,7 +221,7 @@ fn took(took: Duration) -> String {
     }
 }
 
-/// What the database says beside a result.
+/// Renders a notice or warning.
 pub(super) fn notice(notice: &Notice) -> Markup {
     let severity = match notice.severity {
         Severity::Warning => "Warning: ",
@@ -287,7 +288,8 @@ fn table(columns: &[OutputColumn], rows: &[Texts]) -> Markup {
     }
 }
 
-/// An error, with its place in the text; `before` is how much stood in front of that.
+/// Renders an error and highlights its position in `sql`. `before` is the length of the prefix that was added to the
+/// statement.
 fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
     let place = error.position.and_then(|position| position.checked_sub(before + 1));
     let marked = place.and_then(|place| Marked::new(sql, place));
@@ -302,18 +304,18 @@ fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
     }
 }
 
-/// A line of a statement with a place in it.
+/// A line of SQL text, split at an error position.
 #[derive(Debug, PartialEq, Eq)]
 struct Marked<'s> {
     line: usize,
     before: &'s str,
-    /// The word that begins there, or the character.
+    /// The word or single character at the error position.
     at: &'s str,
     after: &'s str,
 }
 
 impl<'s> Marked<'s> {
-    /// Finds a place that is counted in characters.
+    /// Splits the line at `place`, a zero-based character offset into `sql`.
     fn new(sql: &'s str, place: usize) -> Option<Self> {
         let at = sql.char_indices().map(|(at, _)| at).nth(place)?;
         let begin = sql[..at].rfind('\n').map_or(0, |newline| newline + 1);
@@ -333,7 +335,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_marks_the_word_at_its_place() {
+    fn error_highlights_the_word_at_its_position() {
         let sql = "SELECT 'ä',\n  nothing, 1\nFROM legs";
         let marked = Marked::new(sql, 14).unwrap();
         assert_eq!(marked, Marked { line: 2, before: "  ", at: "nothing", after: ", 1" });

@@ -1,42 +1,43 @@
-//! The tables of the page Data: what is shown of each, and the statements that change it.
+//! Defines the tables of the Data page: their columns and the statements that read and change them.
 
 /// A column as the page shows and edits it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Column {
-    /// Of the fields of a form.
+    /// The name of the column's form field.
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     pub(super) kind: Kind,
-    /// What stands in an empty field.
+    /// The placeholder of an empty field.
     pub(super) example: &'static str,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Given once, when the row is made.
+    /// Set on insert and not editable afterwards.
     Key,
     Text,
-    /// A number without a unit means minutes.
+    /// An interval. A number without a unit means minutes.
     Minutes,
-    /// Maintained by the database.
+    /// A read-only timestamp. Like `Number`, it is maintained by the database.
     Instant,
     Number,
 }
 
-/// A table that can be edited. Each of its statements takes the values of [`Table::fields`] in their order.
+/// An editable table. `insert` takes the values of [`Table::fields`] in order, and `update` those of
+/// [`Table::changing`].
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     pub(super) columns: &'static [Column],
-    /// Gives what tells a row apart, its revision, and the columns; $1 is a part of a text, $2 and $3 limit and offset,
-    /// $4 a key that is wanted alone.
+    /// Selects the row's key, its revision and the columns. `$1` is the search text, `$2` and `$3` are the limit and
+    /// offset, and a non-empty `$4` selects a single key.
     pub(super) select: &'static str,
     pub(super) insert: &'static str,
-    /// $1 is what tells the row apart, $2 its revision as it was seen; nothing where rows are not changed.
+    /// `$1` is the row's key and `$2` its expected revision. Empty if rows cannot be updated.
     pub(super) update: &'static str,
     pub(super) delete: &'static str,
-    /// Where the rows of a key are shown elsewhere.
+    /// A link to a related page: the URL prefix for the row's key, and the label.
     pub(super) link: Option<(&'static str, &'static str)>,
 }
 
@@ -54,12 +55,12 @@ impl Table {
         TABLES.iter().find(|table| table.name == name)
     }
 
-    /// The columns that somebody gives when a row is made.
+    /// Returns the columns that the user enters on insert.
     pub(super) fn fields(&self) -> impl Iterator<Item = &'static Column> {
         self.columns.iter().filter(|column| !matches!(column.kind, Kind::Instant | Kind::Number))
     }
 
-    /// Those that can change afterwards.
+    /// Returns the columns that the user can update.
     pub(super) fn changing(&self) -> impl Iterator<Item = &'static Column> {
         self.fields().filter(|column| column.kind != Kind::Key)
     }
@@ -137,8 +138,8 @@ pub(super) static TABLES: [Table; 4] = [
     },
 ];
 
-/// What a field says, for the database: nothing is null, and a bare number of a time means minutes, since nobody plans
-/// seconds on the ground.
+/// Converts a form value to an SQL parameter. An empty value becomes NULL. A bare number in an interval column means
+/// minutes, not PostgreSQL's seconds.
 pub(super) fn given(column: &Column, text: &str) -> Option<String> {
     let text = text.trim();
     let is_bare = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -149,7 +150,7 @@ pub(super) fn given(column: &Column, text: &str) -> Option<String> {
     }
 }
 
-/// An interval of the database in minutes, where it is one: `01:45:00` as `105`.
+/// Formats an interval as minutes, such as `01:45:00` as `105`. Intervals with days or seconds are returned unchanged.
 pub(super) fn minutes(interval: &str) -> String {
     let parts: Vec<Option<u32>> = interval.split(':').map(|part| part.parse().ok()).collect();
     match parts.as_slice() {

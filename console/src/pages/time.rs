@@ -1,4 +1,5 @@
-//! Times on pages. Those of the schedule are in UTC; a script shows when something was changed by the reader's own clock.
+//! Formats dates and times for pages. Schedule times are shown in UTC. A script converts the times of changes to the
+//! browser's time zone.
 
 use maud::{Markup, html};
 use rotabase_queries::types::datetime::calendar;
@@ -6,17 +7,17 @@ use rotabase_queries::types::datetime::calendar;
 const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/// When something was done, as PostgreSQL says it in UTC: `2026-12-21 23:20:24.81+00`.
+/// Renders the time of a change from PostgreSQL's UTC text, such as `2026-12-21 23:20:24.81+00`.
 pub(super) fn done(at: &str) -> Markup {
     html! { @if at.len() >= 16 { time.done datetime=(instant(at)) { (day(at)) " " (clock(at)) " UTC" } } }
 }
 
-/// An instant as browsers read it.
+/// Converts PostgreSQL's UTC text to the ISO 8601 form that browsers parse.
 pub(super) fn instant(at: &str) -> String {
     at.strip_suffix("+00").unwrap_or(at).replace(' ', "T") + "Z"
 }
 
-/// A day as `21 Dec 2026`.
+/// Formats a date as `21 Dec 2026`.
 pub(super) fn day(at: &str) -> String {
     let part = |from: usize, to: usize| at.get(from..to).unwrap_or_default();
     let month = part(5, 7).parse().ok().and_then(|month: usize| MONTHS.get(month.wrapping_sub(1)));
@@ -26,7 +27,7 @@ pub(super) fn day(at: &str) -> String {
     }
 }
 
-/// A day of the schedule as `Tue 22 Dec`: within a season the weekday says more than the year.
+/// Formats a schedule date as `Tue 22 Dec`. Within a season, the weekday is more useful than the year.
 pub(super) fn weekday(at: &str) -> String {
     const DAYS: [&str; 7] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
     let part = |from: usize, to: usize| at.get(from..to).and_then(|text| text.parse::<i64>().ok());
@@ -39,7 +40,7 @@ pub(super) fn weekday(at: &str) -> String {
     format!("{} {day} {}", DAYS[place(weekday)], MONTHS[place(month - 1)])
 }
 
-/// A time of a day as `06:05`.
+/// Returns the time of day of a timestamp, as in `06:05`.
 pub(super) fn clock(at: &str) -> &str {
     at.get(11..16).unwrap_or_default()
 }
@@ -49,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_instant_is_read_by_browsers_and_people() {
+    fn timestamps_are_formatted_for_browsers_and_display() {
         let at = "2026-12-01 23:20:24.81+00";
         assert_eq!(instant(at), "2026-12-01T23:20:24.81Z");
         assert_eq!(format!("{} {}", day(at), clock(at)), "1 Dec 2026 23:20");

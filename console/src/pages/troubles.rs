@@ -1,8 +1,8 @@
-//! What is wrong with a cluster, in words, with the commands that help. The page shows them before everything else.
+//! Diagnoses cluster problems and suggests commands to fix them. The Cluster page shows them at the top.
 
 use super::counted;
 
-/// A node as `rotabase.nodes` has it.
+/// A row of `rotabase.nodes`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Node {
     pub(super) id: String,
@@ -15,46 +15,46 @@ pub(super) struct Node {
     pub(super) is_draining: bool,
 }
 
-/// A shard with where its copies are.
+/// A shard with its replicas and projection lag.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shard {
     pub(super) id: String,
-    /// Nothing while there is none.
+    /// The leader's node id, or empty if there is no leader.
     pub(super) leader: String,
     pub(super) voters: String,
     pub(super) learners: String,
-    /// The learners that are to vote.
+    /// The learners that will become voters.
     pub(super) to_vote: String,
     pub(super) last: u64,
     pub(super) bytes: u64,
-    /// Entries that are not shown yet, and for how many seconds.
+    /// The number of events that this node's projections have not applied yet. `lag` is their delay in seconds.
     pub(super) behind: u64,
     pub(super) lag: f64,
 }
 
-/// What is wrong, and what may be typed about it.
+/// A problem and the commands that address it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Trouble {
-    /// Whether something does not work; otherwise it is only good to know.
+    /// Whether this is a failure. Otherwise it is informational.
     pub(super) is_bad: bool,
     pub(super) text: String,
     pub(super) commands: Vec<String>,
 }
 
-/// How long a node may be behind before that is a trouble, in seconds.
+/// The projection lag in seconds above which a problem is reported.
 const LAG_MAX: f64 = 5.0;
 
-/// Whether this node only follows a database: it knows nothing of who leads there.
+/// Returns whether this node is a read replica, which does not know the shard leaders.
 pub(super) fn is_replica(nodes: &[Node]) -> bool {
     nodes.iter().any(|node| node.is_this && node.role == "replica")
 }
 
-/// The troubles of a cluster, the worst first.
+/// Returns the cluster's problems, most severe first.
 pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
     if let Some(trouble) = without_majority(nodes) {
         return vec![trouble];
     }
-    // Commands go to a node that answers.
+    // Address the suggested commands to a reachable node.
     let peer = nodes
         .iter()
         .find(|node| node.is_connected)
@@ -117,7 +117,8 @@ pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
     troubles
 }
 
-/// Says what is left to do when half of the voters are lost, or more: nobody can be removed then either.
+/// Reports quorum loss if at least half of the voters are unreachable. Nodes cannot be removed then, so no other advice
+/// applies.
 fn without_majority(nodes: &[Node]) -> Option<Trouble> {
     let voters = nodes.iter().filter(|node| node.voted > 0);
     let (there, lost): (Vec<&Node>, Vec<&Node>) = voters.partition(|node| node.is_connected);
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_node_is_named_with_what_to_type() {
+    fn unreachable_node_is_reported_with_commands() {
         let nodes = [node("1", false), node("2", true), node("3", true)];
         let shard = |leader: &str| Shard {
             id: "0".to_owned(),
@@ -177,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_nobody_is_to_be_removed() {
+    fn quorum_loss_suggests_recovery_instead_of_removal() {
         let nodes = [node("1", true), node("2", false), node("3", false)];
         let found = troubles(&nodes, &[]);
         assert_eq!(found.len(), 1);

@@ -1,4 +1,5 @@
-//! All violations: by kind, time, airport, airplane and rotation. Each leads to its place on the board.
+//! The Violations page, with filters by kind, time, airport, airplane and rotation. Each row links to its leg on the
+//! board.
 
 use axum::extract::Query;
 use axum::http::HeaderMap;
@@ -11,10 +12,10 @@ use super::{Reader, array, counted, frame, grouped, read, time, values};
 use crate::error::Result;
 use crate::logins::Visit;
 
-/// The rows of a page.
+/// The number of rows per page.
 const ROWS: usize = 100;
 
-/// The values of a group that are shown at once, and all that are.
+/// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
 const VALUES: usize = 8;
 const VALUES_MAX: usize = 500;
 
@@ -47,7 +48,7 @@ async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
     })
 }
 
-/// The kinds with their signs, what else is picked, and a field to find more.
+/// Renders the filter bar: a tab per kind, the active filters and the search field.
 fn kinds(all: &[Finding], filter: &Filter) -> Markup {
     let picked = [
         ("airport", filter.airport.clone()),
@@ -179,7 +180,7 @@ fn row(finding: &Finding, details: &Details) -> Markup {
     }
 }
 
-/// Both legs, in short where the airplane goes on from where it is: `RB144 FRA–DEL–BKK`.
+/// Renders both legs. Legs that connect at the same airport are merged, as in `RB144 FRA–DEL–BKK`.
 fn legs(leg: &Leg, other: Option<&Leg>) -> Markup {
     let other = other.filter(|it| !it.designator.is_empty());
     html! {
@@ -195,7 +196,7 @@ fn legs(leg: &Leg, other: Option<&Leg>) -> Markup {
     }
 }
 
-/// What is wrong, in a planner's words.
+/// Describes a violation in a planner's terms.
 fn what(finding: &Finding, details: &Details) -> Markup {
     let Details { leg, other, ground } = details;
     html! {
@@ -207,7 +208,7 @@ fn what(finding: &Finding, details: &Details) -> Markup {
             ("continuity", _) => { "Arrives at " b { (leg.to) } ", goes on from " b { (other.from) } }
             ("designator", _) => { "Two legs are " b { (leg.designator) " " (leg.from) } " that day" }
             ("airplane", _) => { "Flies " b { "two rotations" } " at once" }
-            // It has ended since it was counted.
+            // The violation was resolved between the two queries.
             _ => { "Stood too short at " b { (finding.airport) } }
         }
     }
@@ -228,7 +229,7 @@ fn pages(count: usize, first: usize, filter: &Filter) -> Markup {
     }
 }
 
-/// A violation whose cause is asked for.
+/// The query parameters that identify a violation.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Asked {
@@ -238,8 +239,8 @@ pub(super) struct Asked {
     other: String,
 }
 
-/// Since when a violation is there, by whom and why. It is read for each row by itself, since it takes longer than a page
-/// may: the histories of all legs of the rotation are walked through.
+/// Shows the change that caused a violation: its time, role and note. Each row fetches this separately, because
+/// scanning the history of all the rotation's legs is too slow for the initial page load.
 pub(super) async fn cause(
     Reader(visit): Reader,
     headers: HeaderMap,
@@ -254,7 +255,7 @@ async fn cause_of(visit: &Visit, asked: &Asked) -> Result<Markup> {
     const OF_ROTATION: &str =
         "SELECT change_id, changed_at, changed_by, note FROM violation_causes($1::uuid)
         WHERE kind = $2 AND leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid";
-    // Two legs share a designator since the later of them has it.
+    // A duplicate designator dates from the latest change that gave either leg its designator.
     const OF_DESIGNATOR: &str = "SELECT transaction_id, changed_at, changed_by, null FROM leg_history
         WHERE leg_id = ANY ($1::uuid[]) AND after IS NOT NULL
             AND (change IS NULL OR change ?| ARRAY['carrier', 'flight_number', 'suffix', 'departure_airport', 'day_of_origin'])
