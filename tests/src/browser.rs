@@ -1,6 +1,6 @@
-//! A browser of a test's own: Debian's Chromium, told by `WebDriver` what a person would do with mouse and keys.
+//! Drives a headless Chromium through `WebDriver`, with simulated mouse and keyboard input.
 //!
-//! It reaches this machine and nothing else.
+//! The browser can reach only the loopback interface.
 
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader};
@@ -16,7 +16,7 @@ use crate::http;
 use crate::server::DEADLINE;
 use crate::tool::PACKAGES;
 
-/// Keys that have no letter, as `WebDriver` writes them.
+/// The `WebDriver` codes of special keys.
 pub mod key {
     /// Enter.
     pub const ENTER: char = '\u{E007}';
@@ -28,19 +28,19 @@ pub mod key {
     pub const CONTROL: char = '\u{E009}';
     /// Alt.
     pub const ALT: char = '\u{E00A}';
-    /// The key to the next field.
+    /// Tab.
     pub const TAB: char = '\u{E004}';
-    /// ←
+    /// Left arrow.
     pub const LEFT: char = '\u{E012}';
-    /// ↑
+    /// Up arrow.
     pub const UP: char = '\u{E013}';
-    /// →
+    /// Right arrow.
     pub const RIGHT: char = '\u{E014}';
-    /// ↓
+    /// Down arrow.
     pub const DOWN: char = '\u{E015}';
 }
 
-/// What Chromium is started with. It asks nobody on the network for anything.
+/// Chromium's command-line arguments, which disable all external network access.
 const ARGUMENTS: [&str; 8] = [
     "--headless=new",
     "--force-color-profile=srgb",
@@ -52,19 +52,20 @@ const ARGUMENTS: [&str; 8] = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
 ];
 
-/// How `WebDriver` names an element.
+/// The JSON key of an element reference in `WebDriver`.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
-/// How long a pointer takes from one place to the next. People are slower.
+/// The duration of one pointer move.
 const MOVE: Duration = Duration::from_millis(30);
 
-/// The driver picks a port that is free for IPv6, and ends if another program has it for IPv4.
+/// The maximum number of attempts to start the driver. It picks a port that is free for IPv6, and exits if the port is
+/// in use for IPv4.
 const DRIVER_STARTS_MAX: usize = 5;
 
-/// A place in the window, in pixels.
+/// A point in the viewport, in pixels.
 pub type Place = (f64, f64);
 
-/// A running browser with one window. It ends with its value.
+/// A running browser with one window. Dropping it closes the browser.
 #[derive(Debug)]
 pub struct Browser {
     driver: Child,
@@ -73,18 +74,18 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// A browser whose window shows 1,440 by 900 pixels.
+    /// Starts a browser with a viewport of 1,440 by 900 pixels.
     pub fn start() -> Self {
         Self::start_sized(1440, 900)
     }
 
-    /// A browser whose window shows so many pixels.
+    /// Starts a browser with the given viewport size in pixels.
     pub fn start_sized(width: u32, height: u32) -> Self {
         let started = (0..DRIVER_STARTS_MAX).find_map(|_| start_driver());
         let (driver, port) = started.expect("chromedriver says its port");
         let mut arguments: Vec<String> = ARGUMENTS.map(str::to_owned).to_vec();
         arguments.push(format!("--window-size={width},{height}"));
-        // Chromium's own wall needs another user than root.
+        // Chromium's sandbox does not work as root.
         if std::fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0) {
             arguments.push("--no-sandbox".to_owned());
         }
@@ -101,39 +102,39 @@ impl Browser {
         browser
     }
 
-    /// Makes the page so large, whatever the window has around it.
+    /// Sets the viewport size, independent of window decorations.
     pub fn resize(&self, width: u32, height: u32) {
         let metrics =
             json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
         self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
     }
 
-    /// Goes to an address, and waits until the page is there.
+    /// Navigates to a URL and waits for the page to load.
     pub fn open(&self, address: &str) {
         self.post("url", &json!({ "url": address }));
     }
 
-    /// The address of the page.
+    /// Returns the current URL.
     pub fn address(&self) -> String {
         text(&self.get("url"))
     }
 
-    /// What the page says, as a person reads it.
+    /// Returns the visible text of the page.
     pub fn text(&self) -> String {
         text(&self.run("return document.body.innerText"))
     }
 
-    /// Runs JavaScript in the page and gives what it returns.
+    /// Runs JavaScript in the page and returns its result.
     pub fn run(&self, script: &str) -> Value {
         self.run_with(script, &[])
     }
 
-    /// The same with `arguments`. A promise is waited for.
+    /// Runs JavaScript with `arguments` in the page and returns its result. Awaits a returned promise.
     pub fn run_with(&self, script: &str, arguments: &[Value]) -> Value {
         self.post("execute/sync", &json!({ "script": script, "args": arguments }))
     }
 
-    /// Waits until an expression is true in the page, or anything but null, false, 0 and "", and gives its value.
+    /// Waits until a JavaScript expression is truthy, and returns its value.
     pub fn wait(&self, expression: &str) -> Value {
         let script =
             format!("try {{ return ({expression}) || null }} catch (error) {{ return null }}");
@@ -155,12 +156,12 @@ impl Browser {
         }
     }
 
-    /// Waits until the page says a text.
+    /// Waits until the visible text of the page contains `wanted`.
     pub fn wait_for_text(&self, wanted: &str) {
         self.wait(&format!("document.body.innerText.includes({})", json!(wanted)));
     }
 
-    /// What scripts have written to the console, with their errors, since it was last asked.
+    /// Returns the console messages and script errors since the last call.
     pub fn log(&self) -> String {
         let entries = self.post("se/log", &json!({ "type": "browser" }));
         let mut log = String::new();
@@ -170,13 +171,13 @@ impl Browser {
         log
     }
 
-    /// Clicks what a selector of CSS finds first, as soon as it is there.
+    /// Waits for an element that matches a CSS selector, and clicks the first match.
     pub fn click(&self, selector: &str) {
         let element = self.element(selector);
         self.post(&format!("element/{element}/click"), &json!({}));
     }
 
-    /// Clicks a button or a link by what it says.
+    /// Clicks the button or link with the given label.
     pub fn press(&self, name: &str) {
         let name = json!(name);
         self.wait(&format!(
@@ -193,14 +194,14 @@ impl Browser {
         self.click("[data-wanted]");
     }
 
-    /// Types into a field.
+    /// Replaces the text of an input field.
     pub fn fill(&self, selector: &str, typed: &str) {
         let element = self.element(selector);
         self.post(&format!("element/{element}/clear"), &json!({}));
         self.post(&format!("element/{element}/value"), &json!({ "text": typed }));
     }
 
-    /// Gives a file field the path of a file.
+    /// Selects a file in a file input.
     pub fn choose(&self, selector: &str, path: &std::path::Path) {
         let element = self.element(selector);
         self.post(&format!("element/{element}/value"), &json!({ "text": path }));
@@ -212,26 +213,26 @@ impl Browser {
         text(&found[ELEMENT])
     }
 
-    /// Presses keys one after the other, wherever the focus is.
+    /// Types a sequence of keys into the focused element.
     pub fn keys(&self, keys: &str) {
         let typed =
             keys.chars().flat_map(|it| [key_action("keyDown", it), key_action("keyUp", it)]);
         self.act_with_keys(typed.collect());
     }
 
-    /// Presses a key while others are held.
+    /// Presses `key` while holding the `held` keys.
     pub fn chord(&self, held: &[char], key: char) {
         let down = held.iter().chain([&key]).map(|it| key_action("keyDown", *it));
         let up = [&key].into_iter().chain(held).map(|it| key_action("keyUp", *it));
         self.act_with_keys(down.chain(up).collect());
     }
 
-    /// Holds a key down until it is let go.
+    /// Holds a key down until [`Self::let_go`] releases it.
     pub fn hold(&self, key: char) {
         self.act_with_keys(vec![key_action("keyDown", key)]);
     }
 
-    /// Lets a key go.
+    /// Releases a held key.
     pub fn let_go(&self, key: char) {
         self.act_with_keys(vec![key_action("keyUp", key)]);
     }
@@ -241,29 +242,29 @@ impl Browser {
         self.post("actions", &json!({ "actions": [keyboard] }));
     }
 
-    /// Moves the mouse to a place.
+    /// Moves the mouse to a point.
     pub fn point(&self, place: Place) {
         self.act_with_mouse(&[move_to(place)]);
     }
 
-    /// Clicks at a place.
+    /// Clicks at a point.
     pub fn click_at(&self, place: Place) {
         self.act_with_mouse(&[move_to(place), button("pointerDown"), button("pointerUp")]);
     }
 
-    /// Presses the button at a place and moves on, from place to place, without letting go.
+    /// Presses the mouse button at the first point and drags through the others, without releasing it.
     pub fn grab(&self, places: &[Place]) {
         let mut actions = vec![move_to(places[0]), button("pointerDown")];
         actions.extend(places[1..].iter().copied().map(move_to));
         self.act_with_mouse(&actions);
     }
 
-    /// Lets the button go, wherever the mouse is.
+    /// Releases the mouse button at its current position.
     pub fn drop(&self) {
         self.act_with_mouse(&[button("pointerUp")]);
     }
 
-    /// Turns the wheel at a place.
+    /// Scrolls the mouse wheel at a point.
     pub fn scroll(&self, (x, y): Place, by: Place) {
         let turn = json!({ "type": "scroll", "x": whole(x), "y": whole(y), "deltaX": whole(by.0),
             "deltaY": whole(by.1), "duration": 0, "origin": "viewport" });
@@ -277,23 +278,23 @@ impl Browser {
         self.post("actions", &json!({ "actions": [mouse] }));
     }
 
-    /// The cookies of the page.
+    /// Returns the cookies of the page.
     pub fn cookies(&self) -> Vec<Value> {
         self.get("cookie").as_array().cloned().unwrap_or_default()
     }
 
-    /// A picture of the page, as PNG.
+    /// Returns a screenshot as PNG.
     pub fn picture(&self) -> Vec<u8> {
         BASE64_STANDARD.decode(text(&self.get("screenshot"))).expect("a picture")
     }
 
-    /// The page on paper, as PDF.
+    /// Prints the page to PDF.
     pub fn print(&self) -> Vec<u8> {
         let printed = self.post("print", &json!({ "background": true }));
         BASE64_STANDARD.decode(text(&printed)).expect("a PDF")
     }
 
-    /// Sends a command of Chromium's own protocol.
+    /// Sends a command of the Chrome `DevTools` protocol.
     pub fn devtools(&self, command: &str, parameters: &Value) -> Value {
         self.post("goog/cdp/execute", &json!({ "cmd": command, "params": parameters }))
     }
@@ -329,7 +330,7 @@ impl Drop for Browser {
     }
 }
 
-/// Starts the program that leads Chromium, on a port that it picks.
+/// Starts `chromedriver` and returns it with the port that it chose.
 fn start_driver() -> Option<(Child, u16)> {
     let mut driver = Command::new("chromedriver")
         .arg("--port=0")
@@ -362,7 +363,7 @@ fn move_to((x, y): Place) -> Value {
     json!({ "type": "pointerMove", "x": whole(x), "y": whole(y), "duration": duration, "origin": "viewport" })
 }
 
-/// `WebDriver` moves by whole pixels.
+/// Rounds a coordinate, because `WebDriver` accepts only whole pixels.
 #[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "windows are small")]
 fn whole(pixels: f64) -> i64 {
     pixels.round() as i64

@@ -1,4 +1,4 @@
-//! Certificates for nodes, made by openssl.
+//! Generates node certificates with `openssl`.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +10,8 @@ fn openssl(directory: &Path, arguments: &[&str]) {
     tool::run(program.current_dir(directory).args(arguments), "").expect_success();
 }
 
-/// Makes an authority, and a certificate of it for this machine: `<name>.crt` and `<name>.key` of both.
+/// Creates a certificate authority and a node certificate for 127.0.0.1. Each is stored as `<name>.crt` and
+/// `<name>.key`.
 pub fn make(directory: &Path, authority: &str, node: &str) {
     let (key, root) = (format!("{authority}.key"), format!("{authority}.crt"));
     let subject = format!("/CN={authority}");
@@ -45,7 +46,7 @@ pub fn make(directory: &Path, authority: &str, node: &str) {
     openssl(directory, &[&signed[..], &rest[..]].concat());
 }
 
-/// The arguments that give a node its certificate and the authority that those of others are of.
+/// Returns the command-line arguments that set a node's certificate, key and peer certificate authority.
 pub fn arguments(directory: &Path, node: &str, authority: &str) -> Vec<String> {
     let file =
         |name: &str, kind: &str| directory.join(format!("{name}.{kind}")).display().to_string();

@@ -1,4 +1,4 @@
-//! A cluster of Rotabase processes on this machine.
+//! Runs a cluster of Rotabase processes on the loopback interface.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::server::{DEADLINE, Server, binary};
 use crate::tool::{self, Printed};
 
-/// Nodes of one cluster; each has a directory and a peer address that outlive its process.
+/// A test cluster. Each node keeps its data directory and peer address across restarts.
 #[derive(Debug)]
 pub struct Cluster {
     directory: TempDir,
@@ -20,12 +20,12 @@ pub struct Cluster {
     more: Vec<String>,
 }
 
-/// Where ports of tests begin, and how many there are: below those that systems give to connections by themselves
-/// (Linux from 32,768 on, others from 49,152), or a connection of another test could take a port before the node that
-/// it is meant for, or while that node is restarted.
+/// The first test port and the number of ports. The range lies below the ephemeral ports (from 32,768 on Linux, from
+/// 49,152 elsewhere). Otherwise another test's connection could take a node's port before it starts or while it
+/// restarts.
 const PORTS: (u16, u16) = (12_000, 20_000);
 
-/// A port that nobody listens on and that is given to nobody else in this process. Processes begin at different ports.
+/// Returns an unused port that this process has not handed out before. Each process starts at a different offset.
 pub fn free_port() -> u16 {
     static GIVEN: AtomicU32 = AtomicU32::new(0);
     let (first, count) = PORTS;
@@ -40,12 +40,12 @@ pub fn free_port() -> u16 {
 }
 
 impl Cluster {
-    /// A cluster of so many nodes, all of them voters of all shards.
+    /// Starts a cluster in which every node votes in every shard.
     pub fn start(nodes: usize) -> Self {
         Self::start_with(nodes, &[])
     }
 
-    /// The same, each node started with more arguments.
+    /// Like [`Self::start`], but passes extra arguments to each node.
     pub fn start_with(nodes: usize, more: &[&str]) -> Self {
         let mut cluster = Self {
             directory: tempfile::tempdir().expect("a temporary directory"),
@@ -63,7 +63,7 @@ impl Cluster {
         cluster
     }
 
-    /// A cluster whose database has so many shards.
+    /// Starts a cluster with the given number of shards.
     pub fn start_of_shards(nodes: usize, shards: u16) -> Self {
         let mut cluster = Self::start_with(0, &[]);
         let mut init = Command::new(binary());
@@ -74,7 +74,7 @@ impl Cluster {
         cluster
     }
 
-    /// A node that is no cluster's yet: it becomes the first when it is started again.
+    /// Starts a single-node database. Restarting it makes it the first member of a cluster.
     pub fn alone() -> Self {
         let mut cluster = Self::start_with(0, &[]);
         cluster.peers.push(format!("127.0.0.1:{}", free_port()));
@@ -83,7 +83,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts one more node, which joins the others.
+    /// Starts a new node that joins the cluster, and returns its number.
     pub fn add(&mut self) -> usize {
         self.peers.push(format!("127.0.0.1:{}", free_port()));
         let number = self.peers.len();
@@ -91,7 +91,7 @@ impl Cluster {
         number
     }
 
-    /// Starts a node, new or not. Nodes are numbered as they join, from 1.
+    /// Starts or restarts a node. Nodes are numbered from 1 in the order in which they join.
     pub fn restart(&mut self, number: usize) {
         let peer = self.peers[number - 1].clone();
         let mut arguments = vec!["--peer", &peer];
@@ -104,47 +104,47 @@ impl Cluster {
         self.nodes.insert(number, server);
     }
 
-    /// A node's data directory.
+    /// Returns a node's data directory.
     pub fn data(&self, number: usize) -> PathBuf {
         self.directory.path().join(format!("node{number}"))
     }
 
-    /// Where other nodes reach a node, whether or not it runs.
+    /// Returns a node's peer address, even if the node is stopped.
     pub fn peer(&self, number: usize) -> &str {
         &self.peers[number - 1]
     }
 
-    /// Takes in a server that was started for a node with arguments of the caller's.
+    /// Registers a server that the caller started as node `number`.
     pub fn take_in(&mut self, number: usize, server: Server) {
         self.nodes.insert(number, server);
     }
 
-    /// A node that runs.
+    /// Returns a running node.
     pub fn node(&self, number: usize) -> &Server {
         &self.nodes[&number]
     }
 
-    /// Kills a node, as a power cut would end its process.
+    /// Kills a node with SIGKILL.
     pub fn kill(&mut self, number: usize) {
         self.nodes.remove(&number).expect("it runs").kill();
     }
 
-    /// Asks a node to stop, and waits until it has.
+    /// Stops a node gracefully and waits for it to exit.
     pub fn stop(&mut self, number: usize) {
         let status = self.nodes.remove(&number).expect("it runs").terminate();
         assert!(status.success(), "node {number} stopped with {status}");
     }
 
-    /// `rotabase cluster …`, put to a node.
+    /// Runs `rotabase cluster …` against a node.
     pub fn command(&self, number: usize, arguments: &[&str]) -> Printed {
         let mut program = Command::new(binary());
         program.arg("cluster").args(arguments).args(["--peer", &self.peers[number - 1]]);
-        // Its certificates, if it has some.
+        // The data directory provides the node's certificates, if any.
         program.arg("--data").arg(self.data(number));
         tool::run(&mut program, "")
     }
 
-    /// The lines that `rotabase cluster status` prints of shards: leader, voters, learners.
+    /// Returns the leader, voters and learners of each shard, as `rotabase cluster status` prints them.
     pub fn shards(&self, number: usize) -> Vec<(String, String, String)> {
         let printed = self.command(number, &["status"]).expect_success();
         let lines = printed.lines().skip_while(|line| !line.starts_with("shard")).skip(1);
@@ -157,7 +157,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Waits until exactly these nodes vote in every shard and lead as many as each other.
+    /// Waits until exactly these nodes vote in every shard and leadership is balanced among them.
     pub fn wait_for_voters(&self, numbers: &[usize]) {
         let wanted = numbers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         let asked = *self.nodes.keys().next().expect("one runs");
@@ -177,7 +177,7 @@ impl Cluster {
     }
 }
 
-/// Waits until something holds; else says what was seen last.
+/// Polls `look` until it succeeds. Panics with its last error after the deadline.
 pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
     let until = Instant::now() + DEADLINE;
     loop {

@@ -1,4 +1,4 @@
-//! HTTP as a test needs it: one request a connection, on this machine, with whatever headers the test wants to send.
+//! A minimal HTTP client for loopback servers. It sends one request per connection, with arbitrary headers.
 
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use crate::server::DEADLINE;
 
-/// What a server has answered.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub struct Answer {
     /// The status code.
@@ -17,26 +17,26 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The first header of a name.
+    /// Returns the value of the first header with this name, ignoring case.
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.headers.iter();
         headers.find(|(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
     }
 
-    /// The body as JSON.
+    /// Parses the body as JSON.
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.body)
             .unwrap_or_else(|error| panic!("no JSON, {error}: {} {}", self.status, self.body))
     }
 }
 
-/// Sends a request to a port of this machine. `Host` is the address, if no header says otherwise.
+/// Sends a request to a loopback port. Adds a `Host` header unless `headers` has one.
 pub fn ask(port: u16, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Answer {
     try_ask(port, method, path, headers, body)
         .unwrap_or_else(|error| panic!("{method} {path} on port {port}: {error}"))
 }
 
-/// The same, where nobody may answer.
+/// Like [`ask`], but returns I/O errors instead of panicking.
 pub fn try_ask(
     port: u16,
     method: &str,
@@ -56,7 +56,7 @@ pub fn try_ask(
     }
     let _ = write!(head, "Content-Length: {}\r\n\r\n", body.len());
     socket.write_all(head.as_bytes())?;
-    // A server that refuses a long body does not read all of it.
+    // A server that rejects a long body stops reading it, so the write may fail.
     let sent = socket.write_all(body);
     let answer = read(&mut BufReader::new(socket));
     answer.or_else(|error| sent.and(Err(error)))

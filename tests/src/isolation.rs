@@ -1,94 +1,95 @@
-//! What transactions did to lists and sets, and whether there is an order that explains what they saw.
+//! Checks histories of transactions on lists and sets for isolation anomalies.
 //!
-//! A value is written once, so that it is known who wrote what somebody read, and a list shows in which order it came
-//! about ("Elle", Kingsbury and Alvaro, 2020). From that follows who has to come before whom:
+//! Each value is written once, so every read identifies its writer, and a list reveals the order of its appends
+//! ("Elle", Kingsbury and Alvaro, 2020). This yields a dependency graph:
 //!
-//! - a writer before whoever appends behind it, and before whoever reads what it wrote;
-//! - a reader before the writer of what it should have seen, had it come later (an *anti-dependency*).
+//! - A writer precedes the next appender, and every reader of its value.
+//! - A reader precedes the writer of a value that it did not see (an *anti-dependency*).
 //!
-//! A cycle is an anomaly in the words of Adya, "Weak Consistency" (1999). With one anti-dependency it is a lost update or
-//! a read of two states at once, with several a write skew; that a set lacks what was added to it is a phantom.
+//! A cycle is an anomaly as defined by Adya, "Weak Consistency" (1999). A cycle with one anti-dependency is a lost
+//! update or read skew, and one with several is write skew. An anti-dependency on a set is a phantom.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// What is written to lists and sets; each value once.
+/// An element of a list or set. Each value is written only once.
 pub type Value = u32;
 
-/// What a transaction did.
+/// One read or write of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Put a value behind all others of a list.
+    /// Appended a value to a list.
     Append(usize, Value),
     /// Read a list.
     List(usize, Vec<Value>),
-    /// Put a value into a set.
+    /// Added a value to a set.
     Add(usize, Value),
     /// Read a set.
     Set(usize, BTreeSet<Value>),
 }
 
-/// How a transaction ended.
+/// The outcome of a transaction, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// It was acknowledged.
+    /// The commit was acknowledged.
     Committed,
-    /// It was refused: nothing of it may be seen.
+    /// The transaction was rejected, so none of its writes may be visible.
     Refused,
-    /// Nobody knows.
+    /// The client got no definite response.
     Unknown,
 }
 
-/// A transaction, in the order of what it did.
+/// A recorded transaction.
 #[derive(Clone, Debug)]
 pub struct Transaction {
-    /// What it did.
+    /// Its operations, in order.
     pub operations: Vec<Operation>,
-    /// How it ended.
+    /// Its outcome.
     pub end: End,
 }
 
-/// What must not happen.
+/// The class of cycles that an isolation level forbids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Forbids {
-    /// Cycles among those that write, by lists alone: what a transaction has read of a row that is there holds.
+    /// Cycles among writing transactions through lists only. A writer's reads of existing rows must still hold at
+    /// commit.
     Rows,
-    /// Cycles with at most one anti-dependency: everybody reads one state, and no update is lost.
+    /// Cycles with at most one anti-dependency, which rules out read skew and lost updates.
     OneAntiDependency,
-    /// Any cycle.
+    /// All cycles, as serializability requires.
     All,
 }
 
-/// Why one transaction has to come before another.
+/// The kind of a dependency between two transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Because {
     Overwritten,
     Read,
-    /// The anti-dependency.
+    /// An anti-dependency: the earlier transaction did not see a write of the later one.
     Missed,
 }
 
-/// Who has to come before whom.
+/// The dependency graph, which maps each transaction to its successors.
 type Edges = BTreeMap<usize, BTreeSet<(usize, Because)>>;
 
-/// What all transactions did, and what was there at the end.
+/// The recorded transactions and the final state.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// The transactions, in any order.
     pub transactions: Vec<Transaction>,
-    /// The lists at the end.
+    /// The final contents of the lists.
     pub lists: Vec<Vec<Value>>,
-    /// The sets at the end.
+    /// The final contents of the sets.
     pub sets: Vec<BTreeSet<Value>>,
 }
 
-/// Who wrote what, and whether it is there at the end.
+/// Maps each value to the transaction that wrote it.
 struct Writers<'h> {
     history: &'h History,
     of: BTreeMap<Value, usize>,
 }
 
 impl History {
-    /// Why no order explains it, if none does that is free of what is forbidden.
+    /// Checks the history for lost writes, aborted reads and forbidden cycles. The error describes the first anomaly.
     pub fn check(&self, forbids: Forbids) -> Result<(), String> {
         let writers = self.writers()?;
         let mut edges = Edges::new();
@@ -187,7 +188,7 @@ impl Writers<'_> {
         self.of.get(&value).copied().ok_or_else(|| format!("{value} was never written"))
     }
 
-    /// Whether a transaction of which nobody knows has been stored.
+    /// Whether any write of a transaction is in the final state.
     fn has_happened(&self, transaction: &Transaction) -> bool {
         transaction.operations.iter().any(|operation| match operation {
             Operation::Append(list, value) => self.history.lists[*list].contains(value),
@@ -196,7 +197,8 @@ impl Writers<'_> {
         })
     }
 
-    /// What a read of a list says: it has to be the beginning of what the list is at the end, its own values left out.
+    /// Adds the dependencies of a list read. Without the reader's own values, the read must be a prefix of the final
+    /// list.
     fn list(
         &self,
         reader: usize,
@@ -220,7 +222,8 @@ impl Writers<'_> {
         Ok(())
     }
 
-    /// What a read of a set says: who added something that is in it came before, and all others after.
+    /// Adds the dependencies of a set read. Writers of the values that it saw precede the reader, and all other writers
+    /// follow it.
     fn set(
         &self,
         reader: usize,
@@ -251,7 +254,8 @@ fn put(edges: &mut Edges, from: usize, to: usize, because: Because) {
     }
 }
 
-/// The transactions that have to come after one, by some of the edges, each with the one before it on the shortest way.
+/// Searches breadth-first along the edges that `takes` accepts. Maps each reachable transaction to its predecessor on a
+/// shortest path.
 fn reached(edges: &Edges, from: usize, takes: &dyn Fn(Because) -> bool) -> BTreeMap<usize, usize> {
     let mut before = BTreeMap::from([(from, from)]);
     let mut next = VecDeque::from([from]);
@@ -266,7 +270,7 @@ fn reached(edges: &Edges, from: usize, takes: &dyn Fn(Because) -> bool) -> BTree
     before
 }
 
-/// The way that was found from one to another.
+/// Reconstructs a path from the predecessor map of [`reached`].
 fn path(before: &BTreeMap<usize, usize>, from: usize, to: usize) -> Vec<usize> {
     let mut way = vec![to];
     while let Some(last) = way.last().filter(|last| **last != from) {
@@ -297,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn one_after_the_other_is_allowed() {
+    fn serial_history_is_accepted() {
         let one = [List(0, vec![]), Append(0, 1), List(0, vec![1])];
         let two = [List(0, vec![1]), Append(0, 2), Add(0, 3)];
         let three = [Set(0, BTreeSet::from([3])), List(0, vec![1, 2])];
@@ -306,7 +310,7 @@ mod tests {
 
     #[test]
     fn a_lost_update_is_found() {
-        // Both read nothing, and the second overwrites what it has not seen.
+        // Both read an empty list, so the second appends without seeing the first.
         let one = [List(0, vec![]), Append(0, 1)];
         let two = [List(0, vec![]), Append(0, 2)];
         assert_eq!(allowed(&history(&[&one, &two], &[&[1, 2]], &[])), [false; 3]);
@@ -327,14 +331,14 @@ mod tests {
     }
 
     #[test]
-    fn a_read_of_two_states_is_found() {
+    fn read_skew_is_detected() {
         let one = [Append(0, 1), Append(1, 2)];
         let look = [List(0, vec![1]), List(1, vec![])];
         assert_eq!(allowed(&history(&[&one, &look], &[&[1], &[2]], &[])), [true, false, false]);
     }
 
     #[test]
-    fn what_was_refused_is_not_seen() {
+    fn aborted_read_is_detected() {
         let mut seen = history(&[&[Append(0, 1)], &[List(0, vec![1])]], &[&[]], &[]);
         seen.transactions[0].end = End::Refused;
         assert!(

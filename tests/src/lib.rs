@@ -1,7 +1,7 @@
-//! What black-box tests need: a Rotabase process, a PostgreSQL process to compare with, and their clients.
+//! The harness for black-box tests: Rotabase processes, a PostgreSQL process for comparison, and clients.
 //!
-//! Tests see Rotabase as a user does: a process, a port, a driver. Nothing here links the crates under test.
-//! A tool that a test needs and does not find is a failed test, with the name of what to install.
+//! Tests use Rotabase as a user does, through a process, a port and a driver. This crate does not link the crates under
+//! test. If a required tool is missing, the test fails and names the packages to install.
 
 pub mod browser;
 pub mod certificates;

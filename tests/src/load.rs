@@ -1,4 +1,4 @@
-//! Clients that write while a cluster is disturbed, and what they were told.
+//! A write workload for fault-injection tests, which records the outcome of every write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,16 +10,16 @@ use tokio_postgres::error::SqlState;
 
 use crate::server::{DEADLINE, Server};
 
-/// The rotations that a block inserts.
+/// The number of rotations that a multi-statement transaction inserts.
 const BLOCK: u64 = 3;
 
-/// How far the ids of a block's rotations are apart.
+/// The distance between the ids of one transaction's rotations.
 const APART: u64 = 100_000_000_000;
 
-/// The refusals that are kept.
+/// The maximum number of error messages to keep.
 const REASONS_MAX: usize = 20;
 
-/// Numbers that several tasks gather.
+/// A set of write numbers that tasks share.
 #[derive(Debug, Default)]
 pub struct Numbers(Mutex<BTreeSet<u64>>);
 
@@ -28,30 +28,30 @@ impl Numbers {
         self.0.lock().expect("nobody panics").insert(number);
     }
 
-    /// How many there are.
+    /// Returns the size of the set.
     pub fn len(&self) -> usize {
         self.0.lock().expect("nobody panics").len()
     }
 
-    /// Whether there are none.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// All of them.
+    /// Returns a copy of the set.
     pub fn all(&self) -> BTreeSet<u64> {
         self.0.lock().expect("nobody panics").clone()
     }
 }
 
-/// What clients that insert rotations were told.
+/// The outcomes that clients received for their inserts.
 #[derive(Debug, Default)]
 pub struct Told {
-    /// Stored.
+    /// The writes that were acknowledged.
     pub acknowledged: Numbers,
-    /// Nobody knows.
+    /// The writes whose outcome is unknown.
     pub unknown: Numbers,
-    /// Not stored.
+    /// The writes that were definitely rejected.
     pub refused: Numbers,
     reasons: Mutex<Vec<String>>,
     longest_gap: AtomicU64,
@@ -60,13 +60,13 @@ pub struct Told {
 }
 
 impl Told {
-    /// A client that inserts one rotation after the other at a node, or a few at once, each in one of many shards, until
-    /// it is stopped.
+    /// Spawns a client that inserts rotations on a node until it is stopped. It mixes single inserts with cross-shard
+    /// transactions.
     pub fn client(self: &Arc<Self>, server: &Server) -> JoinHandle<()> {
         self.client_of(server.conninfo())
     }
 
-    /// The same at whichever node a connection string leads to.
+    /// Like [`Self::client`], but connects with a connection string.
     pub fn client_of(self: &Arc<Self>, conninfo: String) -> JoinHandle<()> {
         let client = self.next_client.fetch_add(1, Ordering::Relaxed);
         tokio::spawn(Arc::clone(self).insert(conninfo, client))
@@ -86,7 +86,7 @@ impl Told {
                     "INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000-8000-{id:012}', '{number}')"
                 )
             };
-            // Every third is a block over several shards, of which all or nothing is there.
+            // Every third write is a cross-shard transaction, which must be atomic.
             let sql = if number.is_multiple_of(3) {
                 let all: Vec<String> = (0..BLOCK).map(|it| insert(number + it * APART)).collect();
                 format!("BEGIN; {}; COMMIT", all.join("; "))
@@ -106,7 +106,7 @@ impl Told {
                     }
                     Some(code) => {
                         self.note(format!("{number}: {}: {error:?}", code.code()));
-                        // What is left of a block that was refused on the way.
+                        // End the failed transaction, if one is open.
                         let _ = open.batch_execute("ROLLBACK").await;
                         self.refused.insert(number);
                     }
@@ -126,12 +126,12 @@ impl Told {
         }
     }
 
-    /// Why clients were refused, as far as it is kept.
+    /// Returns the first errors that clients received.
     pub fn reasons(&self) -> Vec<String> {
         self.reasons.lock().expect("nobody panics").clone()
     }
 
-    /// Waits until so many more were acknowledged.
+    /// Waits until `more` additional writes are acknowledged.
     pub async fn wait_for_more(&self, more: usize) {
         let (until, so_far) = (Instant::now() + DEADLINE, self.acknowledged.len());
         while self.acknowledged.len() < so_far + more {
@@ -140,7 +140,7 @@ impl Told {
         }
     }
 
-    /// Ends all clients.
+    /// Stops the clients and waits for them to finish.
     pub async fn stop(&self, clients: Vec<JoinHandle<()>>) {
         self.stop.store(true, Ordering::Relaxed);
         for client in clients {
@@ -149,12 +149,12 @@ impl Told {
         self.stop.store(false, Ordering::Relaxed);
     }
 
-    /// The longest time that any client waited from one acknowledgement to the next, since this was asked last.
+    /// Returns and resets the longest time between two acknowledgements of any one client.
     pub fn longest_gap(&self) -> Duration {
         Duration::from_millis(self.longest_gap.swap(0, Ordering::Relaxed))
     }
 
-    /// What was acknowledged is there, what was refused is not.
+    /// Asserts that acknowledged writes are stored, rejected writes are not, and no transaction is partial.
     pub fn check(&self, server: &Server) {
         let mut counts: BTreeMap<u64, u64> = BTreeMap::new();
         for line in server.psql("SELECT name FROM rotations;").expect_success().lines() {
@@ -171,7 +171,7 @@ impl Told {
     }
 }
 
-/// A connection, made anew where there is none.
+/// Returns the existing connection or opens a new one. Returns `None`, after a short pause, if connecting fails.
 pub async fn connect<'c>(
     connection: &'c mut Option<tokio_postgres::Client>,
     conninfo: &str,

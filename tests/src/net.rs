@@ -1,5 +1,4 @@
-//! A network of this machine's own, whose parts can be cut off from each other: Linux network namespaces, one for each
-//! host and one for the switches between them.
+//! A virtual network that tests can partition. It uses one Linux network namespace per host and one for the switches.
 //!
 //! ```text
 //! test ── clients' switch ── every host
@@ -7,10 +6,10 @@
 //!          peers' switch 1 ── hosts of the other side, while there is a partition
 //! ```
 //!
-//! Hosts talk to each other over the peers' network; the test reaches each of them over the clients', whatever is cut
-//! there. Nothing is told that a link is gone: what is sent is lost, as on a real network.
+//! Hosts communicate over the peer network. The test reaches every host over the client network, which is never
+//! partitioned. A partition drops packets silently, as on a real network.
 //!
-//! Making namespaces needs root. What is made here carries this process's id in its name, and only that is deleted.
+//! Creating namespaces requires root. Their names contain this process's id, and no other namespaces are deleted.
 
 use std::path::Path;
 use std::process::Command;
@@ -24,7 +23,7 @@ static NETWORKS: AtomicU32 = AtomicU32::new(0);
 #[derive(Debug)]
 pub struct Net {
     name: String,
-    /// The middle of all addresses.
+    /// The numbers from which the second and third octet of every address are derived.
     subnet: (u32, u32),
     hosts: Vec<u8>,
     switches: usize,
@@ -45,7 +44,7 @@ fn must(arguments: &str) {
 }
 
 impl Net {
-    /// A network without hosts, or why this machine cannot have one.
+    /// Creates a network without hosts. Fails if namespaces cannot be created.
     pub fn new() -> Result<Self, String> {
         let (process, number) = (std::process::id(), NETWORKS.fetch_add(1, Ordering::Relaxed));
         let name = format!(
@@ -55,7 +54,7 @@ impl Net {
         let subnet = (process.wrapping_mul(4).wrapping_add(number)) % (32 * 256);
         ip(&format!("netns add {name}s"))?;
         let subnet = (subnet / 256, subnet % 256);
-        // From here on it is taken down again, whatever happens.
+        // From here on, dropping `net` removes the namespace, even if the setup fails.
         let net = Self { name, subnet, hosts: Vec::new(), switches: 1 };
         net.set_up()?;
         Ok(net)
@@ -83,12 +82,12 @@ impl Net {
         format!("{}h{host}", self.name)
     }
 
-    /// Where the test reaches a host.
+    /// Returns a host's address on the client network.
     pub fn client_address(&self, host: u8) -> String {
         format!("100.{}.{}.{host}", 64 + self.subnet.0, self.subnet.1)
     }
 
-    /// Where other hosts reach it.
+    /// Returns a host's address on the peer network.
     pub fn peer_address(&self, host: u8) -> String {
         format!("100.{}.{}.{host}", 96 + self.subnet.0, self.subnet.1)
     }
@@ -113,14 +112,14 @@ impl Net {
         }
     }
 
-    /// A program that runs on a host.
+    /// Returns a command that runs `program` in a host's namespace.
     pub fn program(&self, host: u8, program: &Path) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.namespace(host)]).arg(program);
         command
     }
 
-    /// Has only hosts of the same group hear each other; who is in no group hears nobody.
+    /// Partitions the peer network into groups. A host in no group is isolated.
     pub fn partition(&mut self, groups: &[&[u8]]) {
         let middle = self.middle();
         while self.switches <= groups.len() {
@@ -130,13 +129,13 @@ impl Net {
         }
         for host in &self.hosts {
             let group = groups.iter().position(|group| group.contains(host));
-            // A host of no group is alone on no switch.
+            // Detach a host that is in no group from all switches.
             let master = group.map_or("nomaster".to_owned(), |it| format!("master peers{it}"));
             must(&format!("-n {middle} link set peers{host}x {master}"));
         }
     }
 
-    /// Has all hosts hear each other.
+    /// Reconnects all hosts.
     pub fn heal(&mut self) {
         let all = self.hosts.clone();
         self.partition(&[&all]);
@@ -148,12 +147,12 @@ impl Drop for Net {
         for host in &self.hosts {
             let _ = ip(&format!("netns del {}", self.namespace(*host)));
         }
-        // With the switches goes the test's own end.
+        // Deleting the switches' namespace also deletes the test's end of the veth pair.
         let _ = ip(&format!("netns del {}", self.middle()));
     }
 }
 
-/// Runs psql on a host itself, where the first role needs no password.
+/// Runs psql over a host's loopback interface, where the bootstrap role needs no password.
 pub fn psql_at_home(net: &Net, host: u8, port: u16, script: &str) -> String {
     let mut program = net.program(host, Path::new("psql"));
     let conninfo = format!("host=127.0.0.1 port={port} user=rotabase dbname=rotabase");

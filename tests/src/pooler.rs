@@ -1,4 +1,4 @@
-//! PgBouncer in transaction mode, as many put it in front of a server.
+//! Runs PgBouncer in transaction pooling mode in front of a server.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Command, Stdio};
@@ -19,13 +19,13 @@ pub struct Pooler {
 }
 
 impl Pooler {
-    /// One with so many connections to a server, which all clients share.
+    /// Starts a pooler whose clients share `connections` server connections.
     pub fn start(server: &Server, connections: usize) -> Self {
         let size = format!("default_pool_size = {connections}\nmin_pool_size = {connections}\n");
         Self::start_with(server, " user=rotabase", &format!("auth_type = any\n{size}"))
     }
 
-    /// One that asks the server for the verifiers of its clients' passwords.
+    /// Starts a pooler that authenticates clients with password verifiers that it queries from the server.
     pub fn start_asking(server: &Server) -> Self {
         Self::start_with(server, "", "auth_type = scram-sha-256\nauth_user = rotabase\n")
     }
@@ -40,7 +40,7 @@ impl Pooler {
             server.port
         );
         std::fs::write(&config, text).expect("a configuration");
-        // It does not run as root, and reads its configuration as whom it becomes.
+        // PgBouncer does not run as root, and reads its configuration as the unprivileged user.
         let readable = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(directory.path(), readable).expect("it is ours");
         let mut program = Command::new("/usr/sbin/pgbouncer");
@@ -59,7 +59,7 @@ impl Pooler {
         Self { child, port, _directory: directory }
     }
 
-    /// A connection string of libpq.
+    /// Returns a libpq connection string.
     pub fn conninfo(&self) -> String {
         format!("host=127.0.0.1 port={} user=rotabase dbname=rotabase", self.port)
     }

@@ -1,4 +1,4 @@
-//! A PostgreSQL 15 process of a test's own, to compare with.
+//! Runs a temporary PostgreSQL 15 server as the reference for comparison tests.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -17,22 +17,22 @@ pub struct Postgres {
 }
 
 impl Postgres {
-    /// One that is started if PostgreSQL is installed.
+    /// Starts a server, or returns `None` if PostgreSQL is not installed.
     pub fn find() -> Option<Self> {
         let mut initdb = Command::new(tool::postgres_program("initdb"));
         let found = initdb.arg("--version").output().is_ok_and(|it| it.status.success());
         found.then(Self::start)
     }
 
-    /// The process that has started all others.
+    /// Returns the process id of the postmaster.
     pub fn pid(&self) -> u32 {
         let file = self.directory.path().join("data/postmaster.pid");
         let text = std::fs::read_to_string(file).expect("it runs");
         text.lines().next().and_then(|line| line.parse().ok()).expect("a process id")
     }
 
-    /// Makes a cluster in a temporary directory and starts it. As root it is run by the user `postgres`,
-    /// since PostgreSQL refuses to run as root.
+    /// Runs `initdb` in a temporary directory and starts the server. Under root it runs as the user `postgres`, because
+    /// PostgreSQL refuses to run as root.
     pub fn start() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let port = TcpListener::bind("127.0.0.1:0")
@@ -63,18 +63,18 @@ impl Postgres {
         postgres
     }
 
-    /// A connection string of libpq.
+    /// Returns a libpq connection string.
     pub fn conninfo(&self) -> String {
         format!("host=127.0.0.1 port={} user=rotabase dbname=rotabase", self.port)
     }
 
-    /// The same through its socket in the file system.
+    /// Returns a libpq connection string for the Unix socket.
     pub fn local_conninfo(&self) -> String {
         let directory = path(self.directory.path());
         format!("host={directory} port={} user=rotabase dbname=rotabase", self.port)
     }
 
-    /// Runs psql over a script, unaligned; stops at the first error.
+    /// Runs a psql script with unaligned output, stopping at the first error.
     pub fn psql(&self, script: &str) -> Printed {
         tool::run(
             Command::new("psql").args(["-X", &self.conninfo(), "-v", "ON_ERROR_STOP=1", "-At"]),

@@ -1,55 +1,55 @@
-//! Registers that clients write and read while a cluster is disturbed, and what has to hold of what they saw.
+//! Checks histories of register reads and writes for linearizability and monotonic sessions.
 //!
-//! Every write has a value of its own, so that it is known which write a read saw. Whether all reads and writes of a
-//! register can be put into one order that agrees with real time is then decided by looking at the values one by one
-//! (Gibbons and Korach, "Testing shared memories", 1997): the operations of a value take up a zone of time, zones in
-//! which the value must have been current may not overlap, and no value may have come and gone within one of another.
+//! Every write has a unique value, so each read identifies the write that it saw. Linearizability can then be decided
+//! value by value (Gibbons and Korach, "Testing shared memories", 1997). The operations on a value span a *zone* of
+//! time. In a *forward* zone the value must have been current throughout. Forward zones must not overlap, and no other
+//! value's zone may lie entirely within one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is written to registers.
+/// A register value, unique to one write.
 pub type Value = u64;
 
-/// The value of a register that nobody has written to.
+/// The value of a register before its first write.
 pub const INITIAL: Value = 0;
 
-/// When something was asked and answered, in nanoseconds since the beginning.
+/// The duration of an operation, in nanoseconds since the start of the test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
-    /// When it was asked.
+    /// The time of the request.
     pub asked: u64,
-    /// When it was answered; never, if nobody knows how it ended.
+    /// The time of the response, or `None` if the outcome is unknown.
     pub answered: Option<u64>,
 }
 
-/// What was done to one register by reads that see everything acknowledged, and by writes.
+/// The writes and strongly consistent reads of one register.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// The writes that were acknowledged, or of which nobody knows.
+    /// The writes that were acknowledged or whose outcome is unknown.
     pub writes: BTreeMap<Value, Span>,
-    /// The writes that were refused.
+    /// The writes that were definitely rejected.
     pub refused: BTreeSet<Value>,
-    /// What was read.
+    /// The reads, with the values that they returned.
     pub reads: Vec<(Value, Span)>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Zone {
     value: Value,
-    /// When the first operation of the value was answered, and the last one asked.
+    /// The earliest response among the value's operations. `last_asked` is the latest request.
     first_answered: u64,
     last_asked: u64,
 }
 
 impl Zone {
-    /// Whether the value must have been current from one to the other.
+    /// Whether the value must have been current from `first_answered` to `last_asked`.
     fn is_forward(&self) -> bool {
         self.first_answered < self.last_asked
     }
 }
 
 impl History {
-    /// Why reads and writes cannot be put in one order, if they cannot.
+    /// Checks that the history is linearizable. The error describes the first violation.
     pub fn check(&self) -> Result<(), String> {
         let zones = self.zones()?;
         let mut forward: Vec<Zone> = zones.iter().copied().filter(Zone::is_forward).collect();
@@ -94,13 +94,13 @@ impl History {
             zone.first_answered = zone.first_answered.min(answered);
             zone.last_asked = zone.last_asked.max(span.asked);
         }
-        // What nobody has answered or seen may never have happened.
+        // A write that was neither acknowledged nor read may never have happened.
         Ok(zones.into_values().filter(|zone| zone.first_answered != u64::MAX).collect())
     }
 }
 
-/// Why what a session saw of registers went backwards, if it did. `versions` tells which version of its register a value
-/// was; a session sees what it reads, and what it was told that it wrote.
+/// Checks that a session never saw a register go back to an older version. `seen` lists its reads and acknowledged
+/// writes in order. `versions` maps each register and value to its version.
 pub fn check_session(
     seen: &[(usize, Value)],
     versions: &BTreeMap<(usize, Value), u64>,
@@ -135,10 +135,10 @@ mod tests {
     }
 
     #[test]
-    fn what_agrees_with_time_is_accepted() {
+    fn linearizable_history_is_accepted() {
         let reads = [(INITIAL, span(5, 15)), (1, span(25, 30)), (2, span(45, 60))];
         history(&[(1, span(10, 20)), (2, span(40, 50))], &reads).check().expect("in order");
-        // Two writes at once: either may be the last.
+        // Concurrent writes may take effect in either order.
         let both = [(1, span(10, 50)), (2, span(20, 40))];
         for last in [1, 2] {
             history(&both, &[(last, span(60, 70))]).check().expect("either");
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_value_after_a_new_one_is_found() {
+    fn stale_read_is_detected() {
         let writes = [(1, span(10, 20)), (2, span(30, 40))];
         history(&writes, &[(1, span(50, 60))]).check().expect_err("stale");
         history(&writes, &[(INITIAL, span(25, 28))]).check().expect_err("stale");
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_write_is_found_and_an_unknown_one_may_be_lost() {
+    fn write_with_unknown_outcome_may_be_lost_only_until_read() {
         let unknown = Span { asked: 30, answered: None };
         history(&[(1, span(10, 20)), (2, unknown)], &[(1, span(50, 60))]).check().expect("lost");
         history(&[(1, span(10, 20)), (2, unknown)], &[(2, span(50, 60))]).check().expect("late");
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_from_nowhere_is_found() {
+    fn read_of_unwritten_value_is_detected() {
         history(&[], &[(7, span(1, 2))]).check().expect_err("never written");
         history(&[(7, span(10, 20))], &[(7, span(1, 2))]).check().expect_err("not yet written");
         let mut refused = history(&[], &[(7, span(1, 2))]);
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_goes_backwards_is_found() {
+    fn non_monotonic_session_is_detected() {
         let versions = [((0, 5), 1), ((0, 6), 2), ((1, 7), 1)].into_iter().collect();
         check_session(&[(0, 5), (1, 7), (0, 6), (0, 6)], &versions).expect("forwards");
         check_session(&[(0, 6), (1, 7), (0, 5)], &versions).expect_err("backwards");

@@ -1,9 +1,9 @@
-//! A schedule for tests: small, deterministic, with legs and rotations that mean something.
+//! Generates a small, deterministic schedule for tests.
 
 use std::fmt::Write as _;
 
-/// Builds the SQL of a schedule with `rotations` rotations of `legs` legs each, without a violation but those
-/// that follow from the parameters: every `broken`th rotation (0 for none) has one continuity break.
+/// Returns SQL that inserts `rotations` rotations of `legs` legs each. Every `broken`th rotation has one continuity
+/// break, and 0 means none. The schedule has no other violations.
 pub fn insert_script(rotations: usize, legs: usize, broken: usize) -> String {
     let mut sql = String::from(
         "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '45 minutes'), ('MUC', '40 minutes'), ('JFK', '1 hour');\n",

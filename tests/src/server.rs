@@ -1,4 +1,4 @@
-//! A Rotabase process of a test's own.
+//! Runs a Rotabase server process for a test.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -10,21 +10,21 @@ use tempfile::TempDir;
 
 use crate::tool::{self, Printed};
 
-/// How long a server may take until it accepts connections, and a client until it is done.
+/// The timeout for a server to start and for a client to finish.
 pub const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Has a server listen in its data directory, too.
+/// The arguments that make a server also listen on a Unix socket in its data directory.
 pub const SOCKET_IN_DATA: [&str; 2] = ["--set", "unix_socket_directory=."];
 
-/// Makes a database with several shards, as a cluster has them. One that is started alone has a single one, so that
-/// whatever happens at once is one entry of its log.
+/// Initialises a database with four shards. A single-node database has one shard by default, where concurrent writes
+/// share one log entry.
 pub fn make_sharded(data: &Path) {
     let mut init = Command::new(binary());
     init.args(["init", "--shards", "4", "--data"]).arg(data);
     tool::run(&mut init, "").expect_success();
 }
 
-/// A running server. Its directory goes with it, unless the test keeps it.
+/// A running server. Dropping it kills the process and deletes its temporary directory, if it owns one.
 #[derive(Debug)]
 pub struct Server {
     child: Child,
@@ -32,9 +32,9 @@ pub struct Server {
     pub port: u16,
     /// The HTTP port.
     pub http: u16,
-    /// Where it is reached.
+    /// The address that clients connect to.
     host: String,
-    /// What has to be added to connection strings.
+    /// Extra parameters to append to connection strings.
     more: String,
     data: PathBuf,
     directory_kept: Option<TempDir>,
@@ -43,7 +43,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// The demo as it is on a day, written as 2026-11-02.
+    /// Starts `rotabase demo` for a date such as 2026-11-02.
     pub fn demo(day: &str, arguments: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let mut program = Command::new(binary());
@@ -55,12 +55,12 @@ impl Server {
         server
     }
 
-    /// A server on a new directory.
+    /// Starts a server on a temporary directory.
     pub fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// A server on a new directory, with more arguments.
+    /// Starts a server on a temporary directory, with extra arguments.
     pub fn start_with(arguments: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let data = directory.path().join("data");
@@ -69,7 +69,7 @@ impl Server {
         server
     }
 
-    /// A server on a new directory with several shards.
+    /// Starts a server with several shards on a temporary directory.
     pub fn start_sharded() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let data = directory.path().join("data");
@@ -79,24 +79,24 @@ impl Server {
         server
     }
 
-    /// A server on a directory, with more arguments.
+    /// Starts a server on the given directory, with extra arguments.
     pub fn start_on(data: &Path, arguments: &[&str]) -> Self {
         Self::try_start_on(data, arguments)
             .unwrap_or_else(|printed| panic!("the server did not start: {printed}"))
     }
 
-    /// A server on a directory, or what it printed instead of starting.
+    /// Like [`Self::start_on`], but returns the exit status and log if the server fails to start.
     pub fn try_start_on(data: &Path, arguments: &[&str]) -> Result<Self, String> {
         Self::try_start_at(0, data, arguments)
     }
 
-    /// A server on a directory and on a port, or what it printed instead of starting.
+    /// Like [`Self::try_start_on`], but listens on the given port.
     pub fn try_start_at(port: u16, data: &Path, arguments: &[&str]) -> Result<Self, String> {
         Self::try_launch(Command::new(binary()), "127.0.0.1", port, data, arguments)
     }
 
-    /// A server that a program of the caller's starts, listening on an address and a port, or what it printed instead
-    /// of starting.
+    /// Starts a server with the caller's command, listening on `host` and `port`. Returns the exit status and log if it
+    /// fails to start.
     pub fn try_launch(
         mut program: Command,
         host: &str,
@@ -141,7 +141,7 @@ impl Server {
         Ok(Self { child, port, http, host, more, data, directory_kept: None, printed, log })
     }
 
-    /// The address of the console that it has printed, with the key, and the port in it.
+    /// Waits for the server to print its console URL. Returns the URL, including the key, and its port.
     pub fn console(&self) -> (String, u16) {
         let begun = std::time::Instant::now();
         loop {
@@ -157,7 +157,7 @@ impl Server {
         }
     }
 
-    /// The same server, reached elsewhere and with more in connection strings.
+    /// Sets the host and the extra parameters for connection strings.
     #[must_use]
     pub fn reached_at(mut self, host: &str, more: &str) -> Self {
         host.clone_into(&mut self.host);
@@ -165,12 +165,12 @@ impl Server {
         self
     }
 
-    /// Where a replica finds it.
+    /// Returns `host:port`, the address from which a replica streams.
     pub fn address(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// The status line and the body of an HTTP answer.
+    /// Sends a GET request and returns the status line and the body.
     pub fn http(&self, path: &str) -> (String, String) {
         use std::io::Write as _;
         let mut socket =
@@ -184,17 +184,17 @@ impl Server {
         (status, body.to_owned())
     }
 
-    /// Its data directory.
+    /// Returns the data directory.
     pub fn data(&self) -> &Path {
         &self.data
     }
 
-    /// What it has logged so far.
+    /// Returns the log so far.
     pub fn log(&self) -> String {
         self.log.lock().expect("a text").clone()
     }
 
-    /// Waits until it has logged a text; everything that it has logged.
+    /// Waits until the log contains `text`, and returns the whole log.
     pub fn wait_for_log(&self, text: &str) -> String {
         let begun = std::time::Instant::now();
         loop {
@@ -207,43 +207,44 @@ impl Server {
         }
     }
 
-    /// Sends it a signal, as `-HUP`.
+    /// Sends a signal, such as `-HUP`.
     pub fn signal(&self, signal: &str) {
         let pid = self.pid().to_string();
         let sent = Command::new("kill").args([signal, &pid]).status().expect("kill is there");
         assert!(sent.success());
     }
 
-    /// Its process id.
+    /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// A connection string of libpq.
+    /// Returns a libpq connection string.
     pub fn conninfo(&self) -> String {
         let Self { host, port, more, .. } = self;
         format!("host={host} port={port} user=rotabase dbname=rotabase{more}")
     }
 
-    /// The same through the socket in its data directory, if it was started with [`SOCKET_IN_DATA`].
+    /// Returns a libpq connection string for the Unix socket. The server must have been started with
+    /// [`SOCKET_IN_DATA`].
     pub fn local_conninfo(&self) -> String {
         let Self { port, data, .. } = self;
         format!("host={} port={port} user=rotabase dbname=rotabase", data.display())
     }
 
-    /// Runs psql over a script, unaligned and without a start-up file; stops at the first error.
+    /// Runs a psql script with unaligned output and no startup file, stopping at the first error.
     pub fn psql(&self, script: &str) -> Printed {
         self.psql_with(&["-v", "ON_ERROR_STOP=1", "-At"], script)
     }
 
-    /// Runs psql with arguments over a script. Each run is a session of its own, so it reads what was acknowledged to
-    /// others only with strong consistency.
+    /// Runs a psql script with the given arguments. Each run is a new session, so it uses strong consistency to see the
+    /// writes of earlier runs.
     pub fn psql_with(&self, arguments: &[&str], script: &str) -> Printed {
         let conninfo = format!("{} options='-c rotabase.consistency=strong'", self.conninfo());
         tool::run(Command::new("psql").arg("-X").arg(conninfo).args(arguments), script)
     }
 
-    /// A connection of tokio-postgres, driven by the current runtime.
+    /// Opens a tokio-postgres connection on the current runtime.
     pub async fn connect(&self) -> tokio_postgres::Client {
         let (client, connection) = tokio_postgres::connect(&self.conninfo(), tokio_postgres::NoTls)
             .await
@@ -252,20 +253,20 @@ impl Server {
         client
     }
 
-    /// Holds the process, so that it answers nothing and its connections stay as they are, or lets it go on.
+    /// Pauses or resumes the process. A paused process keeps its connections open but does not respond.
     pub fn hold(&self, held: bool) {
         let (signal, pid) = (if held { "-STOP" } else { "-CONT" }, self.child.id().to_string());
         let status = Command::new("kill").args([signal, &pid]).status().expect("kill is there");
         assert!(status.success(), "kill {signal} {pid}: {status}");
     }
 
-    /// Kills it, as a power cut would end the process.
+    /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
         self.child.kill().expect("it runs");
         self.child.wait().expect("it was started");
     }
 
-    /// Asks it to stop, and returns its exit status.
+    /// Stops the process with SIGTERM and returns its exit status.
     pub fn terminate(&mut self) -> std::process::ExitStatus {
         let pid = self.child.id().to_string();
         Command::new("kill").args(["-TERM", &pid]).status().expect("kill is there");
@@ -274,7 +275,7 @@ impl Server {
 }
 
 impl Server {
-    /// Keeps the temporary directory of a killed server on which this one was started.
+    /// Takes ownership of the temporary directory of a killed server, on which this one was started.
     pub fn take_over(&mut self, killed: &mut Self) {
         self.directory_kept = killed.directory_kept.take();
     }
@@ -287,7 +288,7 @@ impl Drop for Server {
     }
 }
 
-/// The binary that the workspace has built: beside a program of the workspace, or above a test.
+/// Returns the path of the workspace's `rotabase` binary, found relative to the current executable.
 pub fn binary() -> PathBuf {
     let own = std::env::current_exe().expect("a program knows its path");
     let directories = own.ancestors().skip(1).take(2); // target/<profile>[/deps]
@@ -298,7 +299,8 @@ pub fn binary() -> PathBuf {
     })
 }
 
-/// The line that tells how to connect; none if the process ended or took too long. All lines are gathered.
+/// Returns the output line with the connection parameters, or `None` on exit or timeout. Collects all standard output
+/// in `printed`.
 fn first_line(child: &mut Child, printed: Arc<Mutex<String>>) -> Option<String> {
     let out = child.stdout.take().expect("piped");
     let (send, receive) = mpsc::channel();
@@ -316,7 +318,7 @@ fn first_line(child: &mut Child, printed: Arc<Mutex<String>>) -> Option<String> 
     receive.recv_timeout(DEADLINE).ok()
 }
 
-/// Gathers what the process logs, so that its pipe never fills up.
+/// Collects the process's standard error on a thread, so that the pipe never fills up.
 fn errors(child: &mut Child) -> (Arc<Mutex<String>>, std::thread::JoinHandle<()>) {
     let err = child.stderr.take().expect("piped");
     let log = Arc::<Mutex<String>>::default();

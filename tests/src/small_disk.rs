@@ -1,4 +1,4 @@
-//! A disk that is soon full: a file system of a few megabytes in memory, in a mount namespace of its own.
+//! A small tmpfs in its own mount namespace, for disk-full tests.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -7,16 +7,16 @@ use tempfile::TempDir;
 
 use crate::tool;
 
-/// The disk. It is gone when this is dropped; programs may come and go meanwhile.
+/// A small file system. It outlives the programs that use it and is removed when dropped.
 #[derive(Debug)]
 pub struct SmallDisk {
-    /// Keeps the namespace.
+    /// The process that keeps the mount namespace alive.
     keeper: Child,
     directory: TempDir,
 }
 
 impl SmallDisk {
-    /// A disk of so many megabytes, or why this machine cannot have one.
+    /// Mounts a file system of the given size. Fails without the privilege to mount.
     pub fn new(megabytes: u32) -> Result<Self, String> {
         use std::io::Read as _;
         let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
@@ -37,30 +37,30 @@ impl SmallDisk {
         Ok(disk)
     }
 
-    /// Where programs on it find it.
+    /// Returns the mount point inside the namespace.
     pub fn path(&self) -> &Path {
         self.directory.path()
     }
 
-    /// Where the test finds it.
+    /// Returns the path through which the test can access the file system from outside the namespace.
     pub fn seen_from_outside(&self) -> PathBuf {
         let inside = self.path().strip_prefix("/").expect("a temporary directory is absolute");
         PathBuf::from(format!("/proc/{}/root", self.keeper.id())).join(inside)
     }
 
-    /// A program that sees the disk.
+    /// Returns a command that runs `program` inside the namespace.
     pub fn program(&self, program: &Path) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--mount=/proc/{}/ns/mnt", self.keeper.id())).arg("--").arg(program);
         command
     }
 
-    /// Takes all but so many megabytes of it, until [`SmallDisk::make_room`].
+    /// Fills the disk until only `megabytes` are free. [`SmallDisk::make_room`] undoes this.
     pub fn leave(&self, megabytes: usize) {
         let file = std::fs::File::options().create(true).append(true).open(self.filler());
         let mut file = file.expect("a file");
         loop {
-            // Little by little: programs write, too.
+            // Fill in small steps, because other programs are writing too.
             let more = self.free().saturating_sub(megabytes).min(8);
             if more == 0 {
                 return;
@@ -76,7 +76,7 @@ impl SmallDisk {
         free.split_whitespace().last().and_then(|it| it.parse().ok()).expect("a number")
     }
 
-    /// Gives back what was taken.
+    /// Frees the space that [`SmallDisk::leave`] filled.
     pub fn make_room(&self) {
         std::fs::remove_file(self.filler()).expect("some was taken");
     }

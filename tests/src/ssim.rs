@@ -1,11 +1,11 @@
-//! SSIM files for tests: records of 200 bytes from the few fields that a test is about.
+//! Builds SSIM files for tests, filling each 200-byte record from a few fields.
 
 use std::fmt::Write as _;
 
 const MONTHS: [&str; 12] =
     ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
 
-/// A date as records have it: `01NOV26`.
+/// Formats a date as in SSIM: `01NOV26`.
 pub fn date((year, month, day): (u32, usize, u32)) -> String {
     format!("{day:02}{}{:02}", MONTHS[month - 1], year % 100)
 }
@@ -15,21 +15,21 @@ pub fn date((year, month, day): (u32, usize, u32)) -> String {
 pub struct Record<'a> {
     /// The flight number.
     pub flight: u32,
-    /// The itinerary variation and the leg sequence.
+    /// The itinerary variation.
     pub variation: u32,
-    /// See there.
+    /// The leg sequence number.
     pub sequence: u32,
     /// The first and the last date, as [`date`] writes them, and the days of the week.
     pub period: (&'a str, &'a str, &'a str),
-    /// Where it departs and arrives.
+    /// The departure and arrival airports.
     pub airports: (&'a str, &'a str),
-    /// When, in minutes from midnight.
+    /// The departure and arrival times, in minutes after midnight.
     pub minutes: (u32, u32),
     /// The aircraft type.
     pub aircraft_type: &'a str,
 }
 
-/// A file of one carrier that is valid in a period.
+/// Builds a file for one carrier with the validity period `from` to `to`.
 #[must_use]
 pub fn file(carrier: &str, from: &str, to: &str, records: &[Record<'_>]) -> String {
     let mut file = File::default();
@@ -72,7 +72,7 @@ struct File {
 }
 
 impl File {
-    /// Writes a record that begins so, with fields at their bytes from 1.
+    /// Appends a record that begins with `start`. Field offsets are 1-based byte positions.
     fn record(&mut self, start: &str, fields: &[(usize, &str)]) {
         self.serial += 1;
         let mut line = format!("{start:194}");

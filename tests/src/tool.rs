@@ -1,13 +1,13 @@
-//! Other programs: psql, pgbench, the languages of the drivers.
+//! Runs external programs, such as psql, pgbench and the interpreters for driver tests.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-/// The packages of Debian that the tests use beside Rust's toolchain; the README's test command installs them.
+/// The Debian packages that the tests need. The README's test command installs them.
 pub const PACKAGES: &str = "postgresql-15 pgbouncer python3-psycopg python3-sqlalchemy python3-asyncpg \
     libpostgresql-jdbc-java default-jdk-headless chromium chromium-driver node-typescript";
 
-/// What a program printed.
+/// The output and status of a finished program.
 #[derive(Clone, Debug)]
 pub struct Printed {
     /// Its standard output.
@@ -19,7 +19,7 @@ pub struct Printed {
 }
 
 impl Printed {
-    /// The standard output of a program that must have succeeded.
+    /// Asserts that the program succeeded and returns its standard output.
     pub fn expect_success(self) -> String {
         assert!(
             self.success,
@@ -30,7 +30,7 @@ impl Printed {
     }
 }
 
-/// Runs a program to its end with `input` on its standard input.
+/// Runs a program to completion with `input` as its standard input.
 pub fn run(command: &mut Command, input: &str) -> Printed {
     use std::io::Write as _;
     let program = command.get_program().to_string_lossy().into_owned();
@@ -43,7 +43,7 @@ pub fn run(command: &mut Command, input: &str) -> Printed {
     let mut stdin = child.stdin.take().expect("piped");
     let input = input.to_owned();
     let writer = std::thread::spawn(move || {
-        // A program that ends early does not read all of it.
+        // Ignore the error: the program may exit before it has read all input.
         let _ = stdin.write_all(input.as_bytes());
     });
     let output = child.wait_with_output().expect("the program was started");
@@ -59,13 +59,13 @@ fn printed(output: &Output) -> Printed {
     }
 }
 
-/// A program of PostgreSQL 15, wherever Debian or another system puts it.
+/// Returns the path of a PostgreSQL 15 program in Debian's location, or else its bare name for a `PATH` lookup.
 pub fn postgres_program(name: &str) -> PathBuf {
     let debian = Path::new("/usr/lib/postgresql/15/bin").join(name);
     if debian.exists() { debian } else { PathBuf::from(name) }
 }
 
-/// The Python that Debian's packages belong to.
+/// Returns the Python interpreter that can import Debian's packages.
 pub fn python() -> PathBuf {
     let debian = PathBuf::from("/usr/bin/python3");
     if debian.exists() { debian } else { PathBuf::from("python3") }

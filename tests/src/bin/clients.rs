@@ -1,9 +1,9 @@
-//! Runs everyday scripts of real clients against Rotabase, and compares what they print with what they print on
+//! Runs scripts for real client libraries against Rotabase and compares their output with the output recorded on
 //! PostgreSQL: `clients [--install] [--record] [NAME…]`.
 //!
-//! A client is one file of `tests/clients/`, whose first lines say what it needs: packages of Debian (`debian:`), of npm
-//! (`npm:`), or lines of a `Cargo.toml` (`cargo:`). `--install` installs that, and `--record` writes down what scripts
-//! print on a PostgreSQL 15 first. Those of `cargo:` compile for minutes, and run only where they are named.
+//! Each client is one file in `tests/clients/`. Its first lines list its dependencies: Debian packages (`debian:`), npm
+//! packages (`npm:`) or `Cargo.toml` lines (`cargo:`). `--install` installs them. `--record` first records the expected
+//! output on PostgreSQL 15. Cargo clients take minutes to compile, so they run only when named.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -15,14 +15,14 @@ use rotabase_tests::tool::{self, Printed};
 
 const USAGE: &str = "usage: clients [--install] [--record] [NAME...]";
 
-/// How long a script may run, and one that is compiled first.
+/// The time limit of a script. Scripts that must be compiled get `COMPILED_SECONDS_MAX`.
 const SECONDS_MAX: u32 = 120;
 const COMPILED_SECONDS_MAX: u32 = 1200;
 
-/// How much of a difference, and of what a client said of its end, is shown.
+/// The maximum number of lines to print from a diff or from a client's standard error.
 const SHOWN_LINES_MAX: usize = 40;
 
-/// Where the packages of a client come from.
+/// The package manager that provides a client's dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source {
     Debian,
@@ -30,17 +30,17 @@ enum Source {
     Cargo,
 }
 
-/// A script, and what it needs.
+/// A client script and its dependencies.
 #[derive(Debug)]
 struct Client {
     name: String,
     script: PathBuf,
     source: Source,
-    /// The client itself first.
+    /// The required packages, starting with the client library itself.
     packages: Vec<String>,
 }
 
-/// What came of a client.
+/// The result of testing one client.
 enum Outcome {
     Passed,
     Skipped(String),
@@ -48,7 +48,7 @@ enum Outcome {
 }
 
 impl Client {
-    /// What the first lines of a script say; none for a file that is no client.
+    /// Parses the header of a script. Returns `None` if the file is not a client script.
     fn read(script: PathBuf) -> Option<Self> {
         let text = std::fs::read_to_string(&script).ok()?;
         let (source, packages) = needs(&text)?;
@@ -56,7 +56,7 @@ impl Client {
         Some(Self { name, script, source, packages })
     }
 
-    /// The version of the client itself; none if it is not installed.
+    /// Returns the version of the client library, or `None` if its Debian package is not installed.
     fn version(&self) -> Option<String> {
         let first = self.packages.first()?;
         match self.source {
@@ -66,7 +66,7 @@ impl Client {
         }
     }
 
-    /// Its packages that are not installed.
+    /// Returns the required packages that are not installed.
     fn missing(&self) -> Vec<&str> {
         let is_missing = |package: &&str| match self.source {
             Source::Debian => debian_version(package).is_none(),
@@ -76,7 +76,7 @@ impl Client {
         self.packages.iter().map(String::as_str).filter(is_missing).collect()
     }
 
-    /// The command that runs the script, without its variables.
+    /// Builds the command that runs the script, without environment variables.
     fn command(&self) -> Command {
         let extension = self.script.extension().and_then(|it| it.to_str()).unwrap_or_default();
         let program: &[&str] = match extension {
@@ -100,14 +100,14 @@ impl Client {
         command
     }
 
-    /// Debian's program rather than one of the same name before it in PATH, which has not the packages of Debian.
+    /// Prefers Debian's interpreter, because another one earlier in `PATH` would not find Debian's packages.
     fn program(&self, name: &str) -> PathBuf {
         let debian = Path::new("/usr/bin").join(name);
         if self.source == Source::Debian && debian.exists() { debian } else { PathBuf::from(name) }
     }
 
-    /// Makes a project of its own of the script. Its copy is new, so that it is compiled again: some clients ask the
-    /// server then.
+    /// Creates a Cargo project for the script and returns its manifest path. The fresh source file forces a rebuild,
+    /// because some clients query the server at compile time.
     fn cargo_project(&self) -> PathBuf {
         let directory = packages_directory().join(&self.name);
         std::fs::create_dir_all(directory.join("src")).expect("a directory for the project");
@@ -122,7 +122,7 @@ impl Client {
         path
     }
 
-    /// Runs the script with a server on a port of this machine.
+    /// Runs the script against the server on a loopback port.
     fn run(&self, port: u16) -> Printed {
         let mut command = self.command();
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_of_libpq(name)) {
@@ -135,7 +135,7 @@ impl Client {
             .env("DATABASE_URL", url)
             .envs([("TZ", "UTC"), ("PGTZ", "UTC"), ("LC_ALL", "C.UTF-8")])
             .env("NODE_PATH", packages_directory().join("node_modules"))
-            // Debian's packages of Go are sources in one tree, without modules.
+            // Debian installs Go packages as sources in one `GOPATH` tree, without modules.
             .envs([("GO111MODULE", "off"), ("GOPATH", "/usr/share/gocode")])
             .env("CARGO_TARGET_DIR", packages_directory().join("target"));
         tool::run(&mut command, "")
@@ -145,7 +145,7 @@ impl Client {
         scripts().join("expected").join(&self.name).with_extension("txt")
     }
 
-    /// Writes down what the script prints on PostgreSQL.
+    /// Records the script's output on PostgreSQL as the expected output.
     fn record(&self, postgres: &Postgres) -> Result<(), String> {
         for schema in [scripts().join("../slt/postgres/schema.sql"), scripts().join("schema.sql")] {
             let schema = std::fs::read_to_string(schema).expect("the schema is there");
@@ -159,7 +159,7 @@ impl Client {
         Ok(())
     }
 
-    /// Compares what the script prints on a new Rotabase with what is written down.
+    /// Compares the script's output on a new Rotabase server with the expected output.
     fn compare(&self) -> Result<(), String> {
         let server = Server::start();
         let printed = self.run(server.port);
@@ -192,7 +192,7 @@ impl Client {
     }
 }
 
-/// What the comments at the beginning of a script say that it needs.
+/// Parses the dependencies from the comments at the start of a script.
 fn needs(text: &str) -> Option<(Source, Vec<String>)> {
     let find = |label: &str| text.lines().next()?.split_once(label).map(|(_, packages)| packages);
     let words = |packages: &str| packages.split_whitespace().map(str::to_owned).collect();
@@ -212,7 +212,7 @@ fn scripts() -> PathBuf {
     PathBuf::from(tests).join("clients")
 }
 
-/// Where packages that are not Debian's are installed: beside what cargo has built.
+/// Returns the directory for npm and Cargo packages, inside Cargo's target directory.
 fn packages_directory() -> PathBuf {
     let target = binary().ancestors().nth(2).expect("target/<profile>/rotabase").to_owned();
     target.join("clients")
@@ -232,7 +232,7 @@ fn debian_version(package: &str) -> Option<String> {
     version.split(['-', '+']).next().map(str::to_owned)
 }
 
-/// The version that a script asks for: `8.13.1` of `pg@8.13.1`.
+/// Returns the version in an npm package specifier: `8.13.1` for `pg@8.13.1`.
 fn npm_version(package: &str) -> Option<&str> {
     package.rsplit_once('@').map(|(_, version)| version)
 }
@@ -250,7 +250,7 @@ fn last_lines(text: &str) -> String {
     lines[lines.len().saturating_sub(SHOWN_LINES_MAX)..].join("\n")
 }
 
-/// Installs what is missing: all of Debian's packages at once, then all of npm's.
+/// Installs the missing Debian packages, then the missing npm packages.
 fn install(clients: &[Client]) {
     let missing = |source: Source| {
         let clients = clients.iter().filter(move |client| client.source == source);
@@ -276,7 +276,7 @@ fn install(clients: &[Client]) {
     }
 }
 
-/// Runs a command that installs something. What it does not install is reported as missing.
+/// Runs an installer and prints its output on failure. Packages that it fails to install are later reported as missing.
 #[expect(clippy::print_stderr, reason = "it is a program")]
 fn succeed(command: &mut Command) {
     let printed = tool::run(command, "");
@@ -306,7 +306,7 @@ impl Options {
         Some(options)
     }
 
-    /// The clients that are named, or all that do not compile for long.
+    /// Returns the named clients, or by default all except the Cargo clients.
     fn clients(&self) -> Result<Vec<Client>, String> {
         let files = std::fs::read_dir(scripts()).expect("the scripts are there");
         let files = files.map(|entry| entry.expect("a readable directory").path());
@@ -369,7 +369,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_script_says_what_it_needs() {
+    fn script_header_lists_dependencies() {
         let needs = |text: &str| needs(text).map(|(source, packages)| (source, packages.join(",")));
         assert_eq!(needs("# debian: a b\nx"), Some((Source::Debian, "a,b".to_owned())));
         assert_eq!(needs("<?php // debian: a\n"), Some((Source::Debian, "a".to_owned())));

@@ -1,7 +1,7 @@
-//! Upgrades a cluster of the last release node by node while clients write: `upgrade [--released PROGRAM]`.
+//! Tests a rolling upgrade from the last release while clients write: `upgrade [--released PROGRAM]`.
 //!
-//! Each node is stopped and started again with the program that the workspace has built; nodes of both versions work
-//! together meanwhile. The released program is built from its commit, once, which takes as long as building this one.
+//! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. The
+//! released binary is built once from its commit, which takes as long as building the current one.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -16,11 +16,11 @@ use rotabase_tests::tool;
 /// The commit of the last release.
 const RELEASED: &str = "3b7b1f4";
 
-/// How much longer than usual a client may wait for an acknowledgement while a node is replaced: until it has another
-/// connection, and what the node led has other leaders.
+/// The extra time that a client may wait for an acknowledgement while a node is replaced. It covers reconnecting and
+/// electing new leaders for the node's shards.
 const GAP_MAX: Duration = Duration::from_secs(5);
 
-/// How long nodes work together between two steps, and the statements that have to be acknowledged then.
+/// The time between two upgrade steps. At least `STATEMENTS` statements must be acknowledged afterwards.
 const TOGETHER: Duration = Duration::from_secs(2);
 const STATEMENTS: usize = 50;
 
@@ -34,7 +34,7 @@ struct Node {
 }
 
 impl Node {
-    /// Starts the node with a program; `seed` is where it joins others, which counts for a new one.
+    /// Starts the node with the given binary. A new node joins the cluster through `seed`.
     fn start(&mut self, program: &Path, seed: Option<&str>) {
         let mut arguments = vec!["--peer", &self.peer];
         arguments.extend(seed.iter().flat_map(|seed| ["--join", seed]));
@@ -53,7 +53,7 @@ impl Node {
     }
 }
 
-/// Where the sources are.
+/// Returns the root directory of the workspace.
 fn workspace() -> PathBuf {
     let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
     Path::new(&tests).parent().expect("a crate of the workspace").to_owned()
@@ -64,7 +64,7 @@ fn must(command: &mut Command) {
     assert!(status.success(), "{command:?}: {status}");
 }
 
-/// The released program, which is built where it is not there yet. The libraries that both programs use are compiled.
+/// Returns the released binary, building it first if needed. The build reuses the workspace's compiled dependencies.
 fn released() -> PathBuf {
     let current = binary();
     let built = current.parent().and_then(Path::parent).expect("a directory of a profile");
@@ -77,7 +77,7 @@ fn released() -> PathBuf {
         git.arg("-C").arg(workspace()).arg("worktree");
         git
     };
-    // Below this workspace its settings for cargo would count as well, and all libraries be compiled again.
+    // Inside this workspace, its Cargo configuration would apply too and force a rebuild of all dependencies.
     let directory = tempfile::tempdir().expect("a temporary directory");
     let sources = directory.path().join("released");
     must(git().args(["add", "--detach"]).arg(&sources).arg(RELEASED));
@@ -89,12 +89,12 @@ fn released() -> PathBuf {
     build(&sources);
     std::fs::copy(&current, &program).expect("it was built");
     must(git().args(["remove", "--force"]).arg(&sources));
-    // The program of the workspace has the place of the released one again.
+    // The build overwrote the workspace's binary, so rebuild it.
     build(&workspace());
     program
 }
 
-/// Waits until the nodes vote and lead evenly, as one of them sees it.
+/// Waits until `asked` reports that all three nodes vote in every shard and each leads at least one.
 fn settle(program: &Path, asked: &Node) {
     eventually("all three nodes vote and lead", || {
         let mut status = Command::new(program);
@@ -107,7 +107,7 @@ fn settle(program: &Path, asked: &Node) {
     });
 }
 
-/// A connection string that names all nodes, from one of them on.
+/// Returns a connection string that lists all nodes, starting with `first`.
 fn any_of(nodes: &[Node], first: usize) -> String {
     let ports = (0..nodes.len()).map(|it| nodes[(first + it) % nodes.len()].port.to_string());
     let (hosts, ports) = (vec!["127.0.0.1"; nodes.len()].join(","), ports.collect::<Vec<_>>());
@@ -130,7 +130,7 @@ async fn upgrade(from: &Path, to: &Path) {
     let clients = (0..CLIENTS).map(|client| told.client_of(any_of(&nodes, client)));
     let clients: Vec<_> = clients.collect();
     told.wait_for_more(STATEMENTS).await;
-    // The first statements wait for what has just been started.
+    // Discard the first measurement, which includes the cluster's warm-up.
     told.longest_gap();
     tokio::time::sleep(TOGETHER).await;
     told.wait_for_more(STATEMENTS).await;

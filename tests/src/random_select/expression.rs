@@ -1,11 +1,11 @@
-//! Expressions of a wanted type.
+//! Generates expressions of a given type.
 
 use super::Generator;
 use super::Ty::{self, Array, Bool, Date, Int4, Int8, Interval, Jsonb, Numeric, Text, Time, Uuid};
 use super::source::Source;
 
 impl Generator {
-    /// A column of a type, if there is one.
+    /// Picks a column of type `ty`, if the sources have one.
     pub(super) fn column(&mut self, ty: Ty, sources: &[Source]) -> Option<String> {
         let columns: Vec<String> = sources
             .iter()
@@ -17,7 +17,7 @@ impl Generator {
         if columns.is_empty() { None } else { Some(self.pick(&columns).clone()) }
     }
 
-    /// One of some types, preferably one that there is a column of.
+    /// Picks one of `types` for which the sources have a column, or else the first.
     pub(super) fn present(&mut self, types: &[Ty], sources: &[Source]) -> Ty {
         let has =
             |ty: &Ty| sources.iter().any(|source| source.columns.iter().any(|(_, it)| it == ty));
@@ -80,7 +80,7 @@ impl Generator {
         }
     }
 
-    /// An expression of a type over some sources.
+    /// Generates an expression of type `ty` over the columns of `sources`.
     pub(super) fn expression(&mut self, ty: Ty, sources: &[Source], depth: usize) -> String {
         let column = self.column(ty, sources);
         if let Some(column) = &column
@@ -141,7 +141,7 @@ impl Generator {
         }
     }
 
-    /// A time, a date or a span of time.
+    /// Generates a timestamp, date or interval expression.
     fn moment(&mut self, ty: Ty, sources: &[Source], depth: usize) -> String {
         match ty {
             Time => match self.below(4) {

@@ -7,7 +7,7 @@ use super::source::{Source, TABLES, related};
 use super::{Generator, Query};
 
 impl Generator {
-    /// A FROM clause and what it offers.
+    /// Generates a FROM clause and returns it with its sources.
     pub(super) fn from(
         &mut self,
         depth: usize,
@@ -43,7 +43,7 @@ impl Generator {
         (text, sources)
     }
 
-    /// A lateral subquery whose rows are totally ordered before it is cut off.
+    /// Generates a lateral subquery that either aggregates or has a total order before its LIMIT.
     pub(super) fn limited_lateral(&mut self, visible: &[Source]) -> Query {
         let (item, source) = self.related_item(0, &[], visible);
         let text = self.expression(Text, std::slice::from_ref(&source), 0);
@@ -63,7 +63,7 @@ impl Generator {
         Query { text, columns: vec![("c1".to_owned(), Text)] }
     }
 
-    /// Something to join with, preferably what shares a column with what is there.
+    /// Generates a FROM item to join, preferring one with a column related to `sources`.
     pub(super) fn related_item(
         &mut self,
         depth: usize,
@@ -98,7 +98,7 @@ impl Generator {
         (format!("{table} {alias}"), Source { alias, columns })
     }
 
-    /// Rows that a function or a list of values gives.
+    /// Generates a set-returning function or a VALUES list.
     fn function(&mut self, alias: String) -> (String, Source) {
         let columns = |columns: &[(&str, Ty)]| {
             columns.iter().map(|(name, ty)| ((*name).to_owned(), *ty)).collect::<Vec<_>>()
@@ -130,7 +130,7 @@ impl Generator {
         (text, Source { alias, columns })
     }
 
-    /// An equality between what is there and what joins it, and whether a full join can be done with it.
+    /// Generates an equijoin condition between `sources` and `new`. The flag is true if it is usable in a FULL JOIN.
     pub(super) fn join_condition(
         &mut self,
         sources: &[Source],

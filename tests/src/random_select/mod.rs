@@ -1,8 +1,7 @@
-//! Random SELECTs over the tables of the contract, for comparing two servers with each other.
+//! Generates random SELECT statements over the schedule tables, for differential testing of two servers.
 //!
-//! A statement depends on its seed alone. What it gives does not depend on the server: rows are ordered by all
-//! columns where a limit picks some of them, window functions and ordered aggregates see a total order, and no
-//! sum of floats is taken.
+//! A statement depends only on its seed, and its result is deterministic. Rows are ordered by all columns before a
+//! LIMIT, window functions and ordered aggregates see a total order, and floats are never summed.
 
 mod expression;
 mod from;
@@ -15,7 +14,7 @@ use std::fmt::Write as _;
 
 use source::Source;
 
-/// A random SELECT.
+/// Generates the SELECT statement for a seed.
 pub fn random_select(seed: u64) -> String {
     Generator { state: seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ 0x5EED, aliases: 0 }.statement()
 }
@@ -42,7 +41,7 @@ struct Generator {
     aliases: usize,
 }
 
-/// A query that can stand in FROM or in a set operation.
+/// A query that is usable in FROM or in a set operation.
 struct Query {
     text: String,
     columns: Vec<(String, Ty)>,
@@ -63,7 +62,7 @@ impl Generator {
         usize::try_from(self.next() % bound).expect("below a usize")
     }
 
-    /// True once in so many times.
+    /// Returns true with a probability of 1 in `times`.
     fn once_in(&mut self, times: usize) -> bool {
         self.below(times) == 0
     }
@@ -78,7 +77,7 @@ impl Generator {
         format!("t{}", self.aliases)
     }
 
-    /// A whole statement: a query, perhaps a set operation or a WITH, ordered and limited.
+    /// Generates a complete statement, with ORDER BY and optionally WITH, a set operation, LIMIT and OFFSET.
     fn statement(&mut self) -> String {
         let (with, outer) = self.with();
         let query =
@@ -96,7 +95,7 @@ impl Generator {
         text
     }
 
-    /// A WITH clause, mostly none, and what it offers.
+    /// Generates a WITH clause, usually empty, and returns it with the sources that it defines.
     fn with(&mut self) -> (String, Vec<Source>) {
         let mut parts = Vec::new();
         let mut offered: Vec<Source> = Vec::new();
@@ -104,7 +103,7 @@ impl Generator {
             let query = self.query_from(1, &[], &offered);
             let name = self.alias();
             let how = *self.pick(&["", "", " MATERIALIZED", " NOT MATERIALIZED"]);
-            // Few rows, whatever they are joined with: what is read several times would multiply.
+            // Limit the rows, because joining a CTE several times multiplies them.
             let order: Vec<String> = (1..=query.columns.len()).map(|it| it.to_string()).collect();
             let text = format!(
                 "SELECT * FROM ({}) AS few ORDER BY {} LIMIT 25",
@@ -140,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_means_one_statement() {
+    fn statement_is_determined_by_seed() {
         for seed in 0..100 {
             assert_eq!(random_select(seed), random_select(seed));
         }

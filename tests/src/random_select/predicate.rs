@@ -1,4 +1,4 @@
-//! Predicates, and subqueries tied to their enclosing row.
+//! Generates predicates and correlated subqueries.
 
 use super::Generator;
 use super::Ty::{self, Array, Date, Int4, Int8, Interval, Jsonb, Text, Time, Uuid};
@@ -78,7 +78,7 @@ impl Generator {
         }
     }
 
-    /// A subquery tied to its enclosing row.
+    /// Generates a correlated subquery.
     pub(super) fn correlated(&mut self, output: &str, sources: &[Source], depth: usize) -> String {
         let (item, source) = self.related_item(0, &[], sources);
         let tie = self
@@ -92,7 +92,7 @@ impl Generator {
         format!("SELECT {output} FROM {item} WHERE {tie}{further}")
     }
 
-    /// Predicates of the types that are no scalars, and those with words of their own.
+    /// Generates a predicate on arrays, JSON or rows, or one with special syntax such as LIKE or IS DISTINCT FROM.
     fn further(&mut self, sources: &[Source], visible: &[Source], depth: usize) -> String {
         let text = |generator: &mut Self| generator.expression(Text, sources, depth);
         let array = |generator: &mut Self| generator.expression(Array, sources, depth);
@@ -130,7 +130,7 @@ impl Generator {
         }
     }
 
-    /// A subquery that is one value, tied to its enclosing row.
+    /// Generates a correlated scalar subquery.
     pub(super) fn scalar(&mut self, ty: Ty, sources: &[Source]) -> String {
         if ty == Int8 {
             return format!("({})", self.correlated("count(*)", sources, 0));

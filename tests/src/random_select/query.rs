@@ -1,4 +1,4 @@
-//! Queries: plain and grouped ones, and set operations of them.
+//! Generates plain queries, grouped queries and set operations.
 
 use std::fmt::Write as _;
 
@@ -99,7 +99,7 @@ impl Generator {
         let distinct = if self.once_in(5) { "DISTINCT " } else { "" };
         let condition = self.conditions(sources, enclosing, depth);
         if self.once_in(12) {
-            // The first of the rows that share a key, in a total order.
+            // Order by all outputs, so that DISTINCT ON picks a deterministic row.
             let key = items[0].rsplit_once(" AS ").map_or(items[0].clone(), |it| it.0.to_owned());
             let rest: Vec<&str> =
                 items.iter().map(|it| it.rsplit_once(" AS ").map_or(&**it, |it| it.0)).collect();

@@ -1,4 +1,4 @@
-//! The tables of the contract, their columns, and what is usually in them.
+//! The schedule tables, their columns and their typical values.
 
 use super::Ty::{self, Date, Int4, Int8, Interval, Text, Time, Uuid};
 
@@ -45,14 +45,14 @@ pub(super) const TABLES: &[(&str, Columns)] = &[
     ("legs", LEGS),
 ];
 
-/// The columns that something in FROM offers.
+/// A FROM item and its columns.
 #[derive(Clone, Debug)]
 pub(super) struct Source {
     pub(super) alias: String,
     pub(super) columns: Vec<(String, Ty)>,
 }
 
-/// What a column's values are about, so that equalities between columns find something.
+/// Returns the value domain of a column. Joins between columns of one domain are likely to match rows.
 fn domain(name: &str) -> Option<u8> {
     Some(match name {
         "rotation_id" => 0,
@@ -63,7 +63,7 @@ fn domain(name: &str) -> Option<u8> {
     })
 }
 
-/// The equalities between columns about the same thing.
+/// Returns all equalities between a column of `sources` and a column of `new` in the same domain.
 pub(super) fn related(sources: &[Source], new: &Source) -> Vec<String> {
     let is_rotation =
         |source: &Source| source.columns.iter().any(|(name, _)| name == "first_departure");
@@ -85,7 +85,7 @@ pub(super) fn related(sources: &[Source], new: &Source) -> Vec<String> {
     found
 }
 
-/// Literals that a column's values are among.
+/// Returns typical values of a column, as SQL literals.
 pub(super) fn usual(column: &str) -> &'static [&'static str] {
     match column.split_once('.').map_or(column, |(_, name)| name) {
         "code" | "departure_airport" | "arrival_airport" => {

@@ -1,4 +1,4 @@
-//! Window functions over a total order, or over peers that are interchangeable.
+//! Generates window functions whose results do not depend on the order of peer rows.
 
 use super::Ty::{Array, Date, Int4, Int8, Interval, Numeric, Text, Time};
 use super::source::Source;
@@ -20,7 +20,7 @@ impl Generator {
             .collect();
         let value = self.expression(Int4, sources, 1);
         let text = self.expression(Text, sources, 1);
-        // Ordered by everything there is, equal rows are interchangeable.
+        // Order by all columns, so that peer rows are identical.
         let order = identity.join(", ");
         let partition = if self.once_in(2) {
             format!("PARTITION BY {} ", self.expression(Text, sources, 0))
@@ -68,7 +68,7 @@ impl Generator {
         }
     }
 
-    /// A frame by values: peers are interchangeable, and what it gives does not tell them apart.
+    /// Generates a query with a RANGE frame, using only functions that give all peers the same result.
     pub(super) fn ranged(
         &mut self,
         from: &str,
