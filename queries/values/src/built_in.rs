@@ -1,4 +1,4 @@
-//! What there is where nobody has defined or set anything: names of database objects, and a session's settings.
+//! Defaults for use without a catalog or a session: built-in object names and default settings.
 
 use std::sync::{Arc, LazyLock};
 
@@ -13,7 +13,7 @@ use crate::error::{Result, SqlError, SqlState};
 static FUNCTIONS: LazyLock<Functions> =
     LazyLock::new(|| Functions::of(registry::TABLES.iter().copied()));
 
-/// Knows the types and functions of this crate, and nothing else.
+/// An [`ObjectNames`] that resolves only built-in objects, such as this crate's types and functions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BuiltInNames;
 
@@ -56,12 +56,12 @@ impl ObjectNames for BuiltInNames {
     }
 }
 
-/// The functions that read and write values: they are named in `pg_type`, and nobody can call them.
+/// Returns the support functions that `pg_type` refers to, such as `int4in`. They have names but are not callable.
 fn type_functions() -> impl Iterator<Item = FunctionName> {
     type_table::ROWS.iter().flat_map(|row| row.functions).filter(|function| function.0 != 0)
 }
 
-/// The settings of a session that has set nothing, in UTC.
+/// The settings of a new session, with the time zone UTC.
 impl Default for Settings {
     fn default() -> Self {
         Self {

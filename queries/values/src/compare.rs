@@ -1,7 +1,7 @@
-//! Order, equality and hashes of values: what the default btree and hash operator classes of a type say.
+//! Ordering, equality and hashing of values, as in PostgreSQL's default btree and hash operator classes.
 //!
-//! The order of strings is that of their bytes (collation C). A type without an order, `json` for example, compares
-//! by its text form; the binder refuses to sort by it before it comes here.
+//! Strings compare bytewise (collation C). A type without an ordering, such as `json`, compares by its text form, but
+//! the binder rejects sorting by it.
 
 use std::cmp::Ordering;
 use std::hash::Hasher;
@@ -11,11 +11,11 @@ use rustc_hash::FxHasher;
 use super::functions::CompareFn;
 use super::{ArrayValue, Datum, Interval, PgType, json, numeric};
 
-/// Feeds a value that is not null to a hasher, so that values equal by their type's equality hash alike. Integers
-/// of all widths hash alike, and so do both floats.
+/// Feeds a non-null value to a hasher, so that equal values of a type have equal hashes. The width of an integer or a
+/// float does not affect its hash.
 pub type HashFn = fn(&Datum, &mut FxHasher);
 
-/// The order of a type's values.
+/// Returns the comparison function for a type.
 pub fn compare(ty: PgType) -> CompareFn {
     match ty {
         PgType::Bool => booleans,
@@ -33,7 +33,7 @@ pub fn compare(ty: PgType) -> CompareFn {
     }
 }
 
-/// The hash of a type's values.
+/// Returns the hash function for a type.
 pub fn hash(ty: PgType) -> HashFn {
     match ty {
         PgType::Bpchar => |value, state| match value {
@@ -52,7 +52,7 @@ pub fn is_comparable(ty: PgType) -> bool {
     }
 }
 
-/// Whether a type has an order, so that `ORDER BY`, `min` and `<` work.
+/// Whether a type has an ordering, as `ORDER BY`, `min` and `<` require.
 pub fn is_ordered(ty: PgType) -> bool {
     match ty.element().filter(|_| ty.is_array()) {
         Some(element) => is_ordered(element),
@@ -67,7 +67,7 @@ fn booleans(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// An integer of any width.
+/// Widens any integer value to `i64`.
 fn integer(value: &Datum) -> Option<i64> {
     match value {
         Datum::Int2(it) => Some(i64::from(*it)),
@@ -77,7 +77,7 @@ fn integer(value: &Datum) -> Option<i64> {
     }
 }
 
-/// Integers, of different widths too.
+/// Compares integers, which may differ in width.
 #[inline]
 pub(crate) fn integers(left: &Datum, right: &Datum) -> Ordering {
     match (left, right) {
@@ -98,7 +98,7 @@ fn float(value: &Datum) -> Option<f64> {
     }
 }
 
-/// Floats of both widths: NaN is equal to itself and above everything else, and the zeros are equal.
+/// Compares floats of either width. NaN equals itself and is greater than any other value, and -0 equals 0.
 #[inline]
 pub(crate) fn floats(left: &Datum, right: &Datum) -> Ordering {
     match (float(left), float(right)) {
@@ -107,12 +107,12 @@ pub(crate) fn floats(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// See [`floats`].
+/// Compares two `f64` values by the rules of [`floats`].
 pub(crate) fn float8s(left: f64, right: f64) -> Ordering {
     left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
 }
 
-/// Strings, byte by byte.
+/// Compares strings bytewise.
 #[inline]
 pub(crate) fn texts(left: &Datum, right: &Datum) -> Ordering {
     match (left, right) {
@@ -121,7 +121,7 @@ pub(crate) fn texts(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// `bpchar`: blanks at the end do not count.
+/// Compares `bpchar` values, ignoring trailing spaces.
 pub(crate) fn padded(left: &Datum, right: &Datum) -> Ordering {
     match (left, right) {
         (Datum::Text(a), Datum::Text(b)) => {
@@ -150,7 +150,7 @@ fn moments(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// `timetz`: by the moment in UTC, then by the zone.
+/// Compares `timetz` values by their time in UTC, then by offset.
 fn times_with_zone(left: &Datum, right: &Datum) -> Ordering {
     match (left, right) {
         (Datum::TimeTz(a, zone_a), Datum::TimeTz(b, zone_b)) => {
@@ -161,7 +161,7 @@ fn times_with_zone(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// An interval as microseconds, months of 30 days and days of 24 hours.
+/// Returns an interval's length in microseconds, assuming 30-day months and 24-hour days.
 pub fn span(interval: Interval) -> i128 {
     const DAY: i128 = 86_400_000_000;
     let days = i128::from(interval.months) * 30 + i128::from(interval.days);
@@ -189,7 +189,7 @@ fn arrays(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// Nulls after everything else.
+/// Compares with `order`, sorting nulls last.
 fn nullable(order: CompareFn, left: &Datum, right: &Datum) -> Ordering {
     match (left.is_null(), right.is_null()) {
         (false, false) => order(left, right),
@@ -197,7 +197,7 @@ fn nullable(order: CompareFn, left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// Arrays: element by element, then the shorter first, then by dimensions.
+/// Compares arrays by their elements, then by length, then by dimensions.
 pub(crate) fn array_values(left: &ArrayValue, right: &ArrayValue) -> Ordering {
     let order = compare(left.element);
     let pairs = left.elements.iter().zip(&right.elements);
@@ -208,7 +208,7 @@ pub(crate) fn array_values(left: &ArrayValue, right: &ArrayValue) -> Ordering {
         .then_with(|| left.dimensions.cmp(&right.dimensions))
 }
 
-/// Records: field by field, then the shorter first.
+/// Compares records by their fields, then by the number of fields.
 pub(crate) fn records(left: &[(PgType, Datum)], right: &[(PgType, Datum)]) -> Ordering {
     let pairs = left.iter().zip(right);
     let unequal =
@@ -216,7 +216,7 @@ pub(crate) fn records(left: &[(PgType, Datum)], right: &[(PgType, Datum)]) -> Or
     unequal.unwrap_or_else(|| left.len().cmp(&right.len()))
 }
 
-/// Any two values of one type, by their representation.
+/// Compares two values of the same type, dispatching on their representation.
 pub fn any(left: &Datum, right: &Datum) -> Ordering {
     match (left, right) {
         (Datum::Bool(a), Datum::Bool(b)) => a.cmp(b),
@@ -245,7 +245,7 @@ pub fn any(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
-/// An order among representations, so that even a value of a wrong type has a place.
+/// Ranks the `Datum` variants, so that the ordering is total even for values of mismatched types.
 fn rank(value: &Datum) -> u8 {
     match value {
         Datum::Null => 255,
@@ -282,7 +282,7 @@ fn hash_float(value: f64, state: &mut FxHasher) {
     state.write_u64(canonical.to_bits());
 }
 
-/// Hashes a value of any type but `bpchar`; a null too.
+/// Hashes a null or a value of any type except `bpchar`.
 #[inline]
 pub fn hash_any(value: &Datum, state: &mut FxHasher) {
     match value {

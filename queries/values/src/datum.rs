@@ -1,4 +1,4 @@
-//! Values of PostgreSQL's types.
+//! The in-memory representation of SQL values.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::PgType;
 
-/// An interval: three parts that do not convert into each other until they are compared.
+/// An `interval`. Months, days and microseconds are kept separately, because months and days vary in length.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Interval {
     /// Months.
@@ -23,16 +23,16 @@ pub struct Interval {
 pub enum Numeric {
     /// `coefficient * 10^-scale`.
     Finite {
-        /// The digits.
+        /// The unscaled value.
         coefficient: num_bigint::BigInt,
-        /// The decimal places shown.
+        /// The number of decimal places to display.
         scale: u32,
     },
-    /// Not a number; equal to itself and above everything else.
+    /// Not a number. It equals itself and is greater than any other value.
     NaN,
-    /// Above every finite number.
+    /// Positive infinity.
     Infinity,
-    /// Below every finite number.
+    /// Negative infinity.
     NegativeInfinity,
 }
 
@@ -50,12 +50,12 @@ pub struct ArrayValue {
     pub elements: Vec<Datum>,
 }
 
-/// One value. Its type is known from where it stands; types that share a representation share a variant.
+/// A SQL value. Several types can share a variant, so the exact type comes from the column or expression.
 ///
-/// It has no `PartialEq`: comparison is the business of the type's operators.
+/// It does not implement `PartialEq`, because equality depends on the type.
 #[derive(Clone, Debug, Default)]
 pub enum Datum {
-    /// No value.
+    /// SQL NULL.
     #[default]
     Null,
     /// `bool`.
@@ -94,7 +94,7 @@ pub enum Datum {
     Interval(Interval),
     /// `oid` and the `reg*` types, `xid`.
     Oid(u32),
-    /// `json`: the text as it was written.
+    /// `json`: the input text, verbatim.
     Json(Arc<str>),
     /// `jsonb`.
     Jsonb(Arc<Jsonb>),
@@ -105,13 +105,13 @@ pub enum Datum {
 }
 
 impl Datum {
-    /// Whether there is no value.
+    /// Whether the value is NULL.
     #[inline]
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Null)
     }
 
-    /// A `text` value.
+    /// Creates a `text` value.
     #[inline]
     pub fn text(text: impl AsRef<str>) -> Self {
         Self::Text(SmolStr::new(text))

@@ -1,5 +1,4 @@
-//! The encodings of clients and files. The server works in UTF-8; what comes in another encoding is converted on its way
-//! in, and again on its way out.
+//! Character encodings of clients and files. The server uses UTF-8 and converts other encodings on input and output.
 
 use std::borrow::Cow;
 
@@ -13,28 +12,28 @@ use encoding_rs::{
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// An encoding that PostgreSQL knows, by its number there.
+/// A character encoding, identified by PostgreSQL's encoding number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Encoding(u8);
 
-/// How bytes stand for characters.
+/// The method that converts an encoding to and from UTF-8.
 #[derive(Clone, Copy)]
 enum Form {
-    /// As in UTF-8. What has no encoding (`SQL_ASCII`) is passed on as it is.
+    /// No conversion. This includes `SQL_ASCII`.
     Utf8,
-    /// A byte for each of the first 256 characters.
+    /// Each byte is the Unicode code point of the same number.
     Latin1,
-    /// By tables, which have a control for each byte that stands for nothing.
+    /// An `encoding_rs` table. These tables can map unassigned bytes to control characters.
     Table(&'static encoding_rs::Encoding),
-    /// The same with controls from 0x80 to 0x9f, where the table has letters.
+    /// An `encoding_rs` table, except that 0x80 to 0x9f are control characters instead of the table's letters.
     WithControls(&'static encoding_rs::Encoding),
-    /// There is a name for it, and no conversion.
+    /// The name is recognised, but conversion is not supported.
     Unknown,
 }
 
 use Form::{Latin1, Table, Unknown, Utf8, WithControls};
 
-/// Name, the most bytes of a character, and form of each, by number; other names are in [`ALIASES`].
+/// The name, maximum bytes per character and conversion of each encoding, indexed by number. See also [`ALIASES`].
 const ENCODINGS: [(&str, i32, Form); 42] = [
     ("SQL_ASCII", 1, Utf8),
     ("EUC_JP", 3, Table(EUC_JP)),
@@ -80,7 +79,7 @@ const ENCODINGS: [(&str, i32, Form); 42] = [
     ("SHIFT_JIS_2004", 2, Unknown),
 ];
 
-/// Other names, without what is no letter and no digit.
+/// Alternative encoding names, in lower case and without punctuation, and their canonical names.
 const ALIASES: [(&str, &str); 39] = [
     ("abc", "WIN1258"),
     ("alt", "WIN866"),
@@ -130,10 +129,10 @@ impl Default for Encoding {
 }
 
 impl Encoding {
-    /// What the server works in.
+    /// The server encoding.
     pub const UTF8: Self = Self(6);
 
-    /// The encoding of a name; case counts as little as what is no letter and no digit.
+    /// Looks up an encoding by name, ignoring case and non-alphanumeric characters.
     pub fn find(name: &str) -> Option<Self> {
         let fold = |name: &str| {
             let letters = name.chars().filter(char::is_ascii_alphanumeric);
@@ -146,28 +145,28 @@ impl Encoding {
         u8::try_from(place).ok().map(Self)
     }
 
-    /// The encoding of a number.
+    /// Looks up an encoding by its PostgreSQL number.
     pub fn of_number(number: i32) -> Option<Self> {
         let number = u8::try_from(number).ok()?;
         (usize::from(number) < ENCODINGS.len()).then_some(Self(number))
     }
 
-    /// PostgreSQL's number of it.
+    /// Returns the encoding's number in PostgreSQL.
     pub fn number(self) -> i32 {
         i32::from(self.0)
     }
 
-    /// PostgreSQL's name of it.
+    /// Returns the encoding's canonical name in PostgreSQL.
     pub fn name(self) -> &'static str {
         ENCODINGS[usize::from(self.0)].0
     }
 
-    /// The most bytes that a character has.
+    /// Returns the maximum length of a character, in bytes.
     pub fn character_bytes_max(self) -> i32 {
         ENCODINGS[usize::from(self.0)].1
     }
 
-    /// Whether text has the same bytes as in UTF-8.
+    /// Whether text needs no conversion, which holds for `UTF8` and `SQL_ASCII`.
     pub fn is_utf8(self) -> bool {
         matches!(self, Self(0) | Self::UTF8)
     }
@@ -176,7 +175,7 @@ impl Encoding {
         ENCODINGS[usize::from(self.0)].2
     }
 
-    /// 0A000 for an encoding that nothing can be converted from or to.
+    /// Fails with 0A000 if conversion to and from this encoding is not supported.
     pub fn check_convertible(self) -> Result<()> {
         match self.form() {
             Unknown => Err(self.not_convertible()),
@@ -189,7 +188,7 @@ impl Encoding {
         SqlError::unsupported(message)
     }
 
-    /// Reads text in this encoding.
+    /// Converts bytes in this encoding to UTF-8.
     pub fn decode(self, bytes: &[u8]) -> Result<Cow<'_, str>> {
         if self.is_utf8() {
             let text = std::str::from_utf8(bytes);
@@ -203,7 +202,7 @@ impl Encoding {
         Ok(Cow::Owned(text))
     }
 
-    /// Reads text that comes in pieces.
+    /// Returns an incremental decoder for input that arrives in chunks.
     pub fn decoder(self) -> Decoder {
         let table = match self.form() {
             Table(table) | WithControls(table) => Some(table.new_decoder_without_bom_handling()),
@@ -212,11 +211,11 @@ impl Encoding {
         Decoder { encoding: self, table }
     }
 
-    /// Appends text in this encoding; 22P05 for a character that it does not have.
+    /// Appends `text` to `out` in this encoding. Fails with 22P05 if a character is not representable.
     pub fn encode(self, text: &str, out: &mut Vec<u8>) -> Result<()> {
         match self.form() {
             Utf8 => out.extend_from_slice(text.as_bytes()),
-            // Most text is the same in all of them.
+            // ASCII, the common case, is the same in every supported encoding.
             _ if text.is_ascii() => out.extend_from_slice(text.as_bytes()),
             Latin1 => self.encode_each(text, out, |it| u8::try_from(u32::from(it)).ok())?,
             Table(table) => self.encode_by_table(table, text, out)?,
@@ -272,7 +271,7 @@ impl Encoding {
     }
 }
 
-/// The byte of a character in an encoding that has one for each.
+/// Encodes a character in a single-byte encoding, or returns `None` if it is not representable.
 fn single_byte(table: &'static encoding_rs::Encoding, character: char) -> Option<u8> {
     let mut buffer = [0; 4];
     let (bytes, _, unmappable) = table.encode(character.encode_utf8(&mut buffer));
@@ -283,7 +282,7 @@ fn hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("0x{byte:02x}")).collect::<Vec<_>>().join(" ")
 }
 
-/// Reads text that comes in pieces, which may end within a character.
+/// Converts chunked input to UTF-8. A chunk may end in the middle of a character.
 pub struct Decoder {
     encoding: Encoding,
     table: Option<encoding_rs::Decoder>,
@@ -296,7 +295,7 @@ impl std::fmt::Debug for Decoder {
 }
 
 impl Decoder {
-    /// Appends what a piece says; `is_last` says that nothing follows. 22021 for bytes that stand for nothing.
+    /// Decodes a chunk and appends it to `text`. `is_last` marks the final chunk. Fails with 22021 on invalid bytes.
     pub fn decode(&mut self, bytes: &[u8], is_last: bool, text: &mut String) -> Result<()> {
         let Some(table) = &mut self.table else {
             match self.encoding.form() {
@@ -329,7 +328,7 @@ impl Decoder {
             }
         }
         if is_last {
-            // One that has finished cannot be asked again.
+            // A finished `encoding_rs` decoder must not be reused.
             *table = table.encoding().new_decoder_without_bom_handling();
         }
         Ok(())
@@ -352,14 +351,14 @@ mod tests {
     }
 
     #[test]
-    fn every_single_byte_comes_back() {
+    fn single_byte_encodings_round_trip() {
         for (name, length, form) in ENCODINGS {
             if length > 1 || matches!(form, Utf8) {
                 continue;
             }
             let encoding = Encoding::find(name).unwrap();
             for byte in 0..=255 {
-                // What stands for nothing is refused, or a control that comes back.
+                // An unassigned byte is either rejected or round-trips as a control character.
                 let bytes = [byte];
                 let Ok(text) = encoding.decode(&bytes) else { continue };
                 assert_eq!(encoded(name, &text).unwrap(), [byte], "{name} {byte:#x}");
@@ -368,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn characters_are_those_of_the_encoding() {
+    fn encodes_known_characters_and_rejects_unmappable_ones() {
         assert_eq!(encoded("latin1", "Zürich").unwrap(), b"Z\xfcrich");
         assert_eq!(encoded("latin9", "5 €").unwrap(), b"5 \xa4");
         assert_eq!(encoded("win1252", "5 €").unwrap(), b"5 \x80");
@@ -382,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_read_as_postgres_reads_them() {
+    fn encoding_names_and_aliases_match_postgres() {
         for (name, expected) in [
             ("utf-8", "UTF8"),
             ("Unicode", "UTF8"),
@@ -398,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_within_a_character_is_read_together() {
+    fn decodes_characters_split_across_chunks() {
         let mut decoder = Encoding::find("sjis").unwrap().decoder();
         let mut text = String::new();
         for byte in b"\x93\x8c\x8b\x9e" {

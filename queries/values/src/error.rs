@@ -1,4 +1,4 @@
-//! What a client is told when a statement cannot be carried out.
+//! SQLSTATE codes and the error type that is reported to clients.
 
 use std::{fmt, io};
 
@@ -130,31 +130,31 @@ states! {
     DATA_CORRUPTED = "XX001";
 }
 
-/// An error with everything that PostgreSQL's protocol can say of it.
+/// An error, with the fields of PostgreSQL's `ErrorResponse` message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlError {
-    /// The code that programs look at.
+    /// The SQLSTATE code.
     pub state: SqlState,
     /// The primary message: lower case, factual, no full stop.
     pub message: String,
-    /// More facts, in full sentences.
+    /// Additional facts, in full sentences.
     pub detail: Option<String>,
-    /// What to do about it, in full sentences.
+    /// A suggested remedy, in full sentences.
     pub hint: Option<String>,
-    /// Where in the statement, in characters from 1.
+    /// The 1-based character position in the statement text.
     pub position: Option<usize>,
-    /// What was going on (COPY's line, for example).
+    /// The context in which the error occurred, such as a line of COPY input.
     pub context: Option<String>,
-    /// The table that it is about.
+    /// The name of the affected table.
     pub table: Option<String>,
-    /// The column that it is about.
+    /// The name of the affected column.
     pub column: Option<String>,
-    /// The constraint that it is about.
+    /// The name of the violated constraint.
     pub constraint: Option<String>,
 }
 
 impl SqlError {
-    /// An error with a code and a message.
+    /// Creates an error from a code and a primary message.
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
         Self {
             state,
@@ -169,17 +169,18 @@ impl SqlError {
         }
     }
 
-    /// A feature that is not offered.
+    /// Creates a "feature not supported" error (0A000).
     pub fn unsupported(message: impl Into<String>) -> Self {
         Self::new(SqlState::FEATURE_NOT_SUPPORTED, message)
     }
 
-    /// There is no room for what a statement needs on disk.
+    /// Creates a "disk full" error (53100) with a hint.
     pub fn disk_full(message: impl Into<String>) -> Self {
         Self::new(SqlState::DISK_FULL, message).with_hint("Check free disk space.")
     }
 
-    /// A file of a statement's own could not be read or written.
+    /// Converts an I/O error on a statement's file, prefixing the message with `what`. A full disk or quota gives
+    /// 53100, and anything else 58030.
     pub fn of_file(what: &str, error: &io::Error) -> Self {
         let message = format!("{what}: {error}");
         match error.kind() {
@@ -188,7 +189,7 @@ impl SqlError {
         }
     }
 
-    /// An error of ours, never of the user's.
+    /// Creates an internal error (XX000), which indicates a bug and not invalid input.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(SqlState::INTERNAL_ERROR, message)
     }
@@ -207,7 +208,7 @@ impl SqlError {
         self
     }
 
-    /// Adds the place in the statement, in characters from 1, if none is known yet.
+    /// Sets the 1-based character position in the statement, unless the error already has one.
     #[must_use]
     pub fn at(mut self, position: Option<usize>) -> Self {
         self.position = self.position.or(position);
@@ -223,8 +224,8 @@ impl fmt::Display for SqlError {
 
 impl std::error::Error for SqlError {}
 
-/// What the machine has failed at: 58030, or XX001 for bytes that are not what was written. Errors of a store that turn
-/// into [`io::Error`] come in here, too, so this crate need not know any store.
+/// Converts an I/O error to 58030, or to XX001 for corrupt data. This also covers storage errors that convert to
+/// [`io::Error`], so this crate needs no dependency on storage.
 impl<E: Into<io::Error>> From<E> for SqlError {
     fn from(error: E) -> Self {
         let error = error.into();
@@ -236,5 +237,5 @@ impl<E: Into<io::Error>> From<E> for SqlError {
     }
 }
 
-/// What can go wrong gives this.
+/// A result whose error type defaults to [`SqlError`].
 pub type Result<T, E = SqlError> = std::result::Result<T, E>;

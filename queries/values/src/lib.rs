@@ -1,16 +1,15 @@
-//! PostgreSQL's types: their names and OIDs, their values, and what can be done with these.
+//! PostgreSQL's types, values, functions and operators, on which the SQL engine is built.
 //!
-//! [`PgType`] says which type; [`Datum`] is a value, and knows its type only as far as its representation does.
-//! [`text`] and [`binary`] read and write values; [`compare`](mod@compare) orders and hashes them; [`functions`] computes
-//! with them and says which function a call means. [`numeric`], [`datetime`] and [`json`] hold what is particular to
-//! these families. Errors are those that a client is told ([`error`]).
+//! [`PgType`] identifies a type. [`Datum`] holds a value and records only its representation, not its exact type.
+//! [`text`] and [`binary`] parse and format values, and [`compare`](mod@compare) orders and hashes them. [`functions`]
+//! implements the built-in functions and resolves calls to them. [`numeric`], [`datetime`] and [`json`] implement those
+//! type families. [`error`] defines the errors that clients receive.
 //!
-//! What a value looks like, and some functions, depend on the session: [`context`] has its settings, the time, and the
-//! flag that stops a statement.
+//! Formatting and some functions depend on the session. [`context`] provides its settings, the current time and the
+//! cancellation flag.
 //!
-//! # What this crate must never know
-//!
-//! Tables, plans, storage: a function sees its arguments and its context. It depends on no other crate of ours.
+//! This crate depends on no other Rotabase crate. It has no access to tables, plans or storage: a function sees only
+//! its arguments and its context.
 
 pub mod binary;
 mod built_in;

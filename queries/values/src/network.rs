@@ -1,6 +1,6 @@
-//! Network addresses: the values of `inet` and `cidr`.
+//! The network address types `inet` and `cidr`.
 //!
-//! A value is bytes that sort as addresses do: the family, the network, how many bits that has, and the whole address.
+//! A value is stored as bytes whose order matches the SQL ordering: family, network, prefix length, full address.
 
 use std::net::Ipv6Addr;
 
@@ -8,48 +8,48 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::text::invalid_syntax;
 use crate::{Datum, PgType};
 
-/// An address with the length of its network.
+/// An IP address with a prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Network {
-    /// Whether it is of version 6.
+    /// Whether the address is IPv6.
     pub(crate) is_six: bool,
-    /// Its 32 or 128 bits.
+    /// The address. IPv4 uses the low 32 bits.
     pub(crate) address: u128,
-    /// How many of them, from the first, are the network's.
+    /// The prefix length in bits.
     pub(crate) bits: u8,
 }
 
-/// What the binary form calls the families.
+/// The address family codes of the binary format.
 const FOUR: u8 = 2;
 const SIX: u8 = 3;
 
 impl Network {
-    /// The bits of an address of its family.
+    /// Returns the address width in bits: 32 or 128.
     pub(crate) const fn width(self) -> u8 {
         if self.is_six { 128 } else { 32 }
     }
 
-    /// All bits of an address of its family.
+    /// Returns a mask of all address bits.
     pub(crate) const fn all(self) -> u128 {
         if self.is_six { u128::MAX } else { 0xffff_ffff }
     }
 
-    /// The bits of the host.
+    /// Returns a mask of the host bits.
     pub(crate) fn host_mask(self) -> u128 {
         self.all().checked_shr(u32::from(self.bits)).unwrap_or(0)
     }
 
-    /// The address without its host.
+    /// Returns the address with its host bits cleared.
     pub(crate) fn network(self) -> Self {
         Self { address: self.address & !self.host_mask(), ..self }
     }
 
-    /// The address alone.
+    /// Returns the address with a full-length prefix, which denotes a single host.
     pub(crate) const fn alone(self) -> Self {
         Self { bits: self.width(), ..self }
     }
 
-    /// Whether its network has all of another one in it.
+    /// Whether this network contains or equals `other`.
     pub(crate) fn contains(self, other: Self) -> bool {
         self.is_six == other.is_six
             && self.bits <= other.bits
@@ -60,7 +60,7 @@ impl Network {
         address.to_be_bytes()[16 - usize::from(self.width() / 8)..].to_vec()
     }
 
-    /// The value.
+    /// Encodes the address as a datum.
     pub(crate) fn datum(self) -> Datum {
         let mut bytes = vec![if self.is_six { SIX } else { FOUR }];
         bytes.extend(self.bytes(self.network().address));
@@ -69,7 +69,7 @@ impl Network {
         Datum::Bytea(bytes.into())
     }
 
-    /// What a value is made of.
+    /// Decodes the bytes of a datum.
     pub(crate) fn of(value: &[u8]) -> Result<Self> {
         let strange = || SqlError::internal("a network address that is none");
         let (family, rest) = value.split_first().ok_or_else(strange)?;
@@ -79,7 +79,7 @@ impl Network {
         Ok(Self { is_six, address: number(&rest[length + 1..]), bits })
     }
 
-    /// The words that an address of version 6 is written with.
+    /// Returns the eight 16-bit groups of an IPv6 address.
     fn words(self) -> [u16; 8] {
         Ipv6Addr::from(self.address).segments()
     }
@@ -89,7 +89,7 @@ fn number(bytes: &[u8]) -> u128 {
     bytes.iter().fold(0, |number, byte| (number << 8) | u128::from(*byte))
 }
 
-/// Reads an `inet` or a `cidr`.
+/// Parses an `inet` or a `cidr`.
 pub(crate) fn read(ty: PgType, text: &str) -> Result<Datum> {
     let is_cidr = ty == PgType::Cidr;
     let (address, bits) = match text.split_once('/') {
@@ -116,7 +116,7 @@ pub(crate) fn read(ty: PgType, text: &str) -> Result<Datum> {
     Ok(found.datum())
 }
 
-/// Fails if an address has a host.
+/// Fails if any host bit is set.
 fn check_cidr(network: Network, text: &str) -> Result<()> {
     if network.network() == network {
         return Ok(());
@@ -126,7 +126,7 @@ fn check_cidr(network: Network, text: &str) -> Result<()> {
         .with_detail("Value has bits set to right of mask."))
 }
 
-/// An address of version 4, of which the last numbers may be left out where the bits of its network are known.
+/// Parses an IPv4 address. Trailing octets may be omitted in a `cidr` or if a prefix length is given.
 fn read_four(text: &str, bits: Option<u8>, is_cidr: bool) -> Option<Network> {
     let mut octets = [0_u8; 4];
     let mut count = 0_u8;
@@ -148,7 +148,7 @@ fn read_four(text: &str, bits: Option<u8>, is_cidr: bool) -> Option<Network> {
     Some(Network { is_six: false, address: number(&octets), bits })
 }
 
-/// The bits of the network that an address is in by its class, and no fewer than were given.
+/// Returns the classful prefix length for a first octet, widened to cover the `given` bits.
 fn class_bits(first: u8, given: u8) -> u8 {
     let of_class = match first {
         240.. => 32,
@@ -171,13 +171,13 @@ pub(crate) fn write(value: &[u8], ty: PgType, out: &mut Vec<u8>) {
     }
 }
 
-/// The text of an address without its network.
+/// Formats an address without its prefix length.
 pub(crate) fn address(network: Network) -> String {
     if !network.is_six {
         return dotted(network.address, 4);
     }
     let words = network.words();
-    // Addresses of version 4 within those of version 6.
+    // IPv4-mapped and IPv4-compatible addresses end in dotted notation.
     let is_mapped = words[..5] == [0; 5] && (words[5] == 0xffff || words[5] == 0 && words[6] != 0);
     if is_mapped {
         let prefix = if words[5] == 0 { "::" } else { "::ffff:" };
@@ -186,13 +186,13 @@ pub(crate) fn address(network: Network) -> String {
     joined(&words, 2)
 }
 
-/// The last 32 bits of a number as numbers between points, the first few of them.
+/// Formats the first `count` octets of the low 32 bits in dotted notation.
 fn dotted(address: u128, count: usize) -> String {
     let bytes = &address.to_be_bytes()[12..];
     bytes[..count].iter().map(u8::to_string).collect::<Vec<_>>().join(".")
 }
 
-/// Words between colons, of which the longest run of zeros, if it is long enough, is left out.
+/// Joins IPv6 groups with colons. The longest run of zeros becomes `::` if it has at least `least` groups.
 fn joined(words: &[u16], least: usize) -> String {
     let (mut start, mut length) = (0, 0);
     for from in 0..words.len() {
@@ -209,7 +209,7 @@ fn joined(words: &[u16], least: usize) -> String {
     format!("{}::{}", text(&words[..start]), text(&words[start + length..]))
 }
 
-/// A `cidr` without what its length makes superfluous.
+/// Formats a `cidr` without the octets or groups beyond its prefix, as `abbrev` does.
 pub(crate) fn abbreviated(network: Network) -> String {
     let bits = usize::from(network.bits);
     let shown = match (network.is_six, bits) {
@@ -224,7 +224,7 @@ pub(crate) fn abbreviated(network: Network) -> String {
     format!("{shown}/{bits}")
 }
 
-/// Reads the binary form: family, bits, whether it is a `cidr`, the length of the address, the address.
+/// Decodes the binary format: family, prefix length, `cidr` flag, address length and address.
 pub(crate) fn read_binary(ty: PgType, bytes: &[u8]) -> Result<Datum> {
     let invalid = |what: &str| {
         let message = format!("invalid {what} in external \"{ty}\" value");

@@ -1,4 +1,4 @@
-//! Names of database objects, for the `reg*` types: a hook, because only the catalog knows them.
+//! Name lookup for the `reg*` types. It is a trait because the catalog, which has the names, is in another crate.
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -8,14 +8,14 @@ use crate::error::{Result, SqlError, SqlState};
 
 /// Looks up objects by name and by OID for the `reg*` types.
 pub trait ObjectNames: Any + Debug + Send + Sync {
-    /// The text of a `reg*` value, qualified and quoted as needed; none if there is no such object.
+    /// Returns the object's name, qualified and quoted as needed, or `None` if no object has this OID.
     fn name(&self, ty: PgType, oid: u32) -> Option<String>;
 
-    /// The object that a text names, which is neither `-` nor a number.
+    /// Returns the OID of the named object. The caller has already handled `-` and numeric input.
     fn oid(&self, ty: PgType, name: &str) -> Result<u32>;
 }
 
-/// The error for an object that a text names and that does not exist.
+/// Returns the "does not exist" error for a name given as input to a `reg*` type.
 pub fn undefined(ty: PgType, name: &str) -> SqlError {
     let (state, message) = match ty {
         PgType::Regtype => (SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist")),

@@ -1,13 +1,12 @@
-//! The types that a column, a parameter or an expression can have.
+//! The types of columns, parameters and expressions.
 //!
-//! [`PgType`] is a name for an OID; what `pg_type` says of it stands in the table of [`super::type_table`]. An
-//! array type is a type of its own; typmods (`varchar(3)`, `numeric(10,2)`) stand beside the type where they
-//! matter, because PostgreSQL resolves functions without them.
+//! Each [`PgType`] variant is an OID, and [`super::type_table`] holds its `pg_type` row. Arrays are distinct types.
+//! Type modifiers (`varchar(3)`, `numeric(10,2)`) are passed separately, because PostgreSQL resolves functions without
+//! them.
 
 use super::type_table::{self, TypeRow};
 
-/// A PostgreSQL type. Arrays are types of their own; typmods (`varchar(3)`, `numeric(10,2)`) stand beside the
-/// type where they matter.
+/// A PostgreSQL type, without its modifier (the 3 in `varchar(3)`). Arrays are distinct types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u32)]
 #[allow(missing_docs, reason = "the names are PostgreSQL's")]
@@ -123,39 +122,39 @@ pub enum PgType {
     AnyCompatibleNonArray = 5079,
 }
 
-/// The category of a type, as `pg_type.typcategory` groups them for the choice of functions.
+/// A type category (`pg_type.typcategory`), used in function and operator resolution.
 pub type Category = u8;
 
 impl PgType {
-    /// Its OID.
+    /// Returns the type's OID.
     #[expect(clippy::as_conversions, reason = "the discriminant is the OID")]
     pub const fn oid(self) -> u32 {
         self as u32
     }
 
-    /// The type with an OID, if it is one of ours.
+    /// Looks up a supported type by OID.
     pub fn from_oid(oid: u32) -> Option<Self> {
         type_table::by_oid(oid).map(|row| row.ty)
     }
 
-    /// What `pg_type` says of it.
+    /// Returns the type's `pg_type` row.
     pub fn row(self) -> &'static TypeRow {
         type_table::by_oid(self.oid()).expect("every type has a row, as a test states")
     }
 
-    /// Its name in `pg_type`: `int4`, `_int4`.
+    /// Returns the name in `pg_type`, such as `int4` or `_int4`.
     pub fn typname(self) -> &'static str {
         self.row().name
     }
 
-    /// Its name in SQL, as error messages and `format_type` show it: `integer`, `integer[]`.
+    /// Returns the SQL name that error messages and `format_type` show, such as `integer` or `integer[]`.
     #[expect(clippy::misnamed_getters, reason = "the name that people know is the one in SQL")]
     pub fn name(self) -> &'static str {
         self.row().sql_name
     }
 
-    /// The type that SQL's grammar means by a name, lower case and without typmod: `int4`, `integer`, `char`
-    /// (which is `bpchar`), `"char"`, `timestamp with time zone`, `int4[]`, `_int4`. Several dimensions are one.
+    /// Looks up a type by its lower-case name in SQL's grammar, without modifier: `int4`, `integer`, `char` (which is
+    /// `bpchar`), `"char"`, `timestamp with time zone`, `int4[]`, `_int4`. The number of `[]` pairs is irrelevant.
     pub fn from_name(name: &str) -> Option<Self> {
         if let Some(element) = name.strip_suffix("[]") {
             return Self::from_name(element.trim_end_matches("[]"))?.array();
@@ -165,50 +164,50 @@ impl PgType {
         alias(name).or_else(by_sql_name).or_else(|| Self::from_typname(name))
     }
 
-    /// The type with a name in `pg_type`, as a quoted or qualified name means it: `char` is the one-byte type.
+    /// Looks up a type by `typname`, as for a quoted or qualified name. Here `char` is the one-byte type.
     pub fn from_typname(name: &str) -> Option<Self> {
         type_table::ROWS.iter().find(|row| row.name == name).map(|row| row.ty)
     }
 
-    /// The type of the elements, if it is an array type (or `int2vector`, `oidvector`).
+    /// Returns the element type of an array type, `int2vector` or `oidvector`.
     pub fn element(self) -> Option<Self> {
         Self::from_oid(self.row().element).filter(|_| self.is_array() || self.is_vector())
     }
 
-    /// The type of arrays of it.
+    /// Returns the array type with this element type.
     pub fn array(self) -> Option<Self> {
         Self::from_oid(self.row().array)
     }
 
-    /// Whether it is an array type proper.
+    /// Whether this is an array type. `int2vector` and `oidvector` do not count.
     pub fn is_array(self) -> bool {
         // `record[]` is an array although `pg_type` lists it as a pseudo-type.
         self == Self::RecordArray
             || self.row().category == b'A' && self.row().kind == b'b' && !self.is_vector()
     }
 
-    /// Whether it is `int2vector` or `oidvector`: arrays with lower bound 0 and a form of their own.
+    /// Whether this is `int2vector` or `oidvector`, which have lower bound 0 and their own text format.
     pub const fn is_vector(self) -> bool {
         matches!(self, Self::Int2Vector | Self::OidVector)
     }
 
-    /// Its category: `N` numeric, `S` string, `D` date and time, `T` timespan, `A` array, `B` boolean, `U` user,
-    /// `P` pseudo-type, `X` unknown, `Z` internal.
+    /// Returns the category: `N` numeric, `S` string, `D` date and time, `T` timespan, `A` array, `B` boolean, `I`
+    /// network address, `U` user, `P` pseudo-type, `X` unknown, `Z` internal.
     pub fn category(self) -> Category {
         self.row().category
     }
 
-    /// Whether it is preferred in its category.
+    /// Whether this is a preferred type of its category.
     pub fn is_preferred(self) -> bool {
         self.row().preferred
     }
 
-    /// Its size in bytes, -1 for varying, as RowDescription gives it.
+    /// Returns the size in bytes that `RowDescription` reports, or a negative number for variable length.
     pub fn length(self) -> i16 {
         self.row().length
     }
 
-    /// Whether it stands for a type that the call decides.
+    /// Whether this is a polymorphic pseudo-type, which each call resolves to a concrete type.
     pub const fn is_polymorphic(self) -> bool {
         matches!(
             self,
@@ -221,12 +220,12 @@ impl PgType {
         )
     }
 
-    /// Whether its values are network addresses.
+    /// Whether this is `inet` or `cidr`.
     pub const fn is_network(self) -> bool {
         matches!(self, Self::Inet | Self::Cidr)
     }
 
-    /// Whether it is one of the `reg*` types, whose text is a name.
+    /// Whether this is a `reg*` type: an OID that is displayed as an object name.
     pub const fn is_reg(self) -> bool {
         matches!(
             self,
@@ -251,7 +250,7 @@ impl std::fmt::Display for PgType {
     }
 }
 
-/// Names that SQL's grammar knows beside those in `pg_type`.
+/// Resolves the type names that SQL's grammar accepts in addition to those in `pg_type`.
 fn alias(name: &str) -> Option<PgType> {
     Some(match name {
         "int" => PgType::Int4,

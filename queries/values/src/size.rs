@@ -1,17 +1,17 @@
-//! How much memory values take: for the budgets of statements, and for the limit on a single value.
+//! Estimates of the memory that values use, for statement budgets and the size limit on a single value.
 
 use super::{Datum, Numeric};
 
-/// Roughly the bytes of some values, with what they point to.
+/// Estimates the size of `values` in bytes, including their heap allocations.
 #[inline]
 pub fn bytes_of(values: &[Datum]) -> usize {
     size_of_val(values) + values.iter().map(heap_bytes).sum::<usize>()
 }
 
-/// Roughly the bytes that a value points to. Mostly none, which is told at once.
+/// Estimates the heap bytes of a value. The common case of no allocation is fast.
 #[inline]
 pub fn heap_bytes(value: &Datum) -> usize {
-    /// The longest text that stands in the value itself.
+    /// The maximum length of a string that `SmolStr` stores inline.
     const INLINE_TEXT: usize = 23;
     match value {
         Datum::Text(text) if text.len() > INLINE_TEXT => text.len() + 16,
@@ -44,7 +44,7 @@ fn bytes_behind(value: &Datum) -> usize {
     }
 }
 
-/// Roughly the bytes of a `jsonb`.
+/// Estimates the size of a `jsonb` value in bytes.
 pub fn json_bytes(json: &serde_json::Value) -> usize {
     use serde_json::Value;
     match json {

@@ -1,21 +1,21 @@
-//! The rows of `pg_type`, as PostgreSQL 15 has them, for the types that we have.
+//! PostgreSQL 15's `pg_type` rows for the supported types.
 //!
-//! Tools join this table with `pg_proc` and read every column of it, so the rows are complete.
+//! Client tools join this table with `pg_proc` and read every column, so the rows are complete.
 
 use super::PgType;
 use super::PgType::*;
 
-/// A function named in `pg_type`: its OID and its name; 0 and empty for none.
+/// The OID and name of a function that `pg_type` refers to, or `(0, "")` for none.
 pub type FunctionName = (u32, &'static str);
 
 /// A row of `pg_type`.
 #[derive(Debug)]
 pub struct TypeRow {
-    /// Which type.
+    /// The type that this row describes.
     pub ty: PgType,
     /// `typname`.
     pub name: &'static str,
-    /// What `format_type(oid, NULL)` gives.
+    /// The result of `format_type(oid, NULL)`.
     pub sql_name: &'static str,
     /// `typlen`.
     pub length: i16,
@@ -43,7 +43,7 @@ pub struct TypeRow {
     pub collation: u32,
 }
 
-/// The row of the type with an OID.
+/// Looks up a row by type OID.
 pub fn by_oid(oid: u32) -> Option<&'static TypeRow> {
     let place = ROWS.binary_search_by_key(&oid, |row| row.ty.oid()).ok()?;
     Some(&ROWS[place])
@@ -86,7 +86,7 @@ const fn row(
     }
 }
 
-/// All rows, by OID.
+/// All rows, sorted by OID.
 #[rustfmt::skip]
 pub static ROWS: &[TypeRow] = &[
     row(Bool, "bool", "boolean", 1, true, b'b', b'B', true, b',', 0, 1000, [(1242, "boolin"), (1243, "boolout"), (2436, "boolrecv"), (2437, "boolsend"), (0, ""), (0, ""), (0, ""), (0, "")], b'c', b'p', 0),

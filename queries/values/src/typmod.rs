@@ -4,23 +4,23 @@ use super::PgType;
 use super::datetime::token::Unit;
 use crate::error::{Result, SqlError, SqlState};
 
-/// What a length is stored with added (`VARHDRSZ`).
+/// The offset that PostgreSQL adds to string and `numeric` modifiers (`VARHDRSZ`).
 const HEADER: i32 = 4;
 
-/// The characters of a string type at most.
+/// The maximum declared length of a string type, in characters.
 const LENGTH_MAX: i32 = 10_485_760;
 
-/// The digits of a `numeric` type at most.
+/// The maximum declared precision of `numeric`.
 const PRECISION_MAX: i32 = 1000;
 
-/// The decimal places of seconds at most.
+/// The maximum fractional-second precision.
 pub(crate) const SECOND_PLACES_MAX: i32 = 6;
 
 fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// The modifier for what stands between the parentheses after a type's name. Intervals have
+/// Encodes the parenthesised arguments of a type name as a modifier. For interval fields, use
 /// [`IntervalFields::typmod`].
 pub fn from_arguments(ty: PgType, arguments: &[i32]) -> Result<i32> {
     let ty = ty.element().filter(|_| ty.is_array()).unwrap_or(ty);
@@ -83,18 +83,18 @@ fn numeric(precision: i32, scale: i32) -> Result<i32> {
     Ok((precision << 16 | (scale & 0x7ff)) + HEADER)
 }
 
-/// The length in a modifier of a string type.
+/// Extracts the length from a string type's modifier.
 pub fn length(typmod: i32) -> Option<usize> {
     usize::try_from(typmod.checked_sub(HEADER)?).ok()
 }
 
-/// Precision and scale in a modifier of `numeric`.
+/// Extracts the precision and scale from a `numeric` modifier.
 pub fn precision_and_scale(typmod: i32) -> Option<(i32, i32)> {
     let bits = typmod.checked_sub(HEADER).filter(|bits| *bits >= 0)?;
     Some((bits >> 16 & 0xffff, ((bits & 0x7ff) ^ 1024) - 1024))
 }
 
-/// A type's name in SQL with its modifier, as `format_type` and `\d` show it.
+/// Formats a type's SQL name with its modifier, as `format_type` and `\d` do.
 pub fn format_type(ty: PgType, typmod: i32) -> String {
     if typmod < 0 {
         return ty.name().to_owned();
@@ -122,12 +122,12 @@ pub fn format_type(ty: PgType, typmod: i32) -> String {
     }
 }
 
-/// The fields that an interval type keeps.
+/// The field restriction of an interval type, such as `DAY TO SECOND`, as a bit mask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IntervalFields(i32);
 
 impl IntervalFields {
-    /// All of them.
+    /// No restriction.
     pub const FULL: Self = Self(0x7fff);
     const MONTH: i32 = 1 << 1;
     const YEAR: i32 = 1 << 2;
@@ -145,7 +145,7 @@ impl IntervalFields {
         ("second", Self::SECOND),
     ];
 
-    /// `first TO last`, lower case, or one field alone.
+    /// Builds the mask for `first TO last`, or for a single field, from lower-case names.
     pub fn from_names(first: &str, last: Option<&str>) -> Option<Self> {
         let place = |name: &str| Self::ORDER.iter().position(|(it, _)| *it == name);
         let start = place(first)?;
@@ -157,12 +157,12 @@ impl IntervalFields {
         Some(Self(Self::ORDER[start..=end].iter().fold(0, |bits, (_, bit)| bits | bit)))
     }
 
-    /// The fields in a modifier.
+    /// Extracts the field mask from an interval modifier.
     pub fn of(typmod: i32) -> Self {
         if typmod < 0 { Self::FULL } else { Self(typmod >> 16 & 0x7fff) }
     }
 
-    /// The modifier, with the decimal places of the seconds if they are given.
+    /// Encodes these fields and an optional fractional-second precision as a modifier.
     pub fn typmod(self, places: Option<i32>) -> Result<i32> {
         let places = match places {
             None => 0xffff,
@@ -189,7 +189,7 @@ impl IntervalFields {
         }
     }
 
-    /// What a bare number on the right counts.
+    /// Returns the smallest field, which is the unit of a trailing number without a unit.
     pub(crate) fn rightmost(self) -> Unit {
         if self == Self::FULL || self.0 & Self::SECOND != 0 {
             Unit::Second
@@ -208,7 +208,7 @@ impl IntervalFields {
         }
     }
 
-    /// Sets the fields to zero that are smaller than those kept (`AdjustIntervalForTypmod`).
+    /// Zeroes the parts of an interval that are smaller than the smallest field (`AdjustIntervalForTypmod`).
     pub(crate) fn cut(self, it: &mut super::Interval) {
         use super::datetime::{HOUR, MINUTE};
         if self == Self::FULL || self.0 & Self::SECOND != 0 {
@@ -234,7 +234,7 @@ impl IntervalFields {
     }
 }
 
-/// The decimal places of the seconds in an interval's modifier.
+/// Extracts the fractional-second precision from an interval modifier.
 pub(crate) fn places_of_interval(typmod: i32) -> Option<i32> {
     if typmod < 0 {
         return None;

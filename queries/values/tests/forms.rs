@@ -1,4 +1,4 @@
-//! Laws of the forms of values: what is written reads back, and no bytes from a client panic.
+//! Property tests of the text and binary formats: values round-trip, and no client input causes a panic.
 
 #![allow(clippy::unwrap_used, reason = "a test may unwrap")]
 
@@ -11,7 +11,7 @@ use rotabase_values::{
     ArrayValue, Datum, Interval, Numeric, PgType, binary, compare, text, type_table,
 };
 
-/// Some value of some type.
+/// Generates a random value with its type.
 fn value() -> impl Strategy<Value = (PgType, Datum)> {
     let timestamp = -211_813_488_000_000_000..9_223_371_331_200_000_000_i64;
     let interval = (
@@ -53,7 +53,7 @@ fn value() -> impl Strategy<Value = (PgType, Datum)> {
 
 proptest! {
     #[test]
-    fn a_text_form_reads_back_as_the_same_value((ty, value) in value()) {
+    fn text_format_round_trips((ty, value) in value()) {
         let settings = Settings::default();
         let written = text::to_string(&value, ty, &settings);
         let read = text::read(ty, &written, &ReadContext { settings: &settings, now: 0 }).unwrap();
@@ -61,7 +61,7 @@ proptest! {
     }
 
     #[test]
-    fn a_binary_form_reads_back_as_the_same_value((ty, value) in value()) {
+    fn binary_format_round_trips((ty, value) in value()) {
         let mut written = Vec::new();
         binary::write(&value, ty, &mut written);
         let read = binary::read(ty, &written).unwrap();
@@ -69,18 +69,18 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic(bytes in any::<Vec<u8>>(), at in 0..type_table::ROWS.len()) {
+    fn arbitrary_binary_input_does_not_panic(bytes in any::<Vec<u8>>(), at in 0..type_table::ROWS.len()) {
         let _ = binary::read(type_table::ROWS[at].ty, &bytes);
     }
 
     #[test]
-    fn no_text_panics(input in ".{0,30}", at in 0..type_table::ROWS.len()) {
+    fn arbitrary_text_input_does_not_panic(input in ".{0,30}", at in 0..type_table::ROWS.len()) {
         let settings = Settings::default();
         let _ = text::read(type_table::ROWS[at].ty, &input, &ReadContext { settings: &settings, now: 0 });
     }
 
     #[test]
-    fn no_almost_date_panics(input in "[-+0-9a-zA-Z:./ ]{0,30}", at in 0..6_usize) {
+    fn date_like_input_does_not_panic(input in "[-+0-9a-zA-Z:./ ]{0,30}", at in 0..6_usize) {
         use PgType::{Date, Interval, Time, TimeTz, Timestamp, TimestampTz};
         let settings = Settings::default();
         let ty = [Date, Interval, Time, TimeTz, Timestamp, TimestampTz][at];

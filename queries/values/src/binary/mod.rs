@@ -1,6 +1,6 @@
-//! The binary forms of values, as the protocol sends and receives them and as COPY writes them.
+//! The binary format of values, used by the wire protocol and by binary COPY.
 //!
-//! Bytes from a client are checked: what is malformed is 22P03 or 08P01, never a panic. Everything is big-endian.
+//! All numbers are big-endian. Client input is validated: malformed bytes give 22P03 or 08P01, never a panic.
 
 mod nested;
 mod number;
@@ -17,7 +17,7 @@ use reader::Reader;
 pub(crate) use number::{read_numeric, write_numeric};
 pub(crate) use reader::invalid_utf8;
 
-/// Reads a value of a type from all of the bytes.
+/// Decodes a value of type `ty`. Fails if any bytes remain after it.
 pub fn read(ty: PgType, bytes: &[u8]) -> Result<Datum> {
     let mut reader = Reader::new(bytes);
     let value = read_value(ty, &mut reader)?;
@@ -27,7 +27,7 @@ pub fn read(ty: PgType, bytes: &[u8]) -> Result<Datum> {
     Ok(value)
 }
 
-/// The error for bytes that are no value.
+/// Returns an "invalid binary representation" error (22P03).
 fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
 }
@@ -110,7 +110,7 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
 }
 
 impl Datum {
-    /// The value itself, if it lies within the limits of its type.
+    /// Returns the value, or an error if it is outside the range of its date or time type.
     fn in_range(self, ty: PgType) -> Result<Self> {
         const DATE: std::ops::Range<i32> = -2_451_545..2_145_031_949;
         const TIMESTAMP: std::ops::Range<i64> = -211_813_488_000_000_000..9_223_371_331_200_000_000;
@@ -142,7 +142,7 @@ impl Datum {
     }
 }
 
-/// Writes the bytes of a value of a type, without their length; nothing for null.
+/// Appends the binary format of a value, without a length prefix. Appends nothing for null.
 pub fn write(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
     match value {
         Datum::Null => {}
@@ -189,7 +189,7 @@ pub fn write(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
     }
 }
 
-/// The hexadecimal digits of a value's binary form, for messages.
+/// Returns a value's binary format in hexadecimal, for use in messages.
 pub fn to_hex(value: &Datum, ty: PgType) -> String {
     let (mut form, mut digits) = (Vec::new(), Vec::new());
     write(value, ty, &mut form);

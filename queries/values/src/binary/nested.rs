@@ -1,4 +1,4 @@
-//! Arrays and records in binary.
+//! The binary format of arrays and records.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::text::{DIMENSIONS_MAX, ELEMENTS_MAX, check_bounds, too_large, too_many_dimensions};
 use crate::{ArrayValue, Datum, PgType};
 
-/// Records within records at most.
+/// The maximum nesting depth of records.
 const DEPTH_MAX: usize = 64;
 
 /// Reads an array or a vector.
@@ -56,7 +56,7 @@ pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
             elements: vec![],
         })));
     }
-    // Each element has at least its length, so that a short message cannot claim a large array.
+    // Each element needs at least a 4-byte length, so a short message cannot force a large allocation.
     let mut elements = Vec::with_capacity(elements_count.min(reader.len() / 4));
     for _ in 0..elements_count {
         elements.push(read_sized(element, reader)?);
@@ -68,7 +68,7 @@ pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
     Ok(Datum::Array(Arc::new(ArrayValue { element, dimensions, elements })))
 }
 
-/// A value with its length in front; -1 is null.
+/// Reads a length-prefixed value. A length of -1 means null.
 fn read_sized(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
     let length = reader.i32()?;
     if length == -1 {
@@ -114,7 +114,7 @@ fn write_sized(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
 }
 
-/// Reads a record: each field with its type.
+/// Reads a record, in which each field is preceded by its type OID.
 pub(super) fn read_record(reader: &mut Reader<'_>) -> Result<Datum> {
     read_record_at(reader, 0)
 }
@@ -148,7 +148,6 @@ fn read_record_at(reader: &mut Reader<'_>, depth: usize) -> Result<Datum> {
     Ok(Datum::Record(fields.into()))
 }
 
-/// Writes a record.
 pub(super) fn write_record(fields: &[(PgType, Datum)], out: &mut Vec<u8>) {
     out.extend_from_slice(&i32::try_from(fields.len()).unwrap_or(i32::MAX).to_be_bytes());
     for (ty, value) in fields {

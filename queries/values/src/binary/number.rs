@@ -1,4 +1,4 @@
-//! `numeric` in binary: digits in base 10,000.
+//! The binary format of `numeric`, which uses base-10,000 digits.
 
 use num_bigint::BigInt;
 use num_integer::Integer;
@@ -45,7 +45,7 @@ pub(crate) fn read_numeric(reader: &mut Reader<'_>) -> Result<Numeric> {
     }
     let digits = BigInt::parse_bytes(&text, 10).unwrap_or_default();
     let digits = if negative { -digits } else { digits };
-    // The digits stand for digits * 10000^(weight - count + 1); what lies beyond the scale is cut off.
+    // The value is `digits * 10000^(weight - count + 1)`. Digits beyond the scale are truncated.
     let exponent = (weight - i64::try_from(count).unwrap_or(0) + 1) * 4 + i64::from(scale);
     let shift = power_of_ten(u32::try_from(exponent.unsigned_abs()).unwrap_or(0));
     let coefficient = if exponent >= 0 { digits * shift } else { digits / shift };

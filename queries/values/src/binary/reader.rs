@@ -1,8 +1,8 @@
-//! Reading bytes that a client sent.
+//! Bounds-checked reading of binary values from clients.
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// The bytes that are still to be read.
+/// A cursor over the unread bytes of a value.
 #[derive(Debug)]
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
@@ -21,7 +21,7 @@ impl<'a> Reader<'a> {
         self.bytes.len()
     }
 
-    /// The next bytes.
+    /// Consumes `count` bytes, or fails with 08P01 if fewer remain.
     pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8]> {
         let missing =
             || SqlError::new(SqlState::PROTOCOL_VIOLATION, "insufficient data left in message");
@@ -60,12 +60,12 @@ impl<'a> Reader<'a> {
         self.array().map(u64::from_be_bytes)
     }
 
-    /// Everything that is left.
+    /// Consumes all remaining bytes.
     pub(crate) fn rest(&mut self) -> &'a [u8] {
         std::mem::take(&mut self.bytes)
     }
 
-    /// Everything that is left, as text.
+    /// Consumes all remaining bytes as UTF-8 text, rejecting NUL characters.
     pub(crate) fn text(&mut self) -> Result<&'a str> {
         let bytes = self.rest();
         let text =
@@ -77,7 +77,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// PostgreSQL's error for bytes that are not UTF-8.
+/// Returns PostgreSQL's error for the invalid UTF-8 sequence at offset `at`.
 pub(crate) fn invalid_utf8(bytes: &[u8], at: usize) -> SqlError {
     let expected = match bytes.get(at) {
         Some(0xc0..=0xdf) => 2,

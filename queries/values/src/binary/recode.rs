@@ -1,12 +1,12 @@
-//! The text within binary values, for clients whose encoding is another one than the server's.
+//! Transcodes the text inside binary values for clients whose encoding is not UTF-8.
 
 use crate::error::Result;
 use crate::{Datum, Encoding, PgType};
 
-/// What is made of each piece of text.
+/// Transcodes one string and appends it to the output.
 type Convert<'a> = &'a dyn Fn(&[u8], &mut Vec<u8>) -> Result<()>;
 
-/// The value that a client has sent, with its text in UTF-8.
+/// Transcodes the text in a binary value from the client encoding to UTF-8.
 pub fn decode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len());
     recode(ty, bytes, &mut out, &|text, out| {
@@ -16,7 +16,7 @@ pub fn decode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     Ok(out)
 }
 
-/// Reads a value that a client has sent.
+/// Decodes a binary value whose text is in the client encoding.
 pub fn read(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Datum> {
     if encoding.is_utf8() {
         return super::read(ty, bytes);
@@ -24,14 +24,14 @@ pub fn read(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Datum> {
     super::read(ty, &decode(ty, bytes, encoding)?)
 }
 
-/// A value as a client is to get it.
+/// Transcodes the text in a binary value from UTF-8 to the client encoding.
 pub fn encode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     let mut out = Vec::with_capacity(bytes.len());
     recode(ty, bytes, &mut out, &|text, out| encoding.encode(&String::from_utf8_lossy(text), out))?;
     Ok(out)
 }
 
-/// Copies a value with its text converted. What is malformed is copied as it is: whoever reads it says so.
+/// Copies a value and transcodes its text. Malformed framing is copied unchanged, for the value's decoder to report.
 fn recode(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
     match ty {
         PgType::Text
@@ -54,7 +54,7 @@ fn recode(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> 
     }
 }
 
-/// Dimensions, flags and type come first, then two numbers for each dimension, then the elements.
+/// Transcodes an array. The layout is dimension count, flags, element type, two integers per dimension, then elements.
 fn array(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
     let dimensions = bytes.first_chunk::<4>().map_or(0, |it| i32::from_be_bytes(*it));
     let head = usize::try_from(dimensions).ok().and_then(|it| it.checked_mul(8)?.checked_add(12));
@@ -71,7 +71,7 @@ fn array(ty: PgType, bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> R
     Ok(())
 }
 
-/// The number of fields, then each with its type.
+/// Transcodes a record. The layout is the field count, then each field's type and value.
 fn record(bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
     let Some((count, mut rest)) = bytes.split_at_checked(4) else {
         out.extend_from_slice(bytes);
@@ -87,7 +87,7 @@ fn record(bytes: &[u8], out: &mut Vec<u8>, convert: Convert<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A value with its length in front; gives what follows it.
+/// Transcodes a length-prefixed value and returns the remaining input.
 fn sized<'a>(
     ty: PgType,
     bytes: &'a [u8],
@@ -121,7 +121,7 @@ mod tests {
     use crate::binary::write;
 
     #[test]
-    fn text_is_converted_wherever_it_stands() {
+    fn transcodes_text_in_scalars_arrays_and_records() {
         let latin1 = Encoding::find("latin1").unwrap();
         let texts = vec![Datum::text("Zürich"), Datum::Null, Datum::text("Genève")];
         let array = Datum::Array(Arc::new(ArrayValue {
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_is_left_to_who_reads_it() {
+    fn malformed_values_pass_through_unchanged() {
         let latin1 = Encoding::find("latin1").unwrap();
         for bytes in [&b""[..], b"\0\0", b"\0\0\0\x01", b"\xff\xff\xff\xff\0\0\0\0\0\0\0\0\0\0\0"] {
             for ty in [PgType::TextArray, PgType::Record] {

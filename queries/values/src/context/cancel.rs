@@ -1,31 +1,31 @@
-//! The flag that stops a statement, which whatever takes long looks at.
+//! The cancellation flag of a statement, which long-running operations poll.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// A flag that stops a statement; shared with whoever may cancel it.
+/// A statement's cancellation flag. Clones share the flag, so another thread can cancel the statement.
 #[derive(Clone, Debug, Default)]
 pub struct Cancel(Arc<AtomicBool>);
 
 impl Cancel {
-    /// Asks the statement to stop.
+    /// Requests cancellation.
     pub fn cancel(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    /// Lets the statement go on: what was asked for was of before.
+    /// Clears the flag, discarding an earlier cancellation request.
     pub fn renew(&self) {
         self.0.store(false, Ordering::Relaxed);
     }
 
-    /// Whether nobody else has it and nobody has asked: another statement may use it.
+    /// Whether the flag is clear and has no other clones, so that another statement can reuse it.
     pub fn is_unused(&self) -> bool {
         Arc::strong_count(&self.0) == 1 && !self.0.load(Ordering::Relaxed)
     }
 
-    /// Fails with 57014 once the statement has been asked to stop.
+    /// Fails with 57014 if cancellation was requested.
     #[inline]
     pub fn check(&self) -> Result<()> {
         if self.0.load(Ordering::Relaxed) {

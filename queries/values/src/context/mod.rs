@@ -1,4 +1,4 @@
-//! What a function sees beside its arguments: the session and the statement that call it.
+//! The session and statement state that functions can access in addition to their arguments.
 
 mod cancel;
 pub mod notifications;
@@ -17,22 +17,22 @@ pub use requested::{
 };
 pub use settings::Settings;
 
-/// What the functions of a statement may ask for. A statement makes one, and every call is handed a reference to it.
+/// The context of function calls. Each statement creates one and passes it to every call.
 #[derive(Clone, Debug)]
 pub struct EvalContext {
     /// The session's settings.
     pub settings: Arc<Settings>,
     /// Microseconds since 2000-01-01 UTC at the start of the transaction: `now()`.
     pub transaction_time: i64,
-    /// The same for the statement: `statement_timestamp()`.
+    /// Microseconds since 2000-01-01 UTC at the start of the statement: `statement_timestamp()`.
     pub statement_time: i64,
-    /// What is new at each call.
+    /// The clock and random number source.
     pub sources: Arc<dyn Sources>,
-    /// The flag that stops the statement.
+    /// The statement's cancellation flag.
     pub cancel: Cancel,
 }
 
-/// Where functions get what is new at each call.
+/// The clock and random number source for volatile functions.
 pub trait Sources: Debug + Send + Sync {
     /// Microseconds since 2000-01-01 UTC, for `clock_timestamp()`.
     fn now_microseconds(&self) -> i64;
@@ -41,17 +41,17 @@ pub trait Sources: Debug + Send + Sync {
     fn random(&self) -> u64;
 }
 
-/// What reading a text depends on.
+/// The state that parsing a value from text depends on.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadContext<'a> {
     /// The session's settings.
     pub settings: &'a Settings,
-    /// The time of the transaction in microseconds since 2000-01-01 UTC, for `now` and its kin.
+    /// The transaction's start in microseconds since 2000-01-01 UTC, for inputs such as `now` and `today`.
     pub now: i64,
 }
 
 impl<'a> ReadContext<'a> {
-    /// What an expression's context says.
+    /// Takes the settings and transaction time from an evaluation context.
     pub fn of(context: &'a EvalContext) -> Self {
         Self { settings: &context.settings, now: context.transaction_time }
     }

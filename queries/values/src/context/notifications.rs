@@ -1,5 +1,5 @@
-//! What statements notify and listen to: the seam of `pg_notify` and `pg_listening_channels`, and the rules that
-//! `NOTIFY` and `LISTEN` share with them.
+//! Connects `pg_notify` and `pg_listening_channels` to the session, and defines the limits that they share with
+//! `NOTIFY` and `LISTEN`.
 
 use parking_lot::Mutex;
 
@@ -9,17 +9,17 @@ use crate::error::{Result, SqlError, SqlState};
 /// The longest channel name, in bytes.
 pub const CHANNEL_BYTES_MAX: usize = 63;
 
-/// A payload is shorter than this, in bytes.
+/// The exclusive upper bound on a payload's length, in bytes.
 pub const PAYLOAD_BYTES_MAX: usize = 8000;
 
-/// The notifications that one transaction may send.
+/// The maximum number of notifications per transaction.
 pub const REQUESTED_NOTIFICATIONS_MAX: usize = 10_000;
 
 /// A notification: a channel and a payload.
 pub type Requested = (String, String);
 
-/// The notifications of a session that its statements have asked for, and the channels it listens on. A session has
-/// one, which all its statements share; it takes the notifications when a statement has ended.
+/// A session's pending notifications and the channels that it listens on. All statements of the session share one
+/// instance, and the session drains the notifications after each statement.
 #[derive(Debug, Default)]
 pub struct Notifications {
     requested: Requests<Requested>,
@@ -27,7 +27,7 @@ pub struct Notifications {
 }
 
 impl Notifications {
-    /// Asks for a notification; 22023 for a channel or a payload that cannot be.
+    /// Queues a notification. Fails with 22023 if the channel or payload is invalid.
     pub fn request(&self, channel: &str, payload: &str) -> Result<()> {
         check(channel, payload)?;
         let request = (channel.to_owned(), payload.to_owned());
@@ -38,23 +38,23 @@ impl Notifications {
         }
     }
 
-    /// Takes what was asked for, in order.
+    /// Drains the queued notifications, oldest first.
     pub fn take(&self) -> Vec<Requested> {
         self.requested.take()
     }
 
-    /// The channels that the session listens on, in order of their names.
+    /// Returns the channels that the session listens on, sorted by name.
     pub fn listening(&self) -> Vec<String> {
         self.listening.lock().clone()
     }
 
-    /// Tells which channels the session listens on.
+    /// Records the channels that the session listens on.
     pub fn set_listening(&self, channels: Vec<String>) {
         *self.listening.lock() = channels;
     }
 }
 
-/// Refuses what is no channel or too long a payload.
+/// Rejects an empty channel name, and a channel name or payload that is too long.
 fn check(channel: &str, payload: &str) -> Result<()> {
     let refused = |message| Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     if channel.is_empty() {
@@ -69,7 +69,7 @@ fn check(channel: &str, payload: &str) -> Result<()> {
     Ok(())
 }
 
-/// More notifications than a transaction may send.
+/// Returns the error for exceeding [`REQUESTED_NOTIFICATIONS_MAX`].
 pub fn too_many() -> SqlError {
     let message =
         format!("a transaction can send {REQUESTED_NOTIFICATIONS_MAX} notifications at most");

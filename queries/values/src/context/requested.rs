@@ -1,15 +1,15 @@
-//! Settings that a running statement asks its session to change: the seam of `set_config`.
+//! Passes the setting changes of `set_config` from a running statement to its session.
 
 use super::requests::Requests;
 use crate::error::{Result, SqlError, SqlState};
 
-/// The most changes that one statement may ask for.
+/// The maximum number of setting changes per statement.
 pub const REQUESTED_SETTINGS_MAX: usize = 1000;
 
-/// The bytes that the names and values of all settings of a session take at most: each savepoint may keep its own.
+/// The maximum total size of a session's setting names and values, in bytes. Each savepoint may keep a copy.
 pub const SETTINGS_BYTES_MAX: usize = 128 << 10;
 
-/// The error for settings that would take more than [`SETTINGS_BYTES_MAX`].
+/// Returns the error for exceeding [`SETTINGS_BYTES_MAX`].
 pub fn settings_too_long() -> SqlError {
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the settings of the session are too long")
         .with_detail(format!(
@@ -17,24 +17,24 @@ pub fn settings_too_long() -> SqlError {
         ))
 }
 
-/// A change that a statement asked for.
+/// A setting change requested by a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestedSetting {
-    /// The setting, in lower case.
+    /// The setting's name, in lower case.
     pub name: String,
-    /// Its new value; none returns it to its default.
+    /// The new value, or `None` to restore the default.
     pub value: Option<String>,
     /// Whether the change ends with the transaction.
     pub local: bool,
 }
 
-/// The changes asked for since the session last took them. A session has one, which all its statements share; it
-/// takes them when a statement has ended and carries them out as it does `SET`.
+/// A session's pending setting changes. All statements of the session share one instance. After each statement, the
+/// session drains the changes and applies them like `SET`.
 #[derive(Debug, Default)]
 pub struct RequestedSettings(Requests<RequestedSetting>);
 
 impl RequestedSettings {
-    /// Asks for a change.
+    /// Queues a change, or fails if it exceeds a limit.
     pub fn request(&self, name: String, value: Option<String>, local: bool) -> Result<()> {
         if name.len() + value.as_ref().map_or(0, String::len) > SETTINGS_BYTES_MAX {
             return Err(settings_too_long());
@@ -47,7 +47,7 @@ impl RequestedSettings {
         Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message))
     }
 
-    /// The value that was last asked for.
+    /// Returns the value of the latest pending change to a setting.
     pub fn value(&self, name: &str) -> Option<String> {
         if self.0.is_empty() {
             return None;
@@ -56,7 +56,7 @@ impl RequestedSettings {
         requested.iter().rev().find(|it| it.name == name).and_then(|it| it.value.clone())
     }
 
-    /// Takes the changes, in the order in which they were asked for.
+    /// Drains the pending changes, oldest first.
     pub fn take(&self) -> Vec<RequestedSetting> {
         self.0.take()
     }

@@ -1,14 +1,14 @@
-//! What running statements ask their session for, until it takes it: mostly nothing, though it looks after each.
+//! A queue of requests from statements to their session. It is polled after every statement and is usually empty.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 
-/// Requests in the order in which they came.
+/// A bounded FIFO queue that can be checked for emptiness without locking.
 #[derive(Debug)]
 pub(super) struct Requests<T> {
     requests: Mutex<Vec<T>>,
-    /// Whether there may be any: no lock is taken to find none.
+    /// Whether the queue may be non-empty. It lets the empty case skip the lock.
     some: AtomicBool,
 }
 
@@ -19,7 +19,7 @@ impl<T> Default for Requests<T> {
 }
 
 impl<T> Requests<T> {
-    /// Adds a request; false, and nothing done, if there are `max` already.
+    /// Appends a request. Returns false without appending if the queue already holds `max` requests.
     pub(super) fn push(&self, request: T, max: usize) -> bool {
         let mut requests = self.requests.lock();
         if requests.len() >= max {
@@ -30,17 +30,17 @@ impl<T> Requests<T> {
         true
     }
 
-    /// Whether there are none. Cheap.
+    /// Whether the queue is empty. Takes no lock.
     pub(super) fn is_empty(&self) -> bool {
         !self.some.load(Ordering::Acquire)
     }
 
-    /// Those that have not been taken.
+    /// Locks and returns the pending requests.
     pub(super) fn waiting(&self) -> MutexGuard<'_, Vec<T>> {
         self.requests.lock()
     }
 
-    /// Takes all of them.
+    /// Drains the queue.
     pub(super) fn take(&self) -> Vec<T> {
         if self.is_empty() {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! The settings of a session, as far as a value or a function depends on them.
+//! The session settings that values and functions depend on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,24 +7,24 @@ use super::{Notifications, RequestedSettings};
 use crate::datetime::{DateStyle, IntervalStyle};
 use crate::{Encoding, ObjectNames};
 
-/// The session's settings that change what an expression gives or how a value is written.
+/// The session settings that affect expression results or output formats.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// `TimeZone`.
     pub time_zone: jiff::tz::TimeZone,
-    /// `TimeZone` as it was set.
+    /// The value of `TimeZone` as text.
     pub time_zone_name: String,
     /// `DateStyle`.
     pub date_style: DateStyle,
     /// `IntervalStyle`.
     pub interval_style: IntervalStyle,
-    /// `extra_float_digits`; 1 and above is the shortest exact form.
+    /// `extra_float_digits`. Values of 1 and above select the shortest exact output.
     pub extra_float_digits: i32,
-    /// `bytea_output` is `escape` rather than `hex`.
+    /// Whether `bytea_output` is `escape` rather than `hex`.
     pub bytea_escape: bool,
     /// `client_encoding`.
     pub encoding: Encoding,
-    /// The role whose privileges count: the session user, or the one that it has set.
+    /// The current user, for privilege checks: the session user or the role chosen with `SET ROLE`.
     pub user: String,
     /// The session user.
     pub session_user: String,
@@ -36,12 +36,12 @@ pub struct Settings {
     pub search_path: Vec<String>,
     /// The backend's process id as clients see it.
     pub backend_pid: i32,
-    /// The names behind the `reg*` types.
+    /// The name lookup for the `reg*` types.
     pub objects: Arc<dyn ObjectNames>,
     /// Every setting by lower-case name, for `current_setting` and `pg_settings`.
     pub all: Arc<BTreeMap<String, String>>,
-    /// What `set_config` asks the session to change.
+    /// The pending changes from `set_config`.
     pub requested: Arc<RequestedSettings>,
-    /// What `pg_notify` asks the session to send, and the channels it listens on.
+    /// The pending notifications from `pg_notify`, and the channels that the session listens on.
     pub notifications: Arc<Notifications>,
 }

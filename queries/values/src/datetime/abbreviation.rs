@@ -1,6 +1,6 @@
-//! Abbreviations of time zones that input takes: PostgreSQL's `Default` set.
+//! The time zone abbreviations accepted in input: PostgreSQL's `Default` set.
 
-/// What an abbreviation stands for.
+/// The meaning of a time zone abbreviation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Abbreviation {
     /// Seconds east of UTC, and whether it is daylight saving time.
@@ -11,7 +11,7 @@ pub(crate) enum Abbreviation {
 
 use self::Abbreviation::{Fixed, Zone};
 
-/// Finds an abbreviation in lower case.
+/// Looks up a lower-case abbreviation.
 pub(crate) fn find(name: &str) -> Option<Abbreviation> {
     let place = ROWS.binary_search_by_key(&name, |(name, _)| name).ok()?;
     Some(ROWS[place].1)

@@ -1,7 +1,7 @@
-//! Arithmetic of dates, timestamps and intervals.
+//! Arithmetic on dates, timestamps and intervals.
 //!
-//! Months and days move the local date, and only then the time of day moves: with time zone, in the local time of
-//! the session.
+//! Adding an interval applies its months, then its days, then its time. For `timestamptz`, months and days are added in
+//! the session's local time.
 
 use jiff::tz::TimeZone;
 
@@ -17,12 +17,12 @@ fn overflow(message: &str) -> SqlError {
     SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
 }
 
-/// The error for a timestamp beyond the limits.
+/// Returns the "timestamp out of range" error.
 pub(crate) fn timestamp_out_of_range() -> SqlError {
     overflow("timestamp out of range")
 }
 
-/// The error for a date beyond the limits.
+/// Returns the "date out of range" error.
 pub(crate) fn date_out_of_range() -> SqlError {
     overflow("date out of range")
 }
@@ -37,12 +37,12 @@ pub(crate) fn is_finite_date(date: i32) -> bool {
     date != DATE_INFINITY && date != DATE_MINUS_INFINITY
 }
 
-/// A timestamp within the limits.
+/// Returns the timestamp, or an error if it overflowed (`None`) or is out of range.
 pub(crate) fn checked(timestamp: Option<i64>) -> Result<i64> {
     timestamp.filter(|it| TIMESTAMP_RANGE.contains(it)).ok_or_else(timestamp_out_of_range)
 }
 
-/// A date at midnight.
+/// Converts a date to the timestamp of its midnight.
 pub(crate) fn date_to_timestamp(date: i32) -> Result<i64> {
     match date {
         DATE_INFINITY => Ok(TIMESTAMP_INFINITY),
@@ -54,7 +54,7 @@ pub(crate) fn date_to_timestamp(date: i32) -> Result<i64> {
     }
 }
 
-/// A local time as a moment.
+/// Converts a local timestamp in `zone` to UTC. Infinities are unchanged.
 pub(crate) fn local_to_utc(local: i64, zone: &TimeZone) -> Result<i64> {
     if !is_finite(local) {
         return Ok(local);
@@ -62,12 +62,12 @@ pub(crate) fn local_to_utc(local: i64, zone: &TimeZone) -> Result<i64> {
     checked(local.checked_sub(zone::offset_of_local(zone, local) * SECOND))
 }
 
-/// A moment as a local time.
+/// Converts a UTC timestamp to local time in `zone`. Infinities are unchanged.
 pub(crate) fn utc_to_local(utc: i64, zone: &TimeZone) -> i64 {
     if is_finite(utc) { zone::to_local(zone, utc) } else { utc }
 }
 
-/// The day of a local time.
+/// Returns the date of a local timestamp.
 pub(crate) fn day_of(local: i64) -> i32 {
     match local {
         TIMESTAMP_INFINITY => DATE_INFINITY,
@@ -76,7 +76,7 @@ pub(crate) fn day_of(local: i64) -> i32 {
     }
 }
 
-/// A local time so many months later; the day is at most the last of its month.
+/// Adds months to a local timestamp, clamping the day to the end of the resulting month.
 fn add_months(local: i64, months: i32) -> Option<i64> {
     if months == 0 {
         return Some(local);
@@ -89,7 +89,7 @@ fn add_months(local: i64, months: i32) -> Option<i64> {
 }
 
 fn add_days(local: i64, days: i32) -> Option<i64> {
-    // The whole range of timestamps is longer than `i64` microseconds.
+    // The distance between two valid timestamps can exceed `i64` microseconds.
     i64::try_from(i128::from(local) + i128::from(days) * i128::from(DAY)).ok()
 }
 
@@ -120,7 +120,7 @@ pub fn add_with_zone(timestamp: i64, interval: Interval, zone: &TimeZone) -> Res
     checked(moved.checked_add(interval.microseconds))
 }
 
-/// The time between two timestamps, as days and a time.
+/// Returns `left - right` as an interval of days and time.
 pub(crate) fn difference(left: i64, right: i64) -> Result<Interval> {
     if !is_finite(left) || !is_finite(right) {
         return Err(overflow("cannot subtract infinite timestamps"));
@@ -151,7 +151,7 @@ pub(crate) fn sum(a: Interval, b: Interval) -> Result<Interval> {
     Ok(Interval { months, days, microseconds })
 }
 
-/// Rounded to microseconds, as PostgreSQL rounds seconds in floats.
+/// Rounds to six decimal places, as PostgreSQL rounds fractional seconds.
 fn rounded(value: f64) -> f64 {
     (value * 1e6).round_ties_even() / 1e6
 }
@@ -179,7 +179,8 @@ fn to_f64(value: i64) -> f64 {
     value as f64
 }
 
-/// An interval times a factor; what is less than a month becomes days, and what is less than a day becomes time.
+/// Multiplies or divides an interval by applying `by` to each part. Fractional months carry into days, and fractional
+/// days into the time.
 pub(crate) fn scale(it: Interval, by: impl Fn(f64) -> f64) -> Result<Interval> {
     const DAY_SECONDS: f64 = 86_400.0;
     let (exact_months, exact_days) = (by(f64::from(it.months)), by(f64::from(it.days)));
@@ -197,7 +198,7 @@ pub(crate) fn scale(it: Interval, by: impl Fn(f64) -> f64) -> Result<Interval> {
     Ok(Interval { months, days, microseconds })
 }
 
-/// Whole days out of the time.
+/// Converts each 24 hours of an interval's time into a day.
 pub(crate) fn justify_hours(mut it: Interval) -> Result<Interval> {
     let whole = it.microseconds / DAY;
     it.microseconds -= whole * DAY;
@@ -213,7 +214,7 @@ pub(crate) fn justify_hours(mut it: Interval) -> Result<Interval> {
     Ok(it)
 }
 
-/// Whole months of 30 days out of the days.
+/// Converts each 30 days of an interval into a month.
 pub(crate) fn justify_days(mut it: Interval) -> Result<Interval> {
     let whole = it.days / 30;
     it.days -= whole * 30;
@@ -228,7 +229,7 @@ pub(crate) fn justify_days(mut it: Interval) -> Result<Interval> {
     Ok(it)
 }
 
-/// Both, and all parts with one sign.
+/// Converts 24 hours into a day and 30 days into a month, and gives all parts the same sign.
 pub(crate) fn justify_interval(mut it: Interval) -> Result<Interval> {
     let whole = it.microseconds / DAY;
     it.microseconds -= whole * DAY;
@@ -255,7 +256,7 @@ pub(crate) fn justify_interval(mut it: Interval) -> Result<Interval> {
     Ok(it)
 }
 
-/// The time between two local times in years, months, days and a time.
+/// Returns `left - right` for local timestamps in years, months, days and time.
 pub(crate) fn age(left: i64, right: i64) -> Result<Interval> {
     if !is_finite(left) || !is_finite(right) {
         return Err(timestamp_out_of_range());
@@ -270,7 +271,7 @@ pub(crate) fn age(left: i64, right: i64) -> Result<Interval> {
         days -= 1;
     }
     if days < 0 {
-        // The days of the month of the earlier day.
+        // Borrow the length of the earlier timestamp's month.
         days += calendar::month_days(b.year, b.month);
         months -= 1;
     }
@@ -279,7 +280,7 @@ pub(crate) fn age(left: i64, right: i64) -> Result<Interval> {
     if left < right { negate(found) } else { Ok(found) }
 }
 
-/// A timestamp cut to the start of the bin it lies in.
+/// Truncates a timestamp to the start of its bin, for `date_bin`.
 pub(crate) fn bin(stride: Interval, timestamp: i64, origin: i64) -> Result<i64> {
     if !is_finite(timestamp) {
         return Ok(timestamp);
@@ -303,7 +304,7 @@ pub(crate) fn bin(stride: Interval, timestamp: i64, origin: i64) -> Result<i64> 
     checked(timestamp.checked_sub(difference.rem_euclid(width)))
 }
 
-/// A time or a fraction rounded to so many decimal places of seconds.
+/// Rounds microseconds to `places` fractional digits of a second, with ties away from zero.
 pub(crate) fn round_to(microseconds: i64, places: i32) -> i64 {
     const UNITS: [i64; 7] = [1_000_000, 100_000, 10_000, 1000, 100, 10, 1];
     let unit = usize::try_from(places).ok().and_then(|it| UNITS.get(it)).copied().unwrap_or(1);

@@ -1,13 +1,13 @@
 //! The proleptic Gregorian calendar, in days since 2000-01-01.
 
-/// A day of the calendar. Year 0 is 1 BC.
+/// A calendar date. Year 0 is 1 BC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Civil {
     /// The year; 0 is 1 BC, -1 is 2 BC.
     pub year: i64,
-    /// From 1 to 12.
+    /// The month, from 1 to 12.
     pub month: i64,
-    /// From 1 to 31.
+    /// The day of the month, from 1 to 31.
     pub day: i64,
 }
 
@@ -23,7 +23,7 @@ pub const EPOCH_JULIAN: i64 = 2_451_545;
 /// Days from 1970-01-01 to 2000-01-01.
 pub const UNIX_DAYS: i64 = 10_957;
 
-/// The days since 2000-01-01 of a day; months beyond December count on.
+/// Converts a date to days since 2000-01-01. Months outside 1 to 12 carry into the year.
 pub fn days(year: i64, month: i64, day: i64) -> i64 {
     let year = year + (month - 1).div_euclid(12);
     let month = (month - 1).rem_euclid(12) + 1;
@@ -35,7 +35,7 @@ pub fn days(year: i64, month: i64, day: i64) -> i64 {
     cycle * CYCLE + day_of_cycle - EPOCH
 }
 
-/// The day so many days after 2000-01-01.
+/// Converts days since 2000-01-01 to a calendar date.
 pub fn civil(days: i64) -> Civil {
     let days = days + EPOCH;
     let cycle = days.div_euclid(CYCLE);
@@ -53,7 +53,7 @@ pub fn is_leap(year: i64) -> bool {
     year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
 }
 
-/// The days of a month.
+/// Returns the number of days in a month.
 pub fn month_days(year: i64, month: i64) -> i64 {
     match month {
         2 => 28 + i64::from(is_leap(year)),
@@ -62,12 +62,12 @@ pub fn month_days(year: i64, month: i64) -> i64 {
     }
 }
 
-/// The day of the week: 0 is Sunday.
+/// Returns the day of the week, where 0 is Sunday.
 pub fn weekday(days: i64) -> i64 {
     (days + 6).rem_euclid(7)
 }
 
-/// The ISO 8601 week of a day: the year it belongs to and its number.
+/// Returns the ISO 8601 week-numbering year and week number of a day.
 pub fn iso_week(days: i64) -> (i64, i64) {
     let monday = days - (weekday(days) + 6) % 7;
     let thursday = monday + 3;
@@ -75,7 +75,7 @@ pub fn iso_week(days: i64) -> (i64, i64) {
     (year, (thursday - self::days(year, 1, 1)) / 7 + 1)
 }
 
-/// The first day of an ISO 8601 week.
+/// Returns the Monday of an ISO 8601 week, in days since 2000-01-01.
 pub fn iso_week_start(year: i64, week: i64) -> i64 {
     let fourth = days(year, 1, 4);
     fourth - (weekday(fourth) + 6) % 7 + (week - 1) * 7

@@ -1,26 +1,26 @@
-//! What can be wrong with the text of a date, a time or an interval.
+//! Errors from parsing dates, times and intervals.
 
 use crate::error::{SqlError, SqlState};
 
-/// What is wrong.
+/// The reason why date or time input was rejected.
 #[derive(Clone, Debug)]
 pub(super) enum ParseError {
-    /// It is not written as one.
+    /// The syntax is invalid.
     Format,
-    /// A field has a value that it cannot have.
+    /// A field is out of range.
     Field,
-    /// The same for a month or a day, which another order of fields might cure.
+    /// The month or day is out of range, possibly because of the field order in `DateStyle`.
     MonthOrDay,
     /// An interval's field is too large.
     Interval,
     /// An offset from UTC is too large.
     Displacement,
-    /// A zone's name is not known.
+    /// The time zone name is unknown.
     UnknownZone(String),
 }
 
 impl ParseError {
-    /// The error as the client sees it (`DateTimeParseError`).
+    /// Converts to the error that the client receives (`DateTimeParseError`).
     pub(super) fn report(self, ty: &str, text: &str) -> SqlError {
         let (state, message) = match &self {
             Self::Format => (

@@ -1,4 +1,4 @@
-//! Reads intervals: PostgreSQL's own forms, the SQL standard's, and ISO 8601's.
+//! Parses intervals in the PostgreSQL, SQL standard and ISO 8601 formats.
 //!
 //! Source: `datetime.c` (`DecodeInterval`, `DecodeISO8601Interval`).
 
@@ -15,7 +15,7 @@ use crate::typmod::IntervalFields;
 
 type Step<T = ()> = std::result::Result<T, ParseError>;
 
-/// An interval that is being put together.
+/// An overflow-checked accumulator for the parts of an interval.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sum {
     months: i32,
@@ -23,8 +23,8 @@ struct Sum {
     microseconds: i64,
 }
 
-/// Reads an interval; the fields of its type modifier say what a bare number counts. In the SQL standard's style a sign
-/// at the beginning that is the only one counts for all fields.
+/// Parses an interval. `fields` determines the unit of a number that has none. In the `sql_standard` style, a leading
+/// minus applies to all fields if no other field has a sign.
 pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<Interval> {
     let decoded = match split(text).and_then(|parts| {
         decode(&parts, fields, style == IntervalStyle::SqlStandard && is_signed_once(&parts))
@@ -39,7 +39,7 @@ pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<
     Ok(Interval { months: sum.months, days: sum.days, microseconds: sum.microseconds })
 }
 
-/// The error for an interval that is too large.
+/// Returns the "interval out of range" error.
 pub(crate) fn out_of_range() -> SqlError {
     SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range")
 }
@@ -56,7 +56,7 @@ impl Sum {
         self.fraction(fraction, scale)
     }
 
-    /// A fraction of a unit of so many microseconds.
+    /// Adds a fraction of a unit that is `scale` microseconds long.
     fn fraction(&mut self, fraction: f64, scale: i64) -> Step {
         if fraction == 0.0 {
             return Ok(());
@@ -79,7 +79,7 @@ impl Sum {
         Ok(())
     }
 
-    /// A fraction of a unit of so many days.
+    /// Adds a fraction of a unit that is `scale` days long.
     fn day_fraction(&mut self, fraction: f64, scale: i64) -> Step {
         if fraction == 0.0 {
             return Ok(());
@@ -138,7 +138,7 @@ fn to_f64(value: i64) -> f64 {
     value as f64
 }
 
-/// The bits of the fields that a unit gives, so that none is given twice.
+/// Returns the mask of the fields that a unit sets, for detecting duplicates.
 fn bits(unit: Unit, fraction: f64) -> u32 {
     const WEEK: u32 = 1 << 20;
     match unit {
@@ -217,7 +217,7 @@ fn decode(parts: &[DateField], fields: IntervalFields, all_negative: bool) -> St
     Ok(sum)
 }
 
-/// A number with its unit; `years-months` changes the unit to months.
+/// Parses a number into its unit, integer part and fraction. The `years-months` form changes the unit to months.
 fn number(text: &str, unit: Unit) -> Step<(Unit, i64, f64)> {
     let sign = usize::from(text.starts_with(['+', '-']));
     let negative = text.starts_with('-');
@@ -247,7 +247,7 @@ fn number(text: &str, unit: Unit) -> Step<(Unit, i64, f64)> {
     Ok((unit, value, if negative { -fraction } else { fraction }))
 }
 
-/// `hh:mm`, `hh:mm:ss.fff`, `mm:ss.fff`; hours may be many.
+/// Parses `hh:mm`, `hh:mm:ss.fff` or `mm:ss.fff` into microseconds. The hours may exceed 24.
 fn clock(text: &str, fields: IntervalFields) -> Step<i64> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (hours, rest) = text.split_at(digits);
@@ -278,7 +278,7 @@ fn clock(text: &str, fields: IntervalFields) -> Step<i64> {
     whole.checked_add(minutes * MINUTE + seconds * SECOND + micros).ok_or(ParseError::Field)
 }
 
-/// A number within an ISO 8601 interval, with its fraction, and what follows.
+/// Parses a number in an ISO 8601 interval. Returns its integer part, its fraction and the remaining input.
 fn iso_number(text: &str) -> Step<(i64, f64, &str)> {
     let sign = usize::from(text.starts_with(['-', '+']));
     let length = sign
@@ -294,7 +294,7 @@ fn iso_number(text: &str) -> Step<(i64, f64, &str)> {
     Ok((to_i64(value.trunc()), value - value.trunc(), rest))
 }
 
-/// `P1Y2M3DT4H5M6S`, `P0001-02-03T04:05:06`, `P00010203T040506`.
+/// Parses an ISO 8601 interval: `P1Y2M3DT4H5M6S`, `P0001-02-03T04:05:06` or `P00010203T040506`.
 fn decode_iso(text: &str) -> Step<Sum> {
     let mut sum = Sum::default();
     let mut rest =
@@ -334,7 +334,7 @@ fn decode_iso(text: &str) -> Step<Sum> {
     Ok(sum)
 }
 
-/// The date of the alternative form; gives what follows, which starts with `T` or is empty.
+/// Parses the date part of ISO 8601's alternative format. Returns the remainder, which is empty or starts with `T`.
 fn alternative_date<'a>(sum: &mut Sum, width: usize, text: &'a str) -> Step<&'a str> {
     let (value, fraction, rest) = iso_number(text)?;
     if width == 8 && !rest.starts_with('-') {
@@ -355,7 +355,7 @@ fn alternative_date<'a>(sum: &mut Sum, width: usize, text: &'a str) -> Step<&'a 
     if rest.is_empty() || rest.starts_with('T') { Ok(rest) } else { Err(ParseError::Format) }
 }
 
-/// The time of the alternative form, which ends the text.
+/// Parses the time part of ISO 8601's alternative format, which must end the input.
 fn alternative_time(sum: &mut Sum, width: usize, text: &str) -> Step {
     let (value, fraction, rest) = iso_number(text)?;
     if width == 6 && rest.is_empty() {

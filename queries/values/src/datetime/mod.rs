@@ -1,8 +1,8 @@
 //! Dates, times, timestamps and intervals.
 //!
-//! [`calendar`] counts days, [`zone`] knows offsets, [`write`](fn@write) gives the ISO forms that every client expects.
-//! Reading goes from the text through [`parts`] to [`decode`] or [`interval`], as PostgreSQL's does, because its
-//! leniency is a matter of that procedure more than of a grammar.
+//! [`calendar`] converts between dates and day numbers, [`zone`] computes UTC offsets, and [`write`](fn@write) produces
+//! the ISO output format. Input is split into fields by [`parts`] and then interpreted by [`decode`] or [`interval`].
+//! PostgreSQL parses in the same stages, and they define the accepted input better than a grammar could.
 
 pub(crate) mod abbreviation;
 pub mod ambiguous_zone;
@@ -35,11 +35,11 @@ pub const HOUR: i64 = 60 * MINUTE;
 /// Microseconds in a day of 24 hours.
 pub const DAY: i64 = 24 * HOUR;
 
-/// The infinities of `timestamp` and `timestamptz`.
+/// The representation of `infinity` in `timestamp` and `timestamptz`.
 pub const TIMESTAMP_INFINITY: i64 = i64::MAX;
-/// See [`TIMESTAMP_INFINITY`].
+/// The representation of `-infinity` in `timestamp` and `timestamptz`.
 pub const TIMESTAMP_MINUS_INFINITY: i64 = i64::MIN;
-/// The infinities of `date`.
+/// The representation of `infinity` in `date`.
 pub const DATE_INFINITY: i32 = i32::MAX;
-/// See [`DATE_INFINITY`].
+/// The representation of `-infinity` in `date`.
 pub const DATE_MINUS_INFINITY: i32 = i32::MIN;

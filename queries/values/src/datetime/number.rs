@@ -1,15 +1,15 @@
-//! Numbers within dates and times.
+//! Parses the numbers and numeric offsets in date and time input.
 
 use super::DAY;
 use super::error::ParseError;
 
-/// A number and what follows it.
+/// A parsed number and the remaining input.
 pub(super) struct Scanned<'a> {
     pub(super) value: i64,
     pub(super) rest: &'a str,
 }
 
-/// An `int` at the start of a text, as C's `strtol` reads it.
+/// Parses a leading 32-bit integer, like C's `strtol`.
 pub(super) fn integer(text: &str) -> Result<Scanned<'_>, ParseError> {
     let sign = usize::from(text.starts_with(['+', '-']));
     let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
@@ -21,7 +21,7 @@ pub(super) fn integer(text: &str) -> Result<Scanned<'_>, ParseError> {
     Ok(Scanned { value: i64::from(value), rest })
 }
 
-/// Microseconds from `.ddd`, rounded.
+/// Parses the fractional seconds `.ddd` and rounds them to microseconds.
 pub(super) fn fraction(text: &str) -> Result<i64, ParseError> {
     let digits = text.strip_prefix('.').ok_or(ParseError::Format)?;
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -30,12 +30,12 @@ pub(super) fn fraction(text: &str) -> Result<i64, ParseError> {
     Ok(to_i64((fraction_value(text) * 1e6).round_ties_even()))
 }
 
-/// `.ddd` as a float; `.` alone is 0.
+/// Parses `.ddd` as a float. A bare `.` is 0.
 pub(super) fn fraction_value(text: &str) -> f64 {
     text.parse().unwrap_or(0.0)
 }
 
-/// Microseconds from a fraction of a day.
+/// Parses `.ddd` as a fraction of a day and returns microseconds.
 pub(super) fn part_of_day(text: &str) -> Result<i64, ParseError> {
     if !text[1..].bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(ParseError::Format);
@@ -49,7 +49,7 @@ pub(super) fn part_of_day(text: &str) -> Result<i64, ParseError> {
     Ok(to_i64(microseconds.trunc()))
 }
 
-/// A float cut to an integer.
+/// Truncates a float to an integer, saturating on overflow.
 #[expect(
     clippy::as_conversions,
     clippy::cast_possible_truncation,
@@ -67,7 +67,7 @@ fn integer_or_zero(text: &str) -> Result<Scanned<'_>, ParseError> {
     }
 }
 
-/// Seconds east of UTC from `+hh`, `+hhmm`, `+hh:mm`, `+hh:mm:ss`.
+/// Parses `+hh`, `+hhmm`, `+hh:mm` or `+hh:mm:ss` into seconds east of UTC.
 pub(super) fn decode_zone(text: &str) -> Result<i64, ParseError> {
     let negative = match text.as_bytes().first() {
         Some(b'-') => true,

@@ -5,12 +5,12 @@
 use super::error::ParseError;
 use super::token;
 
-/// What a field looks like.
+/// The lexical class of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// Digits, perhaps with a fraction.
     Number,
-    /// Something with separators: a date, or a zone's name.
+    /// A date or a time zone name that contains separators.
     Date,
     /// Digits with colons.
     Time,
@@ -22,17 +22,17 @@ pub(super) enum Kind {
     Special,
 }
 
-/// A field in lower case.
+/// A lower-cased field of the input, with its lexical class.
 #[derive(Clone, Debug)]
 pub(super) struct DateField {
     pub(super) text: String,
     pub(super) kind: Kind,
 }
 
-/// The fields of a text at most (`MAXDATEFIELDS`).
+/// The maximum number of fields (`MAXDATEFIELDS`).
 const PARTS_MAX: usize = 25;
 
-/// The bytes of all fields at most (`MAXDATELEN` and some).
+/// The maximum total length of the fields in bytes (`MAXDATELEN` plus a terminator for each field).
 const BYTES_MAX: usize = 153;
 
 struct Splitter<'a> {
@@ -41,7 +41,7 @@ struct Splitter<'a> {
     field: String,
 }
 
-/// Splits a text.
+/// Splits date, time or interval input into fields.
 pub(super) fn split(text: &str) -> Result<Vec<DateField>, ParseError> {
     let mut splitter = Splitter { bytes: text.as_bytes(), at: 0, field: String::new() };
     let mut parts = Vec::new();
@@ -92,7 +92,7 @@ impl Splitter<'_> {
         self.take_while(|byte| byte.is_ascii_digit());
     }
 
-    /// The next field; none for punctuation that only separates.
+    /// Scans the next field. Returns `None` after skipping a separator.
     fn part(&mut self, byte: u8) -> Result<Option<Kind>, ParseError> {
         match byte {
             b'0'..=b'9' => Ok(Some(self.number())),

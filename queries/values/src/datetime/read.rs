@@ -1,4 +1,4 @@
-//! Reads dates, times, timestamps and intervals.
+//! Parses dates, times, timestamps and intervals from text.
 
 use super::calendar::{self, EPOCH_JULIAN};
 use super::decode::{Decoded, Decoder};
@@ -12,17 +12,17 @@ use crate::text::ReadContext;
 use crate::typmod::IntervalFields;
 use crate::{Datum, PgType};
 
-/// The least and the first too large `timestamp`: 4714-11-24 BC and 294277-01-01.
+/// The valid range of `timestamp`: from 4714-11-24 BC up to, but excluding, 294277-01-01.
 pub(crate) const TIMESTAMP_RANGE: std::ops::Range<i64> =
     -211_813_488_000_000_000..9_223_371_331_200_000_000;
 
-/// The least and the first too large `date`: 4714-11-24 BC and 5874898-01-01.
+/// The valid range of `date`: from 4714-11-24 BC up to, but excluding, 5874898-01-01.
 pub(crate) const DATE_RANGE: std::ops::Range<i64> = -EPOCH_JULIAN..2_147_483_494 - EPOCH_JULIAN;
 
-/// Microseconds from 2000-01-01 to the epoch of Unix.
+/// The Unix epoch in microseconds since 2000-01-01.
 const UNIX_EPOCH: i64 = -calendar::UNIX_DAYS * DAY;
 
-/// Reads a value of one of these types.
+/// Parses a value of a date, time, timestamp or interval type.
 pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
     let name = match ty {
         PgType::Time => "time",
@@ -56,7 +56,7 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
     }
 }
 
-/// A date written as most are, year-month-day in ten characters, which means the same whatever the settings.
+/// The fast path for `YYYY-MM-DD`, whose meaning does not depend on any setting.
 fn plain_date(text: &str) -> Option<i32> {
     let bytes: &[u8; 10] = text.as_bytes().try_into().ok()?;
     let number = |digits: &[u8]| {
@@ -110,7 +110,7 @@ mod tests {
     use crate::context::Settings;
 
     #[test]
-    fn a_plain_date_is_what_the_long_way_reads() {
+    fn date_fast_path_matches_general_parser() {
         let settings = Settings::default();
         let context = ReadContext { settings: &settings, now: 0 };
         let mut plain = 0;
@@ -118,7 +118,7 @@ mod tests {
             for month in 0..14 {
                 for day in 0..33 {
                     let text = format!("{year:04}-{month:02}-{day:02}");
-                    // With a space behind it is read the long way.
+                    // A trailing space forces the general parser.
                     let long = match read(PgType::Date, &format!("{text} "), &context) {
                         Ok(Datum::Date(days)) => Some(days),
                         _ => None,

@@ -1,4 +1,4 @@
-//! How dates and intervals are written, and in what order their numbers are read: `DateStyle` and `IntervalStyle`.
+//! The `DateStyle` and `IntervalStyle` settings, and the non-default output formats that they select.
 //!
 //! Source: `datetime.c` (`EncodeDateOnly`, `EncodeDateTime`, `EncodeInterval`).
 
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{Datum, Interval};
 
-/// The form in which dates are written.
+/// The output format of dates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are PostgreSQL's")]
 pub enum DateForm {
@@ -25,7 +25,7 @@ pub enum DateForm {
     German,
 }
 
-/// In what order the numbers of a date are read, and in most forms written.
+/// The order of day, month and year in input, and in some output formats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are PostgreSQL's")]
 pub enum DateOrder {
@@ -38,9 +38,9 @@ pub enum DateOrder {
 /// `DateStyle`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DateStyle {
-    /// The form.
+    /// The output format.
     pub form: DateForm,
-    /// The order.
+    /// The field order.
     pub order: DateOrder,
 }
 
@@ -56,8 +56,8 @@ pub enum IntervalStyle {
 }
 
 impl DateStyle {
-    /// The style that a list of words sets, over the present one; what is wrong if they are no words of a style or
-    /// contradict each other.
+    /// Parses a `DateStyle` value, taking unspecified parts from `present`. Returns an error detail for unknown or
+    /// conflicting keywords.
     pub fn parse(words: &str, present: Self) -> Result<Self, String> {
         let (mut form, mut order, mut implied) = (None, None, None);
         for word in words.split(',').map(|word| word.trim().to_ascii_lowercase()) {
@@ -95,7 +95,7 @@ impl DateStyle {
         })
     }
 
-    /// The words that `SHOW` gives.
+    /// Formats the setting as `SHOW` displays it.
     pub fn name(self) -> String {
         let form = match self.form {
             DateForm::Iso => "ISO",
@@ -113,7 +113,7 @@ impl DateStyle {
 }
 
 impl IntervalStyle {
-    /// The style with a name.
+    /// Parses an `IntervalStyle` value, ignoring case.
     pub fn parse(name: &str) -> Option<Self> {
         Some(match name.to_ascii_lowercase().as_str() {
             "postgres" => Self::Postgres,
@@ -125,8 +125,8 @@ impl IntervalStyle {
     }
 }
 
-/// Writes a date, a time stamp or an interval in the styles of a session; whether it was one whose style is another
-/// than the usual one.
+/// Writes a date, timestamp or interval if a non-default style applies to it. Otherwise writes nothing and returns
+/// false.
 pub(super) fn write_styled(
     value: &Datum,
     zone: &TimeZone,
@@ -162,7 +162,7 @@ fn date(days: i32, style: DateStyle, out: &mut Vec<u8>) {
     era(&day, out);
 }
 
-/// Day, month and year with a separator.
+/// Writes a numeric date in the style's field order.
 fn numbers(day: &Civil, separator: u8, style: DateStyle, out: &mut Vec<u8>) {
     let day_first = style.form == DateForm::German || style.order == DateOrder::Dmy;
     let (first, second) = if day_first { (day.day, day.month) } else { (day.month, day.day) };
@@ -268,7 +268,7 @@ impl IntervalParts {
         Self { years, months, days, hours, minutes, seconds, microseconds }
     }
 
-    /// Seconds and their fraction without a sign, with at least so many digits.
+    /// Writes the unsigned seconds, zero-padded to `digits`, and their fraction.
     fn write_seconds(&self, digits: usize, out: &mut Vec<u8>) {
         padded(self.seconds.abs(), digits, out);
         write_fraction(self.microseconds.abs(), out);

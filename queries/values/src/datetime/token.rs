@@ -1,11 +1,11 @@
-//! The words that dates and intervals may contain.
+//! The keywords of date and interval input.
 //!
-//! Source: `datetime.c` (`datetktbl`, `deltatktbl`). Only the first ten letters of a word count.
+//! Source: `datetime.c` (`datetktbl`, `deltatktbl`). Only the first ten letters of a word are significant.
 
-/// The letters of a word that count (`TOKMAXLEN`).
+/// The number of significant letters in a keyword (`TOKMAXLEN`).
 const LETTERS: usize = 10;
 
-/// A unit.
+/// A unit of an interval or a field of a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unit {
     Microsecond,
@@ -34,7 +34,7 @@ pub(crate) enum Unit {
     Time,
 }
 
-/// A moment with a name.
+/// A special input value, such as `now` or `infinity`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Named {
     Now,
@@ -47,7 +47,7 @@ pub(super) enum Named {
     MinusInfinity,
 }
 
-/// What a word in a date means.
+/// The meaning of a keyword in date or time input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     Named(Named),
@@ -65,7 +65,7 @@ fn clip(word: &str) -> &str {
     word.get(..LETTERS).unwrap_or(word)
 }
 
-/// What a word in a date means.
+/// Looks up a lower-case keyword of date or time input.
 pub(super) fn find(word: &str) -> Option<Token> {
     const MONTHS: [&str; 12] = [
         "january",
@@ -121,7 +121,7 @@ pub(super) fn find(word: &str) -> Option<Token> {
     })
 }
 
-/// What a word in an interval means, or the name of a field in `extract` and its kin.
+/// Looks up an interval unit, or a field name for functions such as `extract`.
 pub(crate) fn unit(word: &str) -> Option<Unit> {
     Some(match clip(word) {
         "c" | "cent" | "centuries" | "century" => Unit::Century,
@@ -144,7 +144,7 @@ pub(crate) fn unit(word: &str) -> Option<Unit> {
     })
 }
 
-/// The name of a field of a timestamp, beside those of [`unit`].
+/// Looks up the timestamp field names that are not interval units, such as `dow` and `epoch`.
 pub(crate) fn field(word: &str) -> Option<Unit> {
     match find(word) {
         Some(Token::Unit(

@@ -1,4 +1,4 @@
-//! The ISO forms of dates and times, and the `postgres` style of intervals.
+//! The default output formats: ISO for dates and times, and the `postgres` style for intervals.
 
 use jiff::tz::TimeZone;
 
@@ -11,7 +11,7 @@ use super::{
 use crate::context::Settings;
 use crate::{Datum, Interval};
 
-/// Writes a value as the settings of a session ask for.
+/// Writes a date, time or interval value in the session's time zone and styles.
 pub fn write_in(value: &Datum, settings: &Settings, out: &mut Vec<u8>) {
     let styled =
         write_styled(value, &settings.time_zone, settings.date_style, settings.interval_style, out);
@@ -20,7 +20,7 @@ pub fn write_in(value: &Datum, settings: &Settings, out: &mut Vec<u8>) {
     }
 }
 
-/// Writes a value of one of the types of this module in the ISO form; anything else writes nothing.
+/// Writes a date, time or interval value in the default format. Writes nothing for other types.
 pub fn write(value: &Datum, zone: &TimeZone, out: &mut Vec<u8>) {
     match value {
         Datum::Date(it) => write_date(*it, out),
@@ -36,7 +36,7 @@ pub fn write(value: &Datum, zone: &TimeZone, out: &mut Vec<u8>) {
     }
 }
 
-/// Writes a number with at least so many digits.
+/// Writes a number, zero-padded to `width` digits.
 pub(super) fn padded(value: i64, width: usize, out: &mut Vec<u8>) {
     if (0..100).contains(&value) && width == 2 {
         let value = u8::try_from(value).expect("below 100");
@@ -50,7 +50,7 @@ pub(super) fn write_infinity(value: i64, out: &mut Vec<u8>) {
     out.extend_from_slice(if value < 0 { b"-infinity" } else { b"infinity" });
 }
 
-/// The day; whether it is before Christ has still to be said.
+/// Writes `YYYY-MM-DD`. Returns true if the caller must append the BC suffix.
 fn write_day(days: i64, out: &mut Vec<u8>) -> bool {
     let day = civil(days);
     let before_christ = day.year <= 0;
@@ -90,7 +90,7 @@ pub(super) fn write_time(microseconds: i64, out: &mut Vec<u8>) {
     write_fraction(microseconds % SECOND, out);
 }
 
-/// Writes seconds east of UTC.
+/// Writes a UTC offset, given in seconds east, as `+hh[:mm[:ss]]`.
 pub(crate) fn write_offset(seconds: i64, out: &mut Vec<u8>) {
     out.push(if seconds < 0 { b'-' } else { b'+' });
     let magnitude = seconds.abs();
@@ -105,7 +105,7 @@ pub(crate) fn write_offset(seconds: i64, out: &mut Vec<u8>) {
     }
 }
 
-/// Writes a timestamp; with a zone, its local time and offset there.
+/// Writes a timestamp. With a zone, writes the local time and the UTC offset.
 pub(crate) fn write_timestamp(microseconds: i64, zone: Option<&TimeZone>, out: &mut Vec<u8>) {
     if microseconds == TIMESTAMP_INFINITY || microseconds == TIMESTAMP_MINUS_INFINITY {
         return write_infinity(microseconds, out);
@@ -123,7 +123,7 @@ pub(crate) fn write_timestamp(microseconds: i64, zone: Option<&TimeZone>, out: &
     }
 }
 
-/// Writes a date or timestamp as XML and JSON want it: with a `T`, and minutes in the offset.
+/// Writes a date or timestamp in the format of XML and JSON, with a `T` separator and minutes in the offset.
 pub(crate) fn write_iso(value: &Datum, zone: &TimeZone, out: &mut Vec<u8>) {
     let start = out.len();
     write(value, zone, out);
@@ -137,7 +137,7 @@ pub(crate) fn write_iso(value: &Datum, zone: &TimeZone, out: &mut Vec<u8>) {
         && *moment != TIMESTAMP_MINUS_INFINITY
         && zone::offset_at(zone, *moment) % 3600 == 0
     {
-        // The offset stands at the end, or before the era.
+        // The offset is at the end, or just before the BC suffix.
         let end = if out.ends_with(b" BC") { out.len() - 3 } else { out.len() };
         out.splice(end..end, *b":00");
     }
@@ -181,7 +181,7 @@ pub(crate) fn write_interval(interval: Interval, out: &mut Vec<u8>) {
     write_clock(time.unsigned_abs(), out);
 }
 
-/// A time that may be longer than a day.
+/// Writes `hh:mm:ss.ffffff`, where the hours may exceed 24.
 fn write_clock(microseconds: u64, out: &mut Vec<u8>) {
     let part = |value: u64| i64::try_from(value).unwrap_or(0);
     padded(part(microseconds / 3_600_000_000), 2, out);

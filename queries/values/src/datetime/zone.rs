@@ -1,4 +1,4 @@
-//! Offsets from UTC, as PostgreSQL chooses them.
+//! Time zone lookup and UTC offsets, following PostgreSQL's rules.
 
 use jiff::tz::{AmbiguousOffset, TimeZone};
 
@@ -8,16 +8,16 @@ use super::number::decode_zone;
 use super::{DAY, SECOND};
 use crate::error::{Result, SqlError, SqlState};
 
-/// The years that the time zone library knows; others are moved by cycles of 400 years into them.
+/// The last year passed to the time zone library. Later years are shifted back by 400-year cycles.
 const YEAR_MAX: i64 = 9_900;
 
-/// How many transitions are searched for an abbreviation in each direction. A daylight saving rule never ends.
+/// The maximum number of transitions searched for an abbreviation in each direction, as recurring rules never end.
 const TRANSITIONS_MAX: usize = 400;
 
 /// 400 years in microseconds.
 const CYCLE: i64 = 146_097 * DAY;
 
-/// Moves a moment into the years that the library knows, where the rules repeat.
+/// Shifts a far-future timestamp back by whole 400-year cycles, after which the rules repeat, into the supported range.
 fn within(mut microseconds: i64) -> i64 {
     let limit = calendar::days(YEAR_MAX, 1, 1) * DAY;
     if microseconds > limit {
@@ -31,19 +31,19 @@ fn unix(microseconds: i64) -> jiff::Timestamp {
     jiff::Timestamp::from_microsecond(shifted).unwrap_or(jiff::Timestamp::UNIX_EPOCH)
 }
 
-/// The offset in seconds east of UTC at a moment in microseconds since 2000-01-01 UTC.
+/// Returns the offset in seconds east of UTC at a timestamp in microseconds since 2000-01-01 UTC.
 pub fn offset_at(zone: &TimeZone, microseconds: i64) -> i64 {
     i64::from(zone.to_offset(unix(microseconds)).seconds())
 }
 
-/// The abbreviation of the zone at a moment, and whether it is daylight saving time.
+/// Returns the zone's abbreviation at a UTC timestamp, and whether daylight saving time is in effect.
 pub fn abbreviation_at(zone: &TimeZone, microseconds: i64) -> (String, bool) {
     let info = zone.to_offset_info(unix(microseconds));
     (info.abbreviation().to_owned(), info.dst().is_dst())
 }
 
-/// The offset in seconds east of UTC for a local time in microseconds since 2000-01-01 00:00 of the zone. Of a time
-/// that the clock skips, the offset before counts; of one that it shows twice, the offset after.
+/// Returns the offset in seconds east of UTC for a local time in microseconds since 2000-01-01 00:00. A skipped time
+/// uses the offset before the transition, and an ambiguous time uses the offset after it.
 pub fn offset_of_local(zone: &TimeZone, microseconds: i64) -> i64 {
     let local = within(microseconds);
     let civil = calendar::civil(local.div_euclid(DAY));
@@ -71,17 +71,17 @@ pub fn offset_of_local(zone: &TimeZone, microseconds: i64) -> i64 {
     i64::from(offset.seconds())
 }
 
-/// The moment of a local time.
+/// Converts a local timestamp to UTC.
 pub fn to_utc(zone: &TimeZone, local: i64) -> i64 {
     local.saturating_sub(offset_of_local(zone, local) * SECOND)
 }
 
-/// The local time of a moment.
+/// Converts a UTC timestamp to local time.
 pub fn to_local(zone: &TimeZone, utc: i64) -> i64 {
     utc.saturating_add(offset_at(zone, utc) * SECOND)
 }
 
-/// The zone with a name: of the tz database, or in POSIX form (`<+02>-02`, `UTC-3`).
+/// Looks up a zone by its tz database name or parses it in POSIX form (`<+02>-02`, `UTC-3`).
 pub fn find(name: &str) -> Option<TimeZone> {
     if name.is_empty() {
         return None;
@@ -98,13 +98,13 @@ pub fn find(name: &str) -> Option<TimeZone> {
         .or_else(|| posix_without_rule(name))
 }
 
-/// The name of a zone of the tz database as that spells it; none if it has no such zone.
+/// Returns the tz database's spelling of a zone name, or `None` if the database has no such zone.
 pub fn database_name(name: &str) -> Option<String> {
     let zone = TimeZone::get(name).ok().filter(|zone| !zone.is_unknown())?;
     zone.iana_name().map(str::to_owned)
 }
 
-/// `ABC+3`, `<+03:30>-03:30`: POSIX counts west as positive.
+/// Parses a fixed POSIX zone such as `ABC+3` or `<+03:30>-03:30`. POSIX offsets are positive west of UTC.
 fn posix_without_rule(name: &str) -> Option<TimeZone> {
     let offset = match name.strip_prefix('<') {
         Some(quoted) => quoted.split_once('>')?.1,
@@ -125,8 +125,8 @@ fn posix_without_rule(name: &str) -> Option<TimeZone> {
     jiff::tz::Offset::from_seconds(sign * seconds).ok().map(TimeZone::fixed)
 }
 
-/// The offset in seconds east of an ISO 8601 zone such as `+02:00`; none if the text is not numeric. A POSIX zone
-/// with the same spelling has the opposite sign.
+/// Parses an ISO 8601 offset such as `+02:00` into seconds east of UTC, or returns `None` if the text is not numeric. A
+/// POSIX zone with the same spelling has the opposite sign.
 pub(crate) fn iso_offset(text: &str) -> Result<Option<i64>> {
     let invalid = |message| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     if text.starts_with(|it: char| it.is_ascii_digit()) {
@@ -143,18 +143,19 @@ pub(crate) fn iso_offset(text: &str) -> Result<Option<i64>> {
     }
 }
 
-/// Whether a zone has had only one offset.
+/// Whether a zone has no transitions.
 pub(crate) fn is_fixed(zone: &TimeZone) -> bool {
     zone.following(jiff::Timestamp::MIN).next().is_none()
 }
 
-/// The offset in seconds east of an abbreviation at a local time in a zone.
+/// Returns the offset in seconds east of UTC that an abbreviation has at a local time in `zone`.
 pub(crate) fn offset_of_abbreviation(zone: &TimeZone, name: &str, local: i64) -> i64 {
     abbreviation_offset_at(zone, name, to_utc(zone, local))
         .unwrap_or_else(|| offset_of_local(zone, local))
 }
 
-/// The offset of an abbreviation's last use up to a moment, or else of its first use; none if the zone never uses it.
+/// Returns the offset of the abbreviation's last use up to `utc`, or else of its first use. Returns `None` if the zone
+/// never uses it.
 pub(crate) fn abbreviation_offset_at(zone: &TimeZone, name: &str, utc: i64) -> Option<i64> {
     let moment = unix(utc);
     let current = zone.to_offset_info(moment);

@@ -1,5 +1,7 @@
-//! Reading the arguments of a call. The resolver sees to it that they have the argument types, so a mismatch is
-//! an error of ours; it is still an error and no panic, because one wrong table row must not end the process.
+//! Typed access to the arguments of a call.
+//!
+//! The resolver coerces arguments to the declared types, so a mismatch is a bug. It returns an internal error instead
+//! of panicking, because one wrong function definition must not end the process.
 
 use std::sync::Arc;
 
@@ -13,11 +15,11 @@ fn mismatch(place: usize, expected: &str, found: Option<&Datum>) -> SqlError {
 
 macro_rules! arguments {
     ($($(#[$doc:meta])* $name:ident: $ty:ty, $pattern:pat => $value:expr, $expected:literal;)*) => {
-        /// Arguments by place and type.
+        /// Typed accessors for arguments by 0-based position.
         pub trait Arguments {
             $($(#[$doc])* fn $name(&self, place: usize) -> Result<$ty>;)*
 
-            /// Whether an argument is null (or not there).
+            /// Whether an argument is null or absent.
             fn null(&self, place: usize) -> bool;
         }
 
@@ -88,7 +90,7 @@ pub(crate) struct Typed<'a> {
     pub(crate) values: &'a [Datum],
     /// The type of each value.
     pub(crate) types: Vec<PgType>,
-    /// Whether the last one was given as `VARIADIC`, so that it is an array of the arguments proper.
+    /// Whether the last value was passed with `VARIADIC` and is therefore an array of the actual arguments.
     pub(crate) variadic: bool,
 }
 
@@ -108,7 +110,7 @@ pub(crate) fn typed(arguments: &[Datum]) -> Result<Typed<'_>> {
 }
 
 impl Typed<'_> {
-    /// The arguments one by one with their types, from a place on; those of a `VARIADIC` array spread out. None if
+    /// Returns the arguments from position `from` with their types, expanding a `VARIADIC` array. Returns `None` if
     /// that array is null.
     pub(crate) fn spread(&self, from: usize) -> Option<Vec<(PgType, Datum)>> {
         let pairs = || self.types.iter().copied().zip(self.values.iter().cloned()).skip(from);

@@ -1,4 +1,4 @@
-//! `bool`: comparison and conversion.
+//! Casts to and from `bool`.
 
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};

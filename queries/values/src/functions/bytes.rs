@@ -1,4 +1,4 @@
-//! `bytea`: parts, digests, and its forms as text.
+//! Functions on `bytea`: substrings, bit access, digests and text encodings.
 
 use md5::Md5;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
@@ -109,7 +109,7 @@ fn set_bit(value: &[u8], place: i64, bit: i32) -> Result<Datum> {
 
 const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-/// Base64 in lines of 76 characters, as MIME wants.
+/// Encodes as Base64 in lines of 76 characters, as MIME requires.
 fn to_base64(value: &[u8]) -> String {
     const LINE: usize = 76;
     let mut out = String::new();
@@ -213,7 +213,7 @@ fn decode(text: &str, encoding: &str) -> Result<Datum> {
     }
 }
 
-/// The encoding of a name in a call.
+/// Looks up the source encoding that `convert_from` names.
 fn encoding(name: &str) -> Result<Encoding> {
     Encoding::find(name).ok_or_else(|| {
         let message = format!("invalid source encoding name \"{name}\"");
@@ -221,7 +221,7 @@ fn encoding(name: &str) -> Result<Encoding> {
     })
 }
 
-/// Text in an encoding.
+/// Converts text to bytes in the named encoding.
 fn convert_to(text: &str, name: &str) -> Result<Datum> {
     let encoding = Encoding::find(name).ok_or_else(|| {
         let message = format!("invalid destination encoding name \"{name}\"");

@@ -15,7 +15,7 @@ use crate::{ArrayValue, Datum};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// Compares two arguments by an order.
+/// Compares two arguments with `order` and applies `test` to the result.
 #[inline(always)]
 #[expect(clippy::inline_always, reason = "the order has to become part of each function")]
 fn by(arguments: &[Datum], order: CompareFn, test: fn(Ordering) -> bool) -> Result<Datum> {
@@ -25,7 +25,7 @@ fn by(arguments: &[Datum], order: CompareFn, test: fn(Ordering) -> bool) -> Resu
     }
 }
 
-/// Compares a date, a timestamp and a timestamp with time zone with each other.
+/// Compares any two of `date`, `timestamp` and `timestamptz`. Local values use the session's time zone.
 fn mixed(context: &EvalContext, arguments: &[Datum], test: fn(Ordering) -> bool) -> Result<Datum> {
     let [left, right] = arguments else {
         return Err(SqlError::internal("a comparison has two arguments"));
@@ -46,13 +46,13 @@ fn mixed(context: &EvalContext, arguments: &[Datum], test: fn(Ordering) -> bool)
     Ok(Datum::Bool(test(moment(left).cmp(&moment(right)))))
 }
 
-/// The error for a type that has no equality or no order.
+/// Returns the error for a type that lacks an equality operator or a comparison function.
 pub(crate) fn no_operator(ty: PgType, what: &str) -> SqlError {
     let message = format!("could not identify {what} for type {ty}");
     SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
 }
 
-/// Fails if values of a type cannot be compared with a test.
+/// Fails if the type lacks the equality or ordering that `test` needs.
 fn check_type(ty: PgType, test: fn(Ordering) -> bool) -> Result<()> {
     let equality = test(Ordering::Less) == test(Ordering::Greater);
     if equality && !is_comparable(ty) {

@@ -1,17 +1,17 @@
-//! The short hand in which the tables of functions are written.
+//! Constructors and builder methods for writing the function tables concisely.
 
 use super::{Accumulator, AggregateFunction, ScalarFunction, SetFunction, Volatility, WindowKind};
 use crate::context::EvalContext;
 use crate::error::Result;
 use crate::{Datum, PgType};
 
-/// What a scalar function is implemented by.
+/// The implementation of a scalar function.
 pub type Implementation = fn(&EvalContext, &[Datum]) -> Result<Datum>;
 
 /// The rows of a set-returning function.
 pub type Rows = Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>;
 
-/// A strict, immutable function.
+/// Defines a strict, immutable scalar function.
 pub const fn f(
     oid: u32,
     name: &'static str,
@@ -33,35 +33,35 @@ pub const fn f(
 }
 
 impl ScalarFunction {
-    /// Stable rather than immutable.
+    /// Marks the function as stable.
     #[must_use]
     pub const fn stable(mut self) -> Self {
         self.volatility = Volatility::Stable;
         self
     }
 
-    /// Volatile rather than immutable.
+    /// Marks the function as volatile.
     #[must_use]
     pub const fn volatile(mut self) -> Self {
         self.volatility = Volatility::Volatile;
         self
     }
 
-    /// Called with null arguments too.
+    /// Marks the function as non-strict, so that it is also called with null arguments.
     #[must_use]
     pub const fn lax(mut self) -> Self {
         self.strict = false;
         self
     }
 
-    /// The last argument repeats.
+    /// Marks the last argument as variadic.
     #[must_use]
     pub const fn variadic(mut self) -> Self {
         self.variadic = true;
         self
     }
 
-    /// Gets the types of its arguments, see [`ScalarFunction::typed`].
+    /// Passes the argument types to the function as an extra argument. See [`ScalarFunction::typed`].
     #[must_use]
     pub const fn typed(mut self) -> Self {
         self.typed = true;
@@ -69,7 +69,7 @@ impl ScalarFunction {
     }
 }
 
-/// A strict set-returning function.
+/// Defines a strict set-returning function.
 pub const fn rows(
     oid: u32,
     name: &'static str,
@@ -81,7 +81,7 @@ pub const fn rows(
 }
 
 impl SetFunction {
-    /// Called with null arguments too.
+    /// Marks the function as non-strict, so that it is also called with null arguments.
     #[must_use]
     pub const fn lax(mut self) -> Self {
         self.strict = false;
@@ -89,7 +89,7 @@ impl SetFunction {
     }
 }
 
-/// An aggregate that passes over rows with null arguments.
+/// Defines a strict aggregate, which skips rows with a null argument.
 pub const fn aggregate(
     oid: u32,
     name: &'static str,
@@ -111,14 +111,14 @@ pub const fn aggregate(
 }
 
 impl AggregateFunction {
-    /// Takes in rows with null arguments too.
+    /// Marks the aggregate as non-strict, so that it also receives rows with null arguments.
     #[must_use]
     pub const fn lax(mut self) -> Self {
         self.strict = false;
         self
     }
 
-    /// A hypothetical-set aggregate.
+    /// Marks the aggregate as the hypothetical-set form of a ranking function.
     #[must_use]
     pub const fn hypothetical(mut self, kind: WindowKind) -> Self {
         self.hypothetical = Some(kind);
@@ -127,7 +127,7 @@ impl AggregateFunction {
         self.ordered_set()
     }
 
-    /// An ordered-set aggregate.
+    /// Marks the aggregate as an ordered-set aggregate, which takes `WITHIN GROUP`.
     #[must_use]
     pub const fn ordered_set(mut self) -> Self {
         self.ordered_set = true;

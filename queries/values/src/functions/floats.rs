@@ -1,4 +1,4 @@
-//! Floats: arithmetic that fails on overflow and underflow, and the functions of C's mathematics.
+//! Functions on `float4` and `float8`: arithmetic with overflow and underflow checks, mathematical functions and casts.
 
 use super::define::f;
 use super::integers::{division_by_zero, out_of_range};
@@ -14,7 +14,7 @@ fn range(message: &str) -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message)
 }
 
-/// The error for a result that is too large.
+/// Returns the floating-point overflow error.
 pub(crate) fn overflow() -> SqlError {
     range("value out of range: overflow")
 }
@@ -23,7 +23,7 @@ fn underflow() -> SqlError {
     range("value out of range: underflow")
 }
 
-/// A result of finite operands, if it is finite.
+/// Returns `result`, or an overflow error if it is infinite although no operand is.
 fn finite(result: f64, operands: &[f64]) -> Result<f64> {
     if result.is_infinite() && !operands.iter().any(|it| it.is_infinite()) {
         Err(overflow())
@@ -32,7 +32,7 @@ fn finite(result: f64, operands: &[f64]) -> Result<f64> {
     }
 }
 
-/// A product or quotient: also an error if it vanished.
+/// Like `finite`, but also reports underflow if the result is zero and `may_be_zero` is false.
 fn nonzero(result: f64, operands: &[f64], may_be_zero: bool) -> Result<f64> {
     if result == 0.0 && !may_be_zero { Err(underflow()) } else { finite(result, operands) }
 }
@@ -60,7 +60,7 @@ fn d(value: Result<f64>) -> Result<Datum> {
     value.map(Datum::Float8)
 }
 
-/// A result of single precision, which may overflow where the double did not.
+/// Narrows a result to `float4` and checks it for overflow and underflow at that precision.
 fn s(value: Result<f64>, operands: [f32; 2], may_be_zero: bool) -> Result<Datum> {
     let result = narrow(value?);
     let operands = operands.map(f64::from);
@@ -93,7 +93,7 @@ fn to_float4(value: f64) -> Result<Datum> {
     Ok(Datum::Float4(result))
 }
 
-/// A float rounded to an integer (half to even) of a type.
+/// Rounds half to even and checks that the result fits the integer type `ty`.
 #[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "checked before")]
 fn to_integer(value: f64, ty: PgType) -> Result<i64> {
     let limit = match ty {
@@ -116,7 +116,7 @@ fn int4(value: f64) -> Result<Datum> {
     Ok(Datum::Int4(i32::try_from(to_integer(value, Int4)?).map_err(|_| out_of_range(Int4))?))
 }
 
-/// The nearest float.
+/// Converts an `i64` to the nearest `f64`.
 #[expect(
     clippy::as_conversions,
     clippy::cast_precision_loss,
@@ -180,7 +180,7 @@ fn logarithm(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     Ok(of(a))
 }
 
-/// A function that takes no infinity, but may give one.
+/// Applies `of`, rejecting an infinite argument. The result may be infinite.
 fn of_finite(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     if a.is_infinite() {
         return Err(range("input is out of range"));
@@ -188,12 +188,12 @@ fn of_finite(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     Ok(if a.is_nan() { a } else { of(a) })
 }
 
-/// A function that neither takes nor gives infinities.
+/// Applies `of`, rejecting both an infinite argument and an infinite result.
 fn bounded(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     finite(of_finite(a, of)?, &[])
 }
 
-/// A function of a value from -1 to 1.
+/// Applies `of`, rejecting an argument outside the range -1 to 1.
 fn inverse(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     if a.is_nan() || (-1.0..=1.0).contains(&a) {
         Ok(of(a))
@@ -202,7 +202,7 @@ fn inverse(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     }
 }
 
-/// Scaled so that the results for 0, 0.5 and 1 are exact.
+/// Returns the arcsine in degrees, scaled so that the results for 0, 0.5 and 1 are exact.
 fn asin_degrees(a: f64) -> f64 {
     let size = a.abs();
     let degrees =
@@ -229,7 +229,7 @@ fn sign(a: f64) -> f64 {
     }
 }
 
-// Functions of degrees, exact where the result is. None takes what is not finite.
+// Trigonometry in degrees. Results are exact at angles such as 30, 45 and 90. Arguments must be finite.
 
 fn sine(a: f64) -> f64 {
     let turn = a % 360.0;
@@ -303,7 +303,7 @@ fn smaller(a: f64, b: f64) -> f64 {
     if float8s(a, b).is_lt() { a } else { b }
 }
 
-/// A random float from 0 to below 1.
+/// Maps random bits to a float that is at least 0 and less than 1.
 #[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "53 bits fit")]
 fn random(bits: u64) -> f64 {
     (bits >> 11) as f64 / (1_u64 << 53) as f64

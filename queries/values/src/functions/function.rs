@@ -1,4 +1,4 @@
-//! What a function is: its signature, and what computes it.
+//! The definitions of functions, aggregates and procedures: their signatures and implementations.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -7,72 +7,72 @@ use crate::context::EvalContext;
 use crate::error::Result;
 use crate::{Datum, PgType};
 
-/// How a call may be folded into a constant.
+/// A function's volatility, which determines when a call may be folded into a constant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Volatility {
     /// The same arguments always give the same result.
     Immutable,
-    /// The same within one statement.
+    /// The same arguments give the same result within one statement.
     Stable,
-    /// Any call may differ.
+    /// Each call may give a different result.
     Volatile,
 }
 
-/// A function, an operator's function or a cast: from values to a value.
+/// A function that returns one value. Operators and casts are also implemented by scalar functions.
 pub struct ScalarFunction {
-    /// Its OID in `pg_proc`; 0 if it is none of PostgreSQL's (conversions through text, for example).
+    /// The OID in `pg_proc`, or 0 if PostgreSQL has no such function, as for conversions through text.
     pub oid: u32,
-    /// Its name in `pg_proc`.
+    /// The name in `pg_proc`.
     pub name: &'static str,
-    /// Its argument types; pseudo-types allowed.
+    /// The argument types, which may be pseudo-types.
     pub arguments: &'static [PgType],
-    /// Whether the last argument repeats.
+    /// Whether the last argument is variadic.
     pub variadic: bool,
-    /// Its result type; pseudo-types allowed.
+    /// The result type, which may be a pseudo-type.
     pub result: PgType,
     /// Whether a null argument makes the result null without a call.
     pub strict: bool,
-    /// When it may be folded.
+    /// The volatility, which limits constant folding.
     pub volatility: Volatility,
-    /// Whether the call has one argument more, after all others: an `oid[]` literal with the types of the
-    /// arguments. Functions over `any` need it to know a `regclass` from an `oid`. The resolver supplies it.
+    /// Whether the resolver appends an `oid[]` literal that lists the argument types. Functions on `any` need it to
+    /// distinguish types that share a representation, such as `regclass` and `oid`.
     pub typed: bool,
-    /// The implementation. Arguments have the argument types; the result has the result type.
+    /// The implementation. It receives arguments of the declared types and must return the declared type.
     pub call: fn(&EvalContext, &[Datum]) -> Result<Datum>,
 }
 
 /// An aggregate function.
 pub struct AggregateFunction {
-    /// Its OID in `pg_proc`.
+    /// The OID in `pg_proc`.
     pub oid: u32,
-    /// Its name.
+    /// The SQL name.
     pub name: &'static str,
-    /// Its argument types; none for `count(*)`. Of an ordered-set aggregate the direct ones come first, then those
-    /// of `WITHIN GROUP`.
+    /// The argument types, empty for `count(*)`. An ordered-set aggregate lists its direct arguments before those of
+    /// `WITHIN GROUP`.
     pub arguments: &'static [PgType],
-    /// Whether the last argument repeats.
+    /// Whether the last argument is variadic.
     pub variadic: bool,
-    /// Its result type.
+    /// The result type.
     pub result: PgType,
-    /// Whether rows with a null argument are passed over.
+    /// Whether rows with a null argument are skipped.
     pub strict: bool,
-    /// Whether it takes `WITHIN GROUP`. Rows are then added in that order, each with the direct arguments and
-    /// after them the values sorted by; rows with a null among the latter are passed over.
+    /// Whether the aggregate takes `WITHIN GROUP`. Rows are then added in sort order, each as the direct arguments
+    /// followed by the sort values. Rows with a null sort value are skipped.
     pub ordered_set: bool,
-    /// Of a hypothetical-set aggregate, what it asks of the row that its direct arguments make up. It has as many of
-    /// them as values to sort by, and no state.
+    /// For a hypothetical-set aggregate, the ranking function to compute for the row that the direct arguments form.
+    /// Such an aggregate has one direct argument per sort key and no accumulator state.
     pub hypothetical: Option<WindowKind>,
-    /// Makes the state of one group, from the types of the arguments as [`Accumulator::add`] gets them.
+    /// Creates the accumulator for one group, given the types of the arguments to [`Accumulator::add`].
     pub state: fn(&[PgType]) -> Box<dyn Accumulator>,
 }
 
 /// The state of an aggregate over one group.
 pub trait Accumulator: Send + fmt::Debug {
-    /// Takes in a row's argument values.
+    /// Accumulates the argument values of one row.
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()>;
-    /// The value over the rows so far; may be called again after further rows.
+    /// Returns the result for the rows added so far. More rows may be added afterwards.
     fn value(&self, context: &EvalContext) -> Result<Datum>;
-    /// Roughly how many bytes the state holds beyond its own size.
+    /// Estimates the heap memory that the state holds, in bytes.
     fn bytes(&self) -> usize {
         0
     }
@@ -80,27 +80,28 @@ pub trait Accumulator: Send + fmt::Debug {
 
 /// A set-returning function.
 pub struct SetFunction {
-    /// Its OID in `pg_proc`.
+    /// The OID in `pg_proc`.
     pub oid: u32,
-    /// Its name.
+    /// The SQL name.
     pub name: &'static str,
-    /// Its argument types.
+    /// The argument types.
     pub arguments: &'static [PgType],
-    /// Whether the last argument repeats.
+    /// Whether the last argument is variadic.
     pub variadic: bool,
-    /// The names and types of its rows' columns. One unnamed column takes the function's name or alias. Of a function
-    /// that returns `record` there are none here: the query defines them, and three arguments more say which, arrays of
-    /// their names, types and type modifiers.
+    /// The names and types of the result columns. A single unnamed column takes the function's name or alias.
+    ///
+    /// The list is empty for a function that returns `record`. The query then defines the columns, and the function
+    /// receives three extra array arguments with their names, types and type modifiers.
     pub columns: &'static [(&'static str, PgType)],
     /// Whether a null argument gives no rows without a call.
     pub strict: bool,
-    /// The rows, made as they are asked for.
+    /// The implementation, which returns an iterator over the rows.
     #[allow(clippy::type_complexity, reason = "said once, here")]
     pub call:
         fn(&EvalContext, &[Datum]) -> Result<Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>>,
 }
 
-/// Which window function; the window operator knows what they mean.
+/// Identifies a built-in window function. The executor's window operator implements them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are SQL's")]
 pub enum WindowKind {
@@ -117,36 +118,36 @@ pub enum WindowKind {
     NthValue,
 }
 
-/// A window function that is no aggregate.
+/// A window function that is not an aggregate.
 #[derive(Debug)]
 pub struct WindowFunction {
-    /// Its OID in `pg_proc`.
+    /// The OID in `pg_proc`.
     pub oid: u32,
-    /// Its name.
+    /// The SQL name.
     pub name: &'static str,
-    /// Its argument types.
+    /// The argument types.
     pub arguments: &'static [PgType],
-    /// Its result type.
+    /// The result type.
     pub result: PgType,
-    /// Which one it is.
+    /// The function that the window operator computes.
     pub kind: WindowKind,
 }
 
-/// A procedure, which `CALL` runs. What it does is known to whoever carries out statements.
+/// The signature of a procedure that `CALL` runs. The `database` crate implements the procedures.
 pub struct Procedure {
-    /// Its OID in `pg_proc`.
+    /// The OID in `pg_proc`.
     pub oid: u32,
-    /// Its name.
+    /// The SQL name.
     pub name: &'static str,
-    /// Its argument types.
+    /// The argument types.
     pub arguments: &'static [PgType],
-    /// The names of its arguments.
+    /// The argument names.
     pub argument_names: &'static [&'static str],
-    /// How many of the last arguments may be left out, and are null then.
+    /// The number of trailing arguments that may be omitted. They default to null.
     pub optional: usize,
-    /// Whether the last argument repeats. The procedure gets one array of them.
+    /// Whether the last argument is variadic. The procedure receives its values as one array.
     pub variadic: bool,
-    /// What it does.
+    /// A description of the procedure for users.
     pub description: &'static str,
 }
 
@@ -161,15 +162,15 @@ macro_rules! debug_by_name {
 }
 debug_by_name!(ScalarFunction, AggregateFunction, SetFunction, Procedure);
 
-/// Compares two values of one type, neither of them null, by the type's default order (btree operator class).
+/// Compares two non-null values of one type by the type's default ordering (its btree operator class).
 pub type CompareFn = fn(&Datum, &Datum) -> Ordering;
 
 /// The functions of one topic.
 #[derive(Clone, Copy, Debug)]
 pub struct FunctionTable {
-    /// The schema they are in.
+    /// The schema that contains the functions.
     pub schema: &'static str,
-    /// Functions from values to a value.
+    /// Scalar functions.
     pub scalars: &'static [ScalarFunction],
     /// Aggregates.
     pub aggregates: &'static [AggregateFunction],
@@ -180,7 +181,7 @@ pub struct FunctionTable {
 }
 
 impl FunctionTable {
-    /// A table of scalar functions of `pg_catalog`.
+    /// Creates a table that contains only scalar functions of `pg_catalog`.
     pub const fn scalars(scalars: &'static [ScalarFunction]) -> Self {
         Self { schema: "pg_catalog", scalars, aggregates: &[], sets: &[], windows: &[] }
     }

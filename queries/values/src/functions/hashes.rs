@@ -1,4 +1,4 @@
-//! PostgreSQL's hash functions over strings: `hashtext`, which keys of advisory locks are mostly made with.
+//! PostgreSQL's string hash functions `hashtext` and `hashtextextended`, often used to derive advisory lock keys.
 
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
@@ -21,7 +21,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     }),
 ];
 
-/// The state of Bob Jenkins' hash, as PostgreSQL has it.
+/// The state of PostgreSQL's variant of Bob Jenkins' hash.
 struct JenkinsState {
     a: u32,
     b: u32,
@@ -53,7 +53,7 @@ impl JenkinsState {
     }
 }
 
-/// The two halves of the hash with a seed; the lower one with seed 0 is the hash of 32 bits.
+/// Returns the high and low halves of the seeded 64-bit hash. With seed 0, the low half is the 32-bit hash.
 fn hash(bytes: &[u8], seed: u64) -> (u32, u32) {
     let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
     let start = 0x9e37_79b9_u32.wrapping_add(length).wrapping_add(3_923_095);
@@ -76,7 +76,7 @@ fn hash(bytes: &[u8], seed: u64) -> (u32, u32) {
     let part = |from: usize, to: usize| word(&rest[from.min(rest.len())..to.min(rest.len())]);
     state.a = state.a.wrapping_add(part(0, 4));
     state.b = state.b.wrapping_add(part(4, 8));
-    // The lowest byte is the length's.
+    // The lowest byte of `c` is reserved for the length.
     state.c = state.c.wrapping_add(part(8, 12) << 8);
     state.finish();
     (state.b, state.c)

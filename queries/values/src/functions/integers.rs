@@ -1,4 +1,4 @@
-//! Integers: arithmetic that fails rather than wraps, bits, and conversions among them.
+//! Functions on integers: overflow-checked arithmetic, bitwise operations and casts.
 
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
@@ -8,13 +8,13 @@ use crate::error::{Result, SqlError, SqlState};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// The error for a result that its type cannot hold.
+/// Returns the error for a result that does not fit in `ty`.
 #[cold]
 pub(crate) fn out_of_range(ty: PgType) -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{ty} out of range"))
 }
 
-/// The error for a division by zero.
+/// Returns the "division by zero" error.
 #[cold]
 pub(crate) fn division_by_zero() -> SqlError {
     SqlError::new(SqlState::DIVISION_BY_ZERO, "division by zero")
@@ -35,7 +35,7 @@ fn i8(value: Option<i64>) -> Result<Datum> {
     value.map(Datum::Int8).ok_or_else(|| out_of_range(Int8))
 }
 
-/// A divisor that is not zero.
+/// Returns the divisor, or an error if it is zero.
 #[inline]
 fn divisor<T: Default + PartialEq>(value: T) -> Result<T> {
     if value == T::default() { Err(division_by_zero()) } else { Ok(value) }
@@ -75,7 +75,7 @@ fn lcm(a: i64, b: i64) -> Option<i64> {
     i64::try_from((a.unsigned_abs() / divisor).checked_mul(b.unsigned_abs())?).ok()
 }
 
-/// Shifts by the count modulo the width, as the processor does.
+/// Reduces a shift count modulo the bit width, as the processor does.
 fn shift(count: i32, bits: u32) -> u32 {
     count.cast_unsigned() % bits
 }

@@ -1,5 +1,5 @@
-//! Conversions that no row of `pg_proc` names: through the text form, element by element, and between the types
-//! that PostgreSQL keeps in the same four bytes.
+//! Casts that have no `pg_proc` entry: through the text format, element by element for arrays, and between `integer`
+//! and the OID types, which are binary-coercible in PostgreSQL.
 
 use std::sync::{Arc, LazyLock};
 
@@ -15,16 +15,16 @@ use crate::error::{Result, SqlError};
 use crate::text::{self, ReadContext};
 use crate::{ArrayValue, Datum, PgType};
 
-/// `integer` to `oid` and its kin.
+/// Casts `integer` to `oid` or a `reg*` type.
 pub(crate) static INT4_TO_OID: ScalarFunction =
     f(0, "oid", &[PgType::Int4], PgType::Oid, |_, a| Ok(Datum::Oid(a.int4(0)?.cast_unsigned())));
 
-/// `oid` and its kin to `integer`.
+/// Casts `oid` or a `reg*` type to `integer`.
 pub(crate) static OID_TO_INT4: ScalarFunction =
     f(0, "int4", &[PgType::Oid], PgType::Int4, |_, a| Ok(Datum::Int4(a.oid(0)?.cast_signed())));
 
-/// An array's elements converted one by one. Extra arguments: the OIDs of the element types, and whether the cast
-/// is written out.
+/// Casts each element of an array. The extra arguments are the OIDs of the source and target element types, and whether
+/// the cast is explicit.
 pub(crate) static ARRAY_CAST: ScalarFunction = f(
     0,
     "array_coerce",
@@ -34,8 +34,8 @@ pub(crate) static ARRAY_CAST: ScalarFunction = f(
 )
 .stable();
 
-/// An array's elements fitted to a type modifier one by one. Extra arguments: the OID of the element type, the
-/// modifier, and whether the cast is written out.
+/// Applies a type modifier to each element of an array. The extra arguments are the element type's OID, the modifier,
+/// and whether the cast is explicit.
 pub(crate) static ARRAY_LENGTH: ScalarFunction = f(
     0,
     "array_coerce_length",
@@ -44,17 +44,17 @@ pub(crate) static ARRAY_LENGTH: ScalarFunction = f(
     array_length,
 );
 
-/// The function that gives the text form of a type's values.
+/// Returns the function that formats values of `ty` as text.
 pub(crate) fn output_function(ty: PgType) -> &'static ScalarFunction {
     FUNCTIONS.get(&ty).map_or(&FALLBACK[0], |pair| &pair[0])
 }
 
-/// The function that reads the text form of a type's values.
+/// Returns the function that parses values of `ty` from text.
 pub(crate) fn input_function(ty: PgType) -> &'static ScalarFunction {
     FUNCTIONS.get(&ty).map_or(&FALLBACK[1], |pair| &pair[1])
 }
 
-/// A type, known when the program is compiled, so that a plain function pointer knows it.
+/// Formats a value as text. The type is a const parameter, so that each instance is a plain function pointer.
 fn output<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     let ty = PgType::from_oid(OID).ok_or_else(|| SqlError::internal("no such type"))?;
     let value = arguments.first().unwrap_or(&Datum::Null);
@@ -98,7 +98,7 @@ static FALLBACK: [ScalarFunction; 2] = [
 static FUNCTIONS: LazyLock<FxHashMap<PgType, &'static [ScalarFunction; 2]>> =
     LazyLock::new(|| PAIRS.iter().map(|(ty, pair)| (*ty, pair)).collect());
 
-/// Whether a function only converts a value, so that an explanation shows it as a cast.
+/// Whether a function lacks a `pg_proc` OID, which marks it as a conversion that EXPLAIN shows as a cast.
 pub fn is_conversion(function: &ScalarFunction) -> bool {
     function.oid == 0
 }
@@ -144,7 +144,7 @@ fn array_length(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     })))
 }
 
-/// Carries out one step of a conversion.
+/// Applies one step of a coercion to a value, and checks the size of the result.
 pub(crate) fn apply(context: &EvalContext, step: &super::Step, value: Datum) -> Result<Datum> {
     if value.is_null() && step.function.strict {
         return Ok(Datum::Null);

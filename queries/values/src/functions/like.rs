@@ -1,4 +1,4 @@
-//! `LIKE` and `ILIKE`, and the patterns of `SIMILAR TO`.
+//! `LIKE` and `ILIKE` matching, and the translation of `SIMILAR TO` patterns to regular expressions.
 
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
@@ -17,7 +17,7 @@ fn ends_with_escape() -> SqlError {
     )
 }
 
-/// The bytes of the character that starts here.
+/// Returns the byte length of the UTF-8 character at `at`, or 1 when matching bytes.
 fn width(text: &[u8], at: usize, characters: bool) -> usize {
     if !characters {
         return 1;
@@ -30,9 +30,9 @@ fn width(text: &[u8], at: usize, characters: bool) -> usize {
     }
 }
 
-/// Whether a text matches a pattern: `%` is any string, `_` any one character, `\` takes the next one literally.
+/// Whether `text` matches a `LIKE` pattern. `%` matches any string, `_` matches one character, and `\` escapes.
 ///
-/// It goes back to the last `%` only, which is enough: what an earlier one could swallow, the last one can too.
+/// Backtracking to the most recent `%` suffices, because it can absorb any text that an earlier one could.
 fn matches(cancel: &Cancel, text: &[u8], pattern: &[u8], characters: bool) -> Result<bool> {
     let (mut t, mut p) = (0, 0);
     let mut retry: Option<(usize, usize)> = None;
@@ -102,7 +102,7 @@ fn escape_character(escape: &str) -> Result<Option<char>> {
     Ok(first)
 }
 
-/// A pattern with an escape character of its own, rewritten to use the backslash.
+/// Rewrites a pattern with a custom escape character to use the backslash.
 fn like_escape(pattern: &str, escape: &str) -> Result<Datum> {
     let escape = escape_character(escape)?;
     if escape == Some('\\') {
@@ -125,7 +125,7 @@ fn like_escape(pattern: &str, escape: &str) -> Result<Datum> {
     Ok(out.into())
 }
 
-/// A pattern of `SIMILAR TO` as a regular expression (`similar_escape_internal`).
+/// Translates a `SIMILAR TO` pattern to a regular expression (`similar_escape_internal`).
 pub(super) fn similar(pattern: &str, escape: Option<&str>) -> Result<Datum> {
     let escape = match escape {
         None => Some('\\'),
@@ -159,7 +159,7 @@ pub(super) fn similar(pattern: &str, escape: Option<&str>) -> Result<Datum> {
                 out.push('\\');
             }
             out.push(character);
-            // A bracket right after the opening one, or after its negation, stands for itself.
+            // A `]` directly after `[` or `[^` is a literal.
             in_class = match (character, in_class) {
                 (']', 3..) => 0,
                 ('^', 1) => 2,

@@ -1,27 +1,29 @@
-//! How large a value may be. What a function makes of small arguments may be larger than all memory, and a process
-//! that gets none ends; so whoever puts many parts together asks here, and every result is looked at.
+//! Size limits for values.
+//!
+//! Small arguments can produce a result that exceeds all memory, and a failed allocation aborts the process. Functions
+//! that concatenate many parts therefore check the limit as they go, and every function result is checked.
 
 use crate::Datum;
 use crate::error::{Result, SqlError, SqlState};
 use crate::size::heap_bytes;
 
-/// The bytes of a value at most (`MaxAllocSize`).
+/// The maximum size of a value in bytes (`MaxAllocSize`).
 pub const VALUE_BYTES_MAX: usize = 0x3fff_ffff;
 
-/// The bytes of a template of `to_char` and its kin at most; each is read into dozens.
+/// The maximum size in bytes of a template for `to_char` and related functions. Each byte parses into dozens of bytes.
 pub(crate) const TEMPLATE_BYTES_MAX: usize = 1 << 20;
 
-/// The error for a value that would be too long.
+/// Returns the error for a value that would exceed the size limit.
 pub fn too_long() -> SqlError {
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "requested length too large")
 }
 
-/// Refuses a template that is longer than anybody writes.
+/// Rejects a template that is longer than `TEMPLATE_BYTES_MAX`.
 pub(crate) fn check_template(template: &str) -> Result<()> {
     if template.len() > TEMPLATE_BYTES_MAX { Err(too_long()) } else { Ok(()) }
 }
 
-/// Appends to a text that is to be a value.
+/// Appends `part` to `out`, or fails if the result would exceed the size limit.
 pub(crate) fn push(out: &mut String, part: &str) -> Result<()> {
     if out.len() + part.len() > VALUE_BYTES_MAX {
         return Err(too_long());
@@ -30,7 +32,7 @@ pub(crate) fn push(out: &mut String, part: &str) -> Result<()> {
     Ok(())
 }
 
-/// Texts with a separator between them.
+/// Joins strings with a separator, or fails if the result would exceed the size limit.
 pub(crate) fn join(texts: impl Iterator<Item = String>, separator: &str) -> Result<Datum> {
     let mut out = String::new();
     for (place, text) in texts.enumerate() {
@@ -42,7 +44,7 @@ pub(crate) fn join(texts: impl Iterator<Item = String>, separator: &str) -> Resu
     Ok(out.into())
 }
 
-/// Whether a result is no larger than a value may be. Mostly told at once, since this is asked for each row.
+/// Whether a value is within the size limit. This runs for every row, so the common case is fast.
 #[inline]
 pub fn is_within(value: &Datum) -> bool {
     heap_bytes(value) <= VALUE_BYTES_MAX

@@ -1,4 +1,4 @@
-//! Functions and operators of `pg_lsn`, a place in the log.
+//! Functions and operators of `pg_lsn`, PostgreSQL's type for log positions.
 
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
@@ -21,7 +21,7 @@ fn distance(arguments: &[Datum]) -> Result<Datum> {
     Ok(Number::new(i128::from(left) - i128::from(right), 0).into())
 }
 
-/// The place so many bytes on, or back.
+/// Adds `bytes` to an LSN, or subtracts them if `back` is set.
 fn moved(place: u64, bytes: &Number, back: bool) -> Result<Datum> {
     if bytes.is_nan() {
         let message = format!(

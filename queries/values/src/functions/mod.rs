@@ -1,11 +1,10 @@
-//! Functions, operators, casts, aggregates and window functions, with PostgreSQL's names and signatures, and
-//! the rules by which a call finds its function.
+//! Functions, operators, casts, aggregates and window functions with PostgreSQL's names and signatures, and the rules
+//! for resolving calls.
 //!
-//! The functions stand in one table for each topic ([`registry::TABLES`]); who offers more than these has tables of
-//! its own. [`Functions`] finds those of all tables by name, and [`resolve`] chooses among them by the rules of
-//! chapter 10 of PostgreSQL's manual. Implementations see values and an
-//! [`EvalContext`](crate::context::EvalContext): they know neither
-//! expressions nor plans.
+//! Each topic has one table of functions ([`registry::TABLES`]), and other crates can add their own tables.
+//! [`Functions`] indexes the tables by name, and [`resolve`] selects an overload by the rules in chapter 10 of
+//! PostgreSQL's manual. Implementations receive only values and an [`EvalContext`](crate::context::EvalContext), not
+//! expressions or plans.
 
 mod aggregates;
 mod arguments;

@@ -27,7 +27,7 @@ fn extreme(arguments: &[Datum], wanted: Ordering) -> Result<Datum> {
     Ok(arguments[usize::from(order(arguments)? != wanted)].clone())
 }
 
-/// An address with another number of bits in its network; -1 is all of them.
+/// Sets an address's prefix length. -1 means the full address width.
 fn with_bits(network: Network, bits: i32) -> Result<Network> {
     let found = if bits == -1 { Some(network.width()) } else { u8::try_from(bits).ok() };
     let bits = found.filter(|bits| *bits <= network.width()).ok_or_else(|| {
@@ -37,7 +37,7 @@ fn with_bits(network: Network, bits: i32) -> Result<Network> {
     Ok(Network { bits, ..network })
 }
 
-/// Two addresses of one family, made into one bit by bit.
+/// Applies a bitwise operation to two addresses of the same family.
 fn combined(arguments: &[Datum], name: &str, of: fn(u128, u128) -> u128) -> Result<Datum> {
     let (left, right) = pair(arguments)?;
     if left.is_six != right.is_six {
@@ -68,7 +68,7 @@ fn distance(arguments: &[Datum]) -> Result<Datum> {
     Ok(Datum::Int8(if left.address < right.address { -between } else { between }))
 }
 
-/// The smallest network that has both in it.
+/// Returns the smallest network that contains both arguments.
 fn merged(arguments: &[Datum]) -> Result<Datum> {
     let (left, right) = pair(arguments)?;
     if left.is_six != right.is_six {

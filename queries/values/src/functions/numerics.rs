@@ -1,4 +1,4 @@
-//! `numeric`: arithmetic, rounding, roots and powers, and the fitting to precision and scale.
+//! Functions on `numeric`: arithmetic, rounding, roots, powers and casts.
 
 use num_bigint::BigInt;
 use num_traits::Signed;
@@ -14,7 +14,7 @@ use crate::{Datum, Numeric};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// Fits a value to `numeric(precision, scale)`.
+/// Rounds a value to the scale in `typmod`, and fails if it exceeds the precision.
 pub(super) fn fit(value: &Numeric, typmod: i32) -> Result<Numeric> {
     let Some((precision, scale)) = precision_and_scale(typmod) else { return Ok(value.clone()) };
     let overflow = |detail: String| {
@@ -51,7 +51,7 @@ pub(super) fn fit(value: &Numeric, typmod: i32) -> Result<Numeric> {
     Ok(rounded)
 }
 
-/// How a value lies between bounds, as a bucket number.
+/// Returns the number of the equal-width bucket that contains the operand.
 fn width_bucket(arguments: &[Datum]) -> Result<Datum> {
     let invalid =
         |message: &str| SqlError::new(SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET, message);
@@ -114,9 +114,9 @@ fn scale(value: &Numeric, places: u32) -> Datum {
     }
 }
 
-/// Places of rounding as PostgreSQL limits them.
+/// Clamps the scale argument of `round` and `trunc`, as PostgreSQL does.
 fn places(value: i32) -> i64 {
-    // As many digits as there can be before the point, and behind it.
+    // The bounds follow from the maximum number of digits before and after the decimal point.
     i64::from(value).clamp(-131_073, i64::from(SCALE_MAX))
 }
 

@@ -24,7 +24,7 @@ fn test(c: &EvalContext, a: &[Datum], ignore_case: bool, wanted: bool) -> Result
     Ok(Datum::Bool(pattern.is_match(c, a.text(0)?)? == wanted))
 }
 
-/// The options in an argument, if there is one.
+/// Parses the flags argument at `place`, or returns the defaults if it is absent.
 fn options(a: &[Datum], place: usize) -> Result<Options> {
     if a.len() > place { Options::parse(a.text(place)?) } else { Ok(Options::default()) }
 }
@@ -42,12 +42,12 @@ fn no_global(options: Options, function: &str) -> Result<Options> {
     })
 }
 
-/// The text of a group; null if it is no part of the match.
+/// Returns the text of a capture group, or null if the group did not participate in the match.
 fn group(text: &str, found: &Match, number: usize) -> Datum {
     found.group(number).map_or(Datum::Null, |(start, end)| Datum::text(&text[start..end]))
 }
 
-/// The groups of a match, or all of it if there are no groups.
+/// Returns the capture groups as a `text[]`, or the whole match if the pattern has no groups.
 fn groups(text: &str, pattern: &Pattern, found: &Match) -> Datum {
     let parts = if pattern.groups() == 0 {
         vec![group(text, found, 0)]
@@ -64,7 +64,7 @@ fn first_match(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(found.map_or(Datum::Null, |found| groups(text, &pattern, &found)))
 }
 
-/// The matches of a text that are given at most.
+/// The maximum number of rows that `regexp_matches` returns.
 const MATCHES_MAX: usize = 1 << 22;
 
 fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<Rows> {
@@ -83,7 +83,7 @@ fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<Rows> {
     Ok(Box::new(rows.into_iter().map(|row| Ok(vec![row]))))
 }
 
-/// `substring(text from pattern)`: the first group, or all of the match.
+/// Implements `substring(text from pattern)`: returns the first group, or the whole match if there are no groups.
 fn substring(c: &EvalContext, text: &str, pattern: &str) -> Result<Datum> {
     let pattern = compile(pattern, Options::default())?;
     let number = usize::from(pattern.groups() > 0);
@@ -91,7 +91,7 @@ fn substring(c: &EvalContext, text: &str, pattern: &str) -> Result<Datum> {
     Ok(found.map_or(Datum::Null, |found| group(text, &found, number)))
 }
 
-/// Writes a replacement: `\1` is a group, `\&` the match, `\\` a backslash.
+/// Expands a replacement string. `\1` to `\9` are groups, `\&` is the whole match, and `\\` is a backslash.
 fn expand(replacement: &str, text: &str, found: &Match, out: &mut String) {
     let part = |out: &mut String, number: usize| {
         if let Some((start, end)) = found.group(number) {
@@ -123,7 +123,7 @@ fn expand(replacement: &str, text: &str, found: &Match, out: &mut String) {
     }
 }
 
-/// Replaces the matches from a place on: all of them, or the one with a number (from 1).
+/// Replaces the matches from byte offset `from`: all of them, or only the one with the 1-based `number`.
 fn replace(
     c: &EvalContext,
     text: &str,
@@ -192,7 +192,7 @@ fn replace_at(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     replace(c, text, &*compile(a.text(1)?, options)?, a.text(2)?, from, number)
 }
 
-/// The parts of a text between matches; an empty match splits between characters, but not at the ends.
+/// Splits a string at the matches. An empty match splits between characters, but not at either end.
 fn split(c: &EvalContext, a: &[Datum], function: &str) -> Result<Vec<Datum>> {
     let pattern = compile(a.text(1)?, no_global(options(a, 2)?, function)?)?;
     let text = a.text(0)?;
@@ -212,7 +212,7 @@ fn split(c: &EvalContext, a: &[Datum], function: &str) -> Result<Vec<Datum>> {
     Ok(parts)
 }
 
-/// The byte that a search begins at; none if it is beyond the end.
+/// Converts the 1-based `start` argument to a byte offset. Returns `None` if it is beyond the end of the string.
 fn start(a: &[Datum], place: usize) -> Result<Option<usize>> {
     let text = a.text(0)?;
     if a.len() <= place {
@@ -241,7 +241,7 @@ fn like(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Bool(pattern.is_match(c, a.text(0)?)?))
 }
 
-/// The match with a number, and the group asked for.
+/// Returns the byte range of `group` in the match with the 1-based `number`.
 fn numbered(
     c: &EvalContext,
     pattern: &Pattern,
@@ -295,7 +295,7 @@ fn part(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
         .map_or(Datum::Null, |(start, end)| Datum::text(&text[start..end])))
 }
 
-/// `substring(text from pattern for escape)`: what matches between the two escaped quotes.
+/// Implements `substring(text from pattern for escape)`: returns the text matched between the two escaped quotes.
 fn substring_similar(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     match super::like::similar(a.text(1)?, Some(a.text(2)?))? {
         Datum::Text(pattern) => substring(c, a.text(0)?, &pattern),

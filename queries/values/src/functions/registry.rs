@@ -1,4 +1,4 @@
-//! Functions, operators and casts, found by name.
+//! Lookup of functions, operators and casts by name, OID or type.
 
 use std::sync::LazyLock;
 
@@ -9,7 +9,7 @@ use super::tables::operators::{self, Operator};
 use super::{Callee, FunctionTable, Procedure, ScalarFunction};
 use crate::PgType;
 
-/// The tables of this crate. Who offers more functions makes [`Functions`] of these and its own.
+/// This crate's function tables. A crate that adds functions builds its [`Functions`] from these and its own tables.
 pub static TABLES: &[&FunctionTable] = &[
     &super::boolean::TABLE,
     &super::compare::TABLE,
@@ -60,7 +60,7 @@ pub static TABLES: &[&FunctionTable] = &[
     &super::windows::TABLE,
 ];
 
-/// A function with the schema it is in.
+/// A function and its schema.
 #[derive(Clone, Copy, Debug)]
 pub struct Registered {
     /// The schema.
@@ -74,7 +74,7 @@ pub struct Registered {
 pub struct RegisteredOperator {
     /// The operator.
     pub operator: &'static Operator,
-    /// Its function.
+    /// The function that implements the operator.
     pub function: &'static ScalarFunction,
 }
 
@@ -83,11 +83,11 @@ pub struct RegisteredOperator {
 pub struct RegisteredCast {
     /// The cast.
     pub cast: &'static Cast,
-    /// Its function.
+    /// The function that implements the cast, unless the cast is binary-coercible or goes through text.
     pub function: Option<&'static ScalarFunction>,
 }
 
-/// Functions by name and by OID.
+/// An index of functions by name and by OID.
 #[derive(Debug, Default)]
 pub struct Functions {
     all: Vec<Registered>,
@@ -96,7 +96,7 @@ pub struct Functions {
 }
 
 impl Functions {
-    /// The functions of these tables.
+    /// Indexes the functions of the given tables.
     pub fn of(tables: impl IntoIterator<Item = &'static FunctionTable>) -> Self {
         let mut functions = Self::default();
         for table in tables {
@@ -109,7 +109,7 @@ impl Functions {
         functions
     }
 
-    /// The same, with procedures of a schema.
+    /// Adds the procedures of a schema.
     #[must_use]
     pub fn with_procedures(mut self, schema: &'static str, all: &'static [Procedure]) -> Self {
         for it in all {
@@ -127,22 +127,22 @@ impl Functions {
         }
     }
 
-    /// Every function, for `pg_proc`.
+    /// Returns all functions, for `pg_proc`.
     pub fn all(&self) -> &[Registered] {
         &self.all
     }
 
-    /// The functions with a name.
+    /// Returns all overloads of a name, in every schema.
     pub fn named(&self, name: &str) -> &[Registered] {
         self.by_name.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// The function with an OID.
+    /// Looks up a function by OID.
     pub fn by_oid(&self, oid: u32) -> Option<&Registered> {
         self.by_oid.get(&oid)
     }
 
-    /// The scalar function with a name and exactly these argument types.
+    /// Finds the scalar function with this name and exactly these argument types.
     fn scalar(&self, name: &str, arguments: &[PgType]) -> Option<&'static ScalarFunction> {
         self.named(name).iter().find_map(|it| match it.callee {
             Callee::Scalar(function) if function.arguments == arguments => Some(function),
@@ -151,7 +151,7 @@ impl Functions {
     }
 }
 
-/// The operators by name and the casts by type, whose functions are all of this crate.
+/// An index of operators by name and of casts by source and target type. This crate defines all their functions.
 struct Conventions {
     operators: FxHashMap<&'static str, Vec<RegisteredOperator>>,
     casts: FxHashMap<(PgType, PgType), RegisteredCast>,
@@ -181,7 +181,7 @@ fn casts_with(functions: &Functions) -> FxHashMap<(PgType, PgType), RegisteredCa
                 .find_map(|arguments| functions.scalar(name, arguments))
             {
                 Some(function) => Some(function),
-                // Not implemented: PostgreSQL's rules then fall back on conversion through text.
+                // The cast function is not implemented, so resolution falls back to conversion through text.
                 None => continue,
             },
             casts::Method::Binary | casts::Method::InOut => None,
@@ -191,24 +191,24 @@ fn casts_with(functions: &Functions) -> FxHashMap<(PgType, PgType), RegisteredCa
     found
 }
 
-/// The operators with a name.
+/// Returns all overloads of an operator name.
 pub fn operators_named(name: &str) -> &'static [RegisteredOperator] {
     CONVENTIONS.operators.get(name).map_or(&[], Vec::as_slice)
 }
 
-/// Every operator that has a function, for `pg_operator`.
+/// Returns all implemented operators, for `pg_operator`.
 pub fn operators() -> impl Iterator<Item = RegisteredOperator> {
     operators::ROWS.iter().filter_map(|row| {
         operators_named(row.name).iter().find(|it| std::ptr::eq(it.operator, row)).copied()
     })
 }
 
-/// The cast from one type to another, if there is a row for it.
+/// Looks up the `pg_cast` entry from `source` to `target`.
 pub fn cast(source: PgType, target: PgType) -> Option<&'static RegisteredCast> {
     CONVENTIONS.casts.get(&(source, target))
 }
 
-/// Every cast, for `pg_cast`.
+/// Returns all implemented casts, for `pg_cast`.
 pub fn casts() -> impl Iterator<Item = RegisteredCast> {
     casts::ROWS.iter().filter_map(|row| cast(row.source, row.target).copied())
 }

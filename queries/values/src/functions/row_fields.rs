@@ -34,7 +34,7 @@ pub const FIELDS_MAX: usize = 16_384;
 /// The fields of a record, or of the records in an array.
 #[derive(Clone, Debug, Default)]
 pub enum RowFields {
-    /// Nothing is known, as of a null constant or a parameter.
+    /// The fields are unknown, as for a null constant or a parameter.
     #[default]
     Unknown,
     /// Each entry holds a field's type and a pair of the field's name and its own fields. The type is `any` if it
@@ -73,7 +73,7 @@ impl RowFields {
         matches!(self, Self::Known(_))
     }
 
-    /// The fields in order; none if they are unknown.
+    /// Returns the fields in order, or an empty list if they are unknown.
     pub fn list(&self) -> Vec<RowField> {
         let field = |(ty, entry): &TypedValue| RowField {
             name: name_of(entry).to_owned(),
@@ -88,7 +88,7 @@ impl RowFields {
         self.is_known() && self.entries().iter().all(|(ty, _)| *ty != PgType::Any)
     }
 
-    /// The fields of a value that comes from either of two sources.
+    /// Returns the fields of a value that can come from either of two sources.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         match [self, other] {
@@ -144,7 +144,7 @@ impl RowFields {
         true
     }
 
-    /// The fields as a constant of a plan.
+    /// Encodes the fields as a constant for a plan.
     pub fn to_datum(&self) -> Datum {
         match self {
             Self::Unknown => Datum::Null,
@@ -169,7 +169,7 @@ impl RowFields {
     }
 }
 
-/// The name of an unnamed field at an offset.
+/// Returns the default name of the field at a 0-based position: `f1`, `f2` and so on.
 pub fn default_name(place: usize) -> String {
     format!("f{}", place + 1)
 }

@@ -1,4 +1,4 @@
-//! Functions that write values of any type into strings: `concat`, `format`, `quote_literal` and `||`.
+//! Functions that format values of any type into strings: `concat`, `format`, `quote_literal` and `||`.
 
 use super::arguments::{Typed, typed};
 use super::define::f;
@@ -11,12 +11,12 @@ use crate::text::to_string;
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// The text of a value.
+/// Formats a value as text with the session's settings.
 fn show(context: &EvalContext, ty: PgType, value: &Datum) -> String {
     to_string(value, ty, &context.settings)
 }
 
-/// Those of the values that are not null, with a separator between them; null without an array of them.
+/// Joins the non-null values with a separator. Returns null if the `VARIADIC` array was null.
 fn join(
     context: &EvalContext,
     values: Option<Vec<(PgType, Datum)>>,
@@ -38,14 +38,14 @@ fn concat_ws(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     join(context, typed(arguments)?.spread(1), arguments.text(0)?)
 }
 
-/// `anynonarray || text` and its mirror image.
+/// Implements `anynonarray || text` and `text || anynonarray`.
 fn append(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(arguments)?;
     let shown = types.iter().zip(values).map(|(ty, value)| show(context, *ty, value));
     Ok(shown.collect::<String>().into())
 }
 
-/// A name, quoted if it has to be.
+/// Quotes an identifier if SQL requires it.
 pub fn quote_ident(name: &str) -> String {
     let safe = name.starts_with(|it: char| it.is_ascii_lowercase() || it == '_')
         && name
@@ -57,7 +57,7 @@ pub fn quote_ident(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// A text as a string literal.
+/// Quotes text as a SQL string literal.
 pub fn quote_literal(text: &str) -> String {
     let escaped = text.replace('\'', "''");
     if escaped.contains('\\') {
@@ -87,12 +87,12 @@ struct Specifier {
     argument: Option<usize>,
     at_left: bool,
     width: Option<i64>,
-    /// The argument that gives the width: the next one, or one by its place.
+    /// The argument that supplies the width, for `*` and `*n$`.
     width_argument: Option<WidthArgument>,
     kind: char,
 }
 
-/// Which argument gives a width.
+/// The argument that supplies a width: the next one, or the one at a 0-based position.
 enum WidthArgument {
     Next,
     Place(usize),
@@ -259,7 +259,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3540, "format", &[Text], Text, |c, a| { let mut all = a.to_vec(); all.push(no_types()); format(c, &all) }).lax().stable(),
 ];
 
-/// The types of a call without further arguments.
+/// Returns the argument type list for a `format` call that has only the format string.
 fn no_types() -> Datum {
     use crate::ArrayValue;
     let text = Datum::Oid(Text.oid());
@@ -270,7 +270,7 @@ fn no_types() -> Datum {
     }))
 }
 
-/// The key words that have to be quoted as names, sorted.
+/// The keywords that must be quoted as identifiers, sorted for binary search.
 #[rustfmt::skip]
 static KEYWORDS: &[&str] = &[
     "all", "analyse", "analyze", "and", "any", "array", "as", "asc", "asymmetric", "authorization", "between",

@@ -1,4 +1,4 @@
-//! Between the string types, and the fitting of strings to a length.
+//! Casts between string types, and length coercion for `character(n)` and `varchar(n)`.
 
 use super::define::f;
 use super::limit::{VALUE_BYTES_MAX, too_long};
@@ -10,7 +10,7 @@ use crate::{Datum, typmod};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// A text cut to a length. Losing more than blanks is an error, unless the cast is written out.
+/// Truncates text to `length` characters. Dropping anything but spaces is an error unless the cast is explicit.
 fn cut<'a>(text: &'a str, length: usize, explicit: bool, name: &str) -> Result<&'a str> {
     let Some((end, _)) = text.char_indices().nth(length) else { return Ok(text) };
     let (kept, lost) = text.split_at(end);

@@ -1,4 +1,4 @@
-//! Strings: length, case, parts, padding, replacement. Characters count, not bytes.
+//! String functions: length, case, substrings, padding and replacement. Positions count characters, not bytes.
 
 use smallvec::SmallVec;
 
@@ -17,10 +17,10 @@ pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 /// A set of characters up to this length is searched as a string. A longer one is indexed first.
 const SCANNED_BYTES_MAX: usize = 256;
 
-/// The bytes up to which texts are put together on the stack.
+/// The maximum length in bytes of strings that are concatenated in a stack buffer.
 const SHORT_BYTES: usize = 128;
 
-/// One text behind the other.
+/// Concatenates two strings.
 fn joined(texts: [&str; 2]) -> Datum {
     let mut bytes: SmallVec<[u8; SHORT_BYTES]> = SmallVec::new();
     for text in texts {
@@ -29,17 +29,17 @@ fn joined(texts: [&str; 2]) -> Datum {
     Datum::text(str::from_utf8(&bytes).expect("texts make a text"))
 }
 
-/// A count as `integer`.
+/// Converts a count to an `integer` datum, saturating on overflow.
 pub(crate) fn count(value: usize) -> Datum {
     Datum::Int4(i32::try_from(value).unwrap_or(i32::MAX))
 }
 
-/// The number of characters.
+/// Counts characters, with a fast path for ASCII.
 fn characters(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { text.chars().count() }
 }
 
-/// The byte at which a character starts, or the end.
+/// Returns the byte offset of the character at a 0-based index, or the string's length if there is none.
 fn byte_of(text: &str, character: usize) -> usize {
     if text.is_ascii() {
         return character.min(text.len());
@@ -47,7 +47,7 @@ fn byte_of(text: &str, character: usize) -> usize {
     text.char_indices().nth(character).map_or(text.len(), |(place, _)| place)
 }
 
-/// Letters mapped one to one, as C's `towupper` and `towlower` map them.
+/// Maps case one character at a time, like C's `towupper` and `towlower`.
 fn map_case(text: &str, map: fn(char) -> Option<char>) -> Datum {
     text.chars().map(|it| map(it).unwrap_or(it)).collect::<String>().into()
 }
@@ -72,7 +72,7 @@ fn initcap(text: &str) -> Datum {
     letters.collect::<String>().into()
 }
 
-/// Where a part from a place (from 1) and of a length starts and ends, from 0.
+/// Converts SQL's 1-based start and optional length to a 0-based, half-open range.
 pub(crate) fn part(start: i32, length: Option<i32>) -> Result<(usize, usize)> {
     let first = i64::from(start) - 1;
     let end = match length {
@@ -96,7 +96,7 @@ fn substring(text: &str, start: i32, length: Option<i32>) -> Result<Datum> {
     Ok(Datum::text(&rest[..byte_of(rest, end - start)]))
 }
 
-/// The first characters; all but the last ones if negative.
+/// Returns the first `wanted` characters. A negative count drops characters from the end instead.
 fn left(text: &str, wanted: i32) -> Datum {
     let total = characters(text);
     let kept = match usize::try_from(wanted) {
@@ -108,7 +108,7 @@ fn left(text: &str, wanted: i32) -> Datum {
     Datum::text(&text[..byte_of(text, kept)])
 }
 
-/// The last characters; all but the first ones if negative.
+/// Returns the last `wanted` characters. A negative count drops characters from the start instead.
 fn right(text: &str, wanted: i32) -> Datum {
     let dropped = match usize::try_from(wanted) {
         Ok(wanted) => characters(text).saturating_sub(wanted),
@@ -139,7 +139,7 @@ fn pad(text: &str, length: i32, fill: &str, at_left: bool) -> Result<Datum> {
     Ok(if at_left { filling + text } else { format!("{text}{filling}") }.into())
 }
 
-/// Without any of a set of characters at the ends.
+/// Removes the characters in `set` from the start, the end or both.
 fn trim(text: &str, set: &str, at_left: bool, at_right: bool) -> Datum {
     let long_set: Option<BTreeSet<char>> =
         (set.len() > SCANNED_BYTES_MAX).then(|| set.chars().collect());
@@ -149,7 +149,7 @@ fn trim(text: &str, set: &str, at_left: bool, at_right: bool) -> Datum {
     Datum::text(if at_right { text.trim_end_matches(within) } else { text })
 }
 
-/// The place of a part, in characters from 1; 0 without one.
+/// Returns the 1-based character position of `part` in `text`, or 0 if it does not occur.
 fn position(text: &str, part: &str) -> Datum {
     count(text.find(part).map_or(0, |byte| characters(&text[..byte]) + 1))
 }

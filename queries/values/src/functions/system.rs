@@ -1,5 +1,4 @@
-//! Functions about values and the session rather than over values: `pg_typeof`, `num_nulls`, `pg_sleep`,
-//! `gen_random_uuid`.
+//! System information and utility functions, such as `pg_typeof`, `num_nulls`, `pg_sleep` and `gen_random_uuid`.
 
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use crate::error::{Result, SqlError, SqlState};
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// How often a sleeping statement looks whether it has been cancelled.
+/// The interval at which a sleeping statement checks for cancellation.
 const SLEEP_SLICE: Duration = Duration::from_millis(10);
 
 /// The longest sleep: a year.
@@ -25,7 +24,7 @@ fn pg_typeof(a: &[Datum]) -> Result<Datum> {
     Ok(typed(a)?.types.first().map_or(Datum::Null, |ty| Datum::Oid(ty.oid())))
 }
 
-/// The name of the collation of a value, quoted.
+/// Returns the quoted name of the argument's collation.
 fn collation(a: &[Datum]) -> Result<Datum> {
     let ty = typed(a)?.types.first().copied().unwrap_or(Text);
     match ty.row().collation {
@@ -45,7 +44,7 @@ fn count_nulls(a: &[Datum], null: bool) -> Result<Datum> {
     Ok(Datum::Int4(i32::try_from(count).unwrap_or(i32::MAX)))
 }
 
-/// Waits, in slices, so that a cancelled statement ends soon.
+/// Sleeps in short slices, so that cancellation takes effect promptly.
 fn sleep(context: &EvalContext, seconds: f64) -> Result<Datum> {
     let lock = Mutex::new(());
     let never = Condvar::new();
@@ -67,7 +66,7 @@ fn seconds(microseconds: i128) -> f64 {
         + i32::try_from(microseconds % 1_000_000).map_or(0.0, f64::from) / 1e6
 }
 
-/// The bytes that PostgreSQL needs for a value in memory; of `jsonb` and records those of its text.
+/// Returns a value's in-memory size in PostgreSQL. For `jsonb` and records, it uses the size of the text form.
 fn column_size(a: &[Datum]) -> Result<Datum> {
     let ty = typed(a)?.types.first().copied().unwrap_or(Text);
     Ok(match a.first() {

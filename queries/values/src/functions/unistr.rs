@@ -58,7 +58,7 @@ fn pair() -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, "invalid Unicode surrogate pair")
 }
 
-/// The code point of an escape, and what follows it.
+/// Parses one escape. Returns its code point and the remaining input.
 fn code_point(escape: &str) -> Result<(u32, &str)> {
     for (prefix, digits) in [("\\u", 4), ("\\U", 8), ("\\+", 6), ("\\", 4)] {
         let Some(body) = escape.strip_prefix(prefix) else { continue };

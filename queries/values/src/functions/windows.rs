@@ -1,4 +1,4 @@
-//! Window functions: their signatures. The window operator knows what they mean.
+//! The signatures of the window functions. The executor's window operator implements them.
 
 use super::WindowKind::{self, *};
 use super::{FunctionTable, WindowFunction};

@@ -1,4 +1,4 @@
-//! Values of any type as JSON: what `to_json`, `json_agg` and their kin give.
+//! Converts SQL values to JSON, for functions such as `to_json` and `json_agg`.
 
 use super::{DEPTH_MAX, number, object, read, write as write_jsonb, write_string};
 use crate::context::Settings;
@@ -80,7 +80,7 @@ fn write_at(
     Ok(())
 }
 
-/// Whether an `Int8` is one, rather than the place of something.
+/// Whether a `Datum::Int8` of this type is a number. `xid8`, `tid` and `pg_lsn` share the variant but become strings.
 fn is_number(ty: PgType) -> bool {
     !matches!(ty, PgType::Xid8 | PgType::Tid | PgType::PgLsn)
 }
@@ -111,14 +111,14 @@ fn write_level<'a>(
     Ok(())
 }
 
-/// A value as JSON text.
+/// Converts a value to JSON text.
 pub(crate) fn to_json(value: &Datum, ty: PgType, settings: &Settings) -> Result<String> {
     let mut out = Vec::new();
     write_json(value, ty, settings, &mut out)?;
     Ok(String::from_utf8_lossy(&out).into_owned())
 }
 
-/// A value as a `jsonb` tree.
+/// Converts a value to a `jsonb` tree.
 pub(crate) fn to_jsonb(value: &Datum, ty: PgType, settings: &Settings) -> Result<Jsonb> {
     Ok(match value {
         Datum::Null => Jsonb::Null,
@@ -172,7 +172,7 @@ fn level_to_jsonb<'a>(
     Ok(Jsonb::Array(items))
 }
 
-/// A value as an object's key.
+/// Converts a scalar value to an object key.
 pub(crate) fn key(value: &Datum, ty: PgType, settings: &Settings) -> Result<String> {
     if matches!(value, Datum::Array(_) | Datum::Record(_) | Datum::Json(_) | Datum::Jsonb(_)) {
         let message = "key value must be scalar, not array, composite, or json";

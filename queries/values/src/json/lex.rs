@@ -1,8 +1,7 @@
-//! The tokens of JSON, and the errors about them (`jsonapi.c`).
+//! The JSON lexer, with the error messages of PostgreSQL's `jsonapi.c`.
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// A token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     ObjectStart,
@@ -19,15 +18,15 @@ pub(super) enum Token {
     End,
 }
 
-/// Reads tokens. After [`Lexer::advance`] the current token stands in `token`, its text in `start..end`.
+/// A JSON lexer. After [`Lexer::advance`], `token` is the current token and `start..end` is its byte range.
 pub(super) struct Lexer<'a> {
     pub(super) text: &'a str,
     pub(super) token: Token,
     pub(super) start: usize,
     pub(super) end: usize,
-    /// The contents of the last string, escapes resolved; only if asked for.
+    /// The unescaped contents of the last string. Only filled if `resolve` is set.
     pub(super) string: String,
-    /// Whether strings are resolved, which finds more mistakes in them.
+    /// Whether to unescape strings, which also detects invalid surrogates and NUL characters.
     pub(super) resolve: bool,
 }
 
@@ -40,7 +39,7 @@ impl<'a> Lexer<'a> {
         self.text.as_bytes().get(place).copied()
     }
 
-    /// Goes on to the next token.
+    /// Advances to the next token.
     pub(super) fn advance(&mut self) -> Result<()> {
         let mut at = self.end;
         while matches!(self.byte(at), Some(b' ' | b'\t' | b'\n' | b'\r')) {
@@ -159,7 +158,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Fails if half a surrogate pair is open.
+    /// Fails if a high surrogate still awaits its low surrogate.
     fn no_half(&mut self, high: Option<u32>, at: usize) -> Result<()> {
         if high.is_some() {
             self.end = at + 1;
@@ -244,7 +243,7 @@ impl<'a> Lexer<'a> {
         Ok(next)
     }
 
-    /// The text of the current token.
+    /// Returns the source text of the current token.
     pub(super) fn token_text(&self) -> &'a str {
         &self.text[self.start..self.end]
     }
@@ -253,7 +252,7 @@ impl<'a> Lexer<'a> {
         self.error(format!("Token \"{}\" is invalid.", self.token_text()))
     }
 
-    /// An error about the current token.
+    /// Returns a syntax error at the current token.
     pub(super) fn error(&self, detail: impl Into<String>) -> SqlError {
         let error = SqlError::new(
             SqlState::INVALID_TEXT_REPRESENTATION,
@@ -262,7 +261,7 @@ impl<'a> Lexer<'a> {
         SqlError { context: Some(self.context()), ..error.with_detail(detail) }
     }
 
-    /// The line up to the end of the current token, cut at the front to about 50 bytes.
+    /// Returns the error context: the last 50 or so bytes of the line, up to the end of the current token.
     fn context(&self) -> String {
         const CONTEXT_BYTES: usize = 50;
         let before = &self.text[..self.end];

@@ -1,8 +1,8 @@
-//! `json` and `jsonb`.
+//! Parsing, formatting, ordering and hashing of `json` and `jsonb`.
 //!
-//! `json` keeps its text; it is only checked. `jsonb` is a tree: keys in PostgreSQL's order (shorter first, then by
-//! bytes), the last of equal keys, numbers as `numeric` writes them. [`parse`] reads both over one lexer, with
-//! PostgreSQL's error details.
+//! `json` is validated and stored as text. `jsonb` is a normalised tree: keys are in PostgreSQL's order (by length,
+//! then bytewise), the last duplicate key wins, and numbers are formatted like `numeric`. [`parse`] reads both with one
+//! lexer and reports PostgreSQL's error details.
 
 pub(crate) mod build;
 mod lex;
@@ -20,15 +20,15 @@ use crate::error::Result;
 pub(crate) use parse::{Event, events};
 pub use parse::{check, read};
 
-/// The nesting at most; PostgreSQL's limit is that of its stack.
+/// The maximum nesting depth. PostgreSQL is limited by its stack size instead.
 pub const DEPTH_MAX: usize = 1000;
 
-/// PostgreSQL's order of keys: shorter first, then by bytes.
+/// Compares object keys as PostgreSQL does: by length, then bytewise.
 pub(crate) fn compare_keys(left: &str, right: &str) -> Ordering {
     left.len().cmp(&right.len()).then_with(|| left.as_bytes().cmp(right.as_bytes()))
 }
 
-/// An object from its fields: sorted, the last of equal keys kept.
+/// Builds an object with sorted keys. The last duplicate key wins.
 pub fn object(mut fields: Vec<(String, Jsonb)>) -> Jsonb {
     fields.sort_by(|(a, _), (b, _)| compare_keys(a, b));
     let mut map = Map::with_capacity(fields.len());
@@ -38,7 +38,7 @@ pub fn object(mut fields: Vec<(String, Jsonb)>) -> Jsonb {
     Jsonb::Object(map)
 }
 
-/// A number.
+/// Converts a `numeric` to a JSON number. NaN and the infinities become strings.
 pub(crate) fn number(value: &Numeric) -> Jsonb {
     match value {
         Numeric::Finite { .. } => {
@@ -50,7 +50,7 @@ pub(crate) fn number(value: &Numeric) -> Jsonb {
     }
 }
 
-/// The `numeric` of a number.
+/// Converts a JSON number to `numeric`.
 pub(crate) fn to_numeric(value: &serde_json::Number) -> Result<Numeric> {
     numeric::read(value.as_str())
 }
@@ -87,7 +87,7 @@ pub fn write(value: &Jsonb, out: &mut Vec<u8>) {
     }
 }
 
-/// A tree in PostgreSQL's form: keys sorted, numbers as `numeric` writes them.
+/// Normalises a JSON tree to `jsonb` form, sorting keys and formatting numbers like `numeric`.
 pub fn normalize(value: Jsonb) -> Jsonb {
     match value {
         Jsonb::Object(fields) => {
@@ -101,14 +101,14 @@ pub fn normalize(value: Jsonb) -> Jsonb {
     }
 }
 
-/// The text of a `jsonb`.
+/// Formats a `jsonb` value as text.
 pub fn to_text(value: &Jsonb) -> String {
     let mut out = Vec::new();
     write(value, &mut out);
     String::from_utf8(out).expect("written from strings")
 }
 
-/// Writes a string between double quotes.
+/// Writes a quoted and escaped JSON string.
 pub(crate) fn write_string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
     for byte in text.bytes() {
@@ -127,7 +127,7 @@ pub(crate) fn write_string(text: &str, out: &mut Vec<u8>) {
     out.push(b'"');
 }
 
-/// The place of a value's kind in the order: null, string, number, boolean, array, object.
+/// Ranks the JSON types in sort order: null, string, number, boolean, array, object.
 fn rank(value: &Jsonb) -> u8 {
     match value {
         Jsonb::Null => 0,
@@ -139,7 +139,7 @@ fn rank(value: &Jsonb) -> u8 {
     }
 }
 
-/// The order of `jsonb`. At the top a scalar counts as an array of one element, so that an empty array comes first.
+/// Compares `jsonb` values. A top-level scalar counts as a one-element array, so the empty array sorts before it.
 pub fn compare(left: &Jsonb, right: &Jsonb) -> Ordering {
     let scalar = |it: &Jsonb| !matches!(it, Jsonb::Array(_) | Jsonb::Object(_));
     match (left, right) {

@@ -1,4 +1,4 @@
-//! The grammar of JSON: checking a text, reading it as a tree, or as a sequence of [`Event`]s.
+//! The JSON parser. It validates text, builds a tree, or produces a sequence of [`Event`]s.
 
 use super::lex::{Lexer, Token};
 use super::{DEPTH_MAX, number, object};
@@ -6,39 +6,39 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::functions::limit::too_long;
 use crate::{Jsonb, numeric};
 
-/// A part of a JSON text with its place in the text.
+/// A syntactic element of JSON text. Positions are byte offsets.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Event {
     /// `{` or `[`.
     Start {
-        /// Whether it is an object.
+        /// Whether the container is an object.
         object: bool,
-        /// Where it starts.
+        /// The offset of the opening bracket.
         at: usize,
     },
-    /// `}` or `]`, and where it ends.
+    /// `}` or `]`, with the offset just after it.
     End(usize),
     /// An object's key.
     Key(String),
-    /// A string, number, boolean or null: its text's place.
+    /// A string, number, boolean or null.
     Scalar {
-        /// From here
+        /// The start offset of the scalar's text.
         start: usize,
-        /// to here.
+        /// The exclusive end offset.
         end: usize,
     },
 }
 
-/// Checks that a text is JSON.
+/// Validates JSON text without building a tree.
 pub fn check(text: &str) -> Result<()> {
     let mut parser = Parser { lexer: Lexer::new(text, false), depth: 0 };
     parser.whole(&mut |_| {})
 }
 
-/// The values of a text that is taken apart at most: each takes far more memory than its two bytes.
+/// The maximum number of values in a parsed document. A parsed value needs far more memory than its two bytes of text.
 const PARTS_MAX: usize = 1 << 24;
 
-/// Refuses a text of more values.
+/// Rejects text that may contain more than `PARTS_MAX` values.
 fn check_parts(text: &str) -> Result<()> {
     let parts = || text.bytes().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count();
     if text.len() <= PARTS_MAX || parts() <= PARTS_MAX {
@@ -47,7 +47,7 @@ fn check_parts(text: &str) -> Result<()> {
     Err(too_long().with_detail(format!("JSON may have {PARTS_MAX} values.")))
 }
 
-/// Reads a `jsonb`.
+/// Parses text into a `jsonb` value.
 pub fn read(text: &str) -> Result<Jsonb> {
     check_parts(text)?;
     let mut parser = Parser { lexer: Lexer::new(text, true), depth: 0 };
@@ -57,7 +57,7 @@ pub fn read(text: &str) -> Result<Jsonb> {
     Ok(value)
 }
 
-/// The parts of a text in order.
+/// Parses text into its events, in document order.
 pub(crate) fn events(text: &str) -> Result<Vec<Event>> {
     check_parts(text)?;
     let mut found = Vec::new();
@@ -138,7 +138,7 @@ impl Parser<'_> {
         self.lexer.advance()
     }
 
-    /// Whether another field follows; stands at its key then, else at the `}`.
+    /// Advances to the next key and returns true, or stops at the `}` and returns false.
     fn member(&mut self, first: bool) -> Result<bool> {
         match (self.lexer.token, first) {
             (Token::ObjectEnd, _) => Ok(false),
@@ -156,7 +156,7 @@ impl Parser<'_> {
         }
     }
 
-    /// The key, with the colon after it passed over.
+    /// Consumes a key and its colon, and returns the key.
     fn key(&mut self) -> Result<String> {
         let key = std::mem::take(&mut self.lexer.string);
         self.lexer.advance()?;
@@ -167,7 +167,7 @@ impl Parser<'_> {
         Ok(key)
     }
 
-    /// Whether another element follows; stands at it then, else at the `]`.
+    /// Advances to the next element and returns true, or stops at the `]` and returns false.
     fn item(&mut self, first: bool) -> Result<bool> {
         match (self.lexer.token, first) {
             (Token::ArrayEnd, _) => Ok(false),

@@ -1,15 +1,15 @@
-//! The words of a jsonpath.
+//! The `jsonpath` lexer.
 
 use crate::error::{Result, SqlError, SqlState};
 
-/// A word of a jsonpath.
+/// A token of a path.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
-    /// A name, or a key word.
+    /// An identifier or keyword.
     Word(String),
-    /// Text between double quotes.
+    /// A double-quoted string, unescaped.
     Text(String),
-    /// A number, as it is written.
+    /// A number, as written.
     Number(String),
     /// `$name`.
     Variable(String),
@@ -17,13 +17,13 @@ pub(super) enum Token {
     Sign(&'static str),
 }
 
-/// Operators and brackets, longer ones before those they start with.
+/// Operators and punctuation, each listed before its prefixes.
 const SIGNS: [&str; 31] = [
     "**", "&&", "||", "==", "!=", "<>", "<=", ">=", "$", "@", "(", ")", "[", "]", "{", "}", ".",
     "*", "?", "!", "<", ">", "=", "+", "-", "/", "%", ",", "&", "|", ":",
 ];
 
-/// The error for a text that is no jsonpath.
+/// Returns a syntax error (42601).
 pub(super) fn syntax(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
 }
@@ -32,7 +32,7 @@ fn ends_name(it: char) -> bool {
     it.is_whitespace() || "?%$.[]{}()|&!=<>@#,*:-+/\"".contains(it)
 }
 
-/// Splits a jsonpath; each word with the place where it begins.
+/// Splits a path into tokens, each with its starting byte offset.
 pub(super) fn tokens(text: &str) -> Result<Vec<(Token, usize)>> {
     let mut lexer = Lexer { text, at: 0 };
     let mut found = Vec::new();
@@ -53,7 +53,7 @@ impl Lexer<'_> {
         &self.text[self.at..]
     }
 
-    /// Passes over blanks and comments; whether something is left.
+    /// Skips whitespace and comments. Returns whether any input remains.
     fn skip(&mut self) -> Result<bool> {
         loop {
             let rest = self.rest();
@@ -163,7 +163,7 @@ impl Lexer<'_> {
         }
     }
 
-    /// `\n`, `\x41`, `\u0041`, `\u{41}`; surrogates come in pairs.
+    /// Decodes an escape such as `\n`, `\x41`, `\u0041` or `\u{41}`, combining surrogate pairs.
     fn escape(&mut self, out: &mut String) -> Result<()> {
         self.at += 1;
         let Some(it) = self.rest().chars().next() else {

@@ -1,7 +1,7 @@
-//! jsonpath: SQL's language of paths through JSON.
+//! The `jsonpath` type, which implements the SQL/JSON path language.
 //!
-//! A value of the type is kept as its text in PostgreSQL's form, and parsed again where it is used, with a small cache
-//! of the thread ([`path`]). [`parse`] reads it, [`write`](mod@write) gives that form, and [`eval`] walks a document.
+//! A value is stored as canonical text and parsed on use, through a small per-thread cache ([`path`]). [`parse`] builds
+//! the syntax tree, [`write`](mod@write) produces the canonical text, and [`eval`] evaluates a path against a document.
 
 pub(crate) mod eval;
 mod lex;
@@ -15,17 +15,17 @@ use super::Numeric;
 use super::regex::Options;
 use crate::error::Result;
 
-/// The parsed paths that a thread keeps.
+/// The maximum number of parsed paths cached per thread.
 const CACHE_SIZE: usize = 32;
 
 thread_local! {
     static CACHE: RefCell<Vec<(String, Rc<Path>)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A jsonpath.
+/// A parsed path.
 #[derive(Debug)]
 pub(crate) struct Path {
-    /// Whether what is missing is an error.
+    /// Whether the path is in strict mode, where structural mismatches such as missing keys are errors.
     strict: bool,
     root: Node,
 }
@@ -51,14 +51,14 @@ enum Node {
     LikeRegex { value: Box<Node>, pattern: String, flags: String, options: Options },
 }
 
-/// A step from a value to others.
+/// An accessor, filter or method that maps an item to further items.
 #[derive(Debug)]
 enum Step {
     Key(String),
     AnyKey,
     AnyElement,
     Subscript(Vec<(Node, Option<Node>)>),
-    /// From one level below to another; none is the last one.
+    /// `.**{first to last}`: the descendants within a range of depths. `None` is the keyword `last`.
     AnyLevel {
         first: Option<u32>,
         last: Option<u32>,
@@ -124,9 +124,9 @@ enum Binary {
 }
 
 impl Binary {
-    /// The priority of a sign before a value.
+    /// The precedence of unary plus and minus.
     const UNARY: u8 = 5;
-    /// The priority of what has no operator.
+    /// The precedence of a node without an operator, which binds tightest.
     const NONE: u8 = 6;
 
     fn priority(self) -> u8 {
@@ -167,12 +167,12 @@ impl Binary {
     }
 }
 
-/// Reads a jsonpath: its text in PostgreSQL's form.
+/// Validates a path and returns its canonical text.
 pub(crate) fn read(text: &str) -> Result<String> {
     Ok(write::write(&parse::parse(text)?))
 }
 
-/// The path that a text in PostgreSQL's form means.
+/// Parses a path's canonical text, or returns it from the thread's cache.
 pub(crate) fn path(text: &str) -> Result<Rc<Path>> {
     let found = CACHE
         .with_borrow(|cache| cache.iter().rev().find(|it| it.0 == text).map(|it| Rc::clone(&it.1)));

@@ -1,4 +1,4 @@
-//! The grammar of jsonpath (`jsonpath_gram.y`).
+//! The `jsonpath` parser, which follows the grammar in `jsonpath_gram.y`.
 
 use super::lex::{Token, syntax, tokens};
 use super::{Binary, Method, Node, Path, Step};
@@ -7,10 +7,10 @@ use crate::regex::{self, Options};
 use crate::text::invalid_syntax;
 use crate::{Numeric, PgType, numeric};
 
-/// How deep a jsonpath may be nested.
+/// The maximum nesting depth of a path.
 const DEPTH_MAX: usize = 100;
 
-/// How many steps may follow one another.
+/// The maximum length of a chain of accessors or binary operators.
 const STEPS_MAX: usize = 500;
 
 struct Parser<'a> {
@@ -18,9 +18,9 @@ struct Parser<'a> {
     tokens: Vec<(Token, usize)>,
     at: usize,
     depth: usize,
-    /// How many filters are around.
+    /// The number of enclosing filters. `@` is valid only inside one.
     filters: usize,
-    /// How many subscripts are around.
+    /// The number of enclosing subscripts. `last` is valid only inside one.
     subscripts: usize,
 }
 
@@ -91,7 +91,7 @@ impl Parser<'_> {
         found
     }
 
-    /// The operator that comes next, and how tight it binds.
+    /// Peeks at the next token and returns it if it is a binary operator.
     fn operator(&self) -> Option<Binary> {
         let Some(Token::Sign(sign)) = self.peek() else { return None };
         Some(match *sign {
@@ -112,7 +112,7 @@ impl Parser<'_> {
         })
     }
 
-    /// An expression or a predicate whose operators bind tighter than given.
+    /// Parses an expression or predicate whose operators have a precedence of at least `least`.
     fn expression(&mut self, least: u8) -> Result<Node> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
@@ -121,7 +121,7 @@ impl Parser<'_> {
         let mut left = self.operand()?;
         let mut steps = 0;
         while let Some(op) = self.operator().filter(|op| op.priority() >= least) {
-            // Comparisons do not chain; logic joins predicates, and the rest values.
+            // `&&` and `||` take predicates. All other operators take values, so comparisons do not chain.
             let logic = matches!(op, Binary::And | Binary::Or);
             if logic != is_predicate(&left) {
                 return Err(self.unexpected());
@@ -147,7 +147,7 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    /// What follows a predicate of words.
+    /// Parses the `&&` and `||` operators that follow a `starts with` or `like_regex` predicate.
     fn more_logic(&mut self, mut left: Node, least: u8) -> Result<Node> {
         while let Some(op) = self.operator().filter(|op| op.priority() >= least) {
             if !matches!(op, Binary::And | Binary::Or) {
@@ -163,7 +163,7 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    /// `starts with` and `like_regex`.
+    /// Parses a `starts with` or `like_regex` predicate on `left`, if one follows.
     fn word_predicate(&mut self, left: Node) -> Result<Node> {
         if self.take_word("starts") {
             if !self.take_word("with") {
@@ -276,7 +276,7 @@ impl Parser<'_> {
         })
     }
 
-    /// What follows an operand: `.key`, `[0]`, `?(..)`, `.size()`.
+    /// Parses the accessors after an operand, such as `.key`, `[0]`, `?(..)` and `.size()`.
     fn steps(&mut self, first: Node) -> Result<Node> {
         let mut steps = Vec::new();
         loop {
@@ -338,7 +338,7 @@ impl Parser<'_> {
         }
     }
 
-    /// `**`, `**{2}`, `**{2 to last}`.
+    /// Parses the optional depth range after `**`, such as `{2}` or `{2 to last}`.
     fn any_level(&mut self) -> Result<Step> {
         if !self.take("{") {
             return Ok(Step::AnyLevel { first: Some(0), last: None });
@@ -349,7 +349,7 @@ impl Parser<'_> {
         Ok(Step::AnyLevel { first, last })
     }
 
-    /// A level; none is `last`.
+    /// Parses a depth. Returns `None` for `last`.
     fn level(&mut self) -> Result<Option<u32>> {
         if self.take_word("last") {
             return Ok(None);
@@ -398,7 +398,7 @@ fn number(digits: &str) -> Result<Numeric> {
     numeric::read(digits)
 }
 
-/// The options of `like_regex`.
+/// Converts the flags of `like_regex` to regular expression options.
 fn options(flags: &str) -> Result<Options> {
     if let Some(other) = flags.chars().find(|flag| !"ismxq".contains(*flag)) {
         return Err(syntax("invalid input syntax for type jsonpath").with_detail(format!(

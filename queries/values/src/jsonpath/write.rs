@@ -1,9 +1,9 @@
-//! The text of a jsonpath, in PostgreSQL's form (`printJsonPathItem`).
+//! Formats a path in PostgreSQL's canonical form (`printJsonPathItem`).
 
 use super::{Binary, Node, Path, Step};
 use crate::json::write_string;
 
-/// Writes a path.
+/// Returns the canonical text of a path.
 pub(super) fn write(path: &Path) -> String {
     let mut out = if path.strict { "strict ".to_owned() } else { String::new() };
     node(&path.root, true, &mut out);

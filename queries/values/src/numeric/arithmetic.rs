@@ -1,4 +1,4 @@
-//! Arithmetic that is exact, or rounded to a scale that the operands decide.
+//! Basic `numeric` arithmetic. Results are exact, or rounded to a scale derived from the operands.
 
 use num_bigint::BigInt;
 use num_integer::Integer;
@@ -8,18 +8,18 @@ use super::{SCALE_MAX, checked, digits_of, power_of_ten};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
 use crate::error::{Result, SqlError, SqlState};
 
-/// The significant digits that a quotient has at least (`NUMERIC_MIN_SIG_DIGITS`).
+/// The minimum number of significant digits in a quotient (`NUMERIC_MIN_SIG_DIGITS`).
 const SIGNIFICANT_DIGITS_MIN: i64 = 16;
 
-/// The decimal places that a computed result is given at most (`NUMERIC_MAX_DISPLAY_SCALE`).
+/// The maximum scale chosen for an inexact result (`NUMERIC_MAX_DISPLAY_SCALE`).
 pub(crate) const DISPLAY_SCALE_MAX: i64 = 1000;
 
-/// The error for a division by zero.
+/// Returns the "division by zero" error.
 pub(crate) fn division_by_zero() -> SqlError {
     SqlError::new(SqlState::DIVISION_BY_ZERO, "division by zero")
 }
 
-/// A coefficient brought from one scale to a larger one.
+/// Rescales a coefficient to a larger or equal scale.
 fn raise(coefficient: &BigInt, from: u32, to: u32) -> BigInt {
     if from == to { coefficient.clone() } else { coefficient * power_of_ten(to - from) }
 }
@@ -35,7 +35,7 @@ pub(crate) fn divide_rounded(numerator: &BigInt, denominator: &BigInt) -> BigInt
     }
 }
 
-/// An infinity with a sign.
+/// Returns the infinity with the given sign.
 fn infinity(sign: i32) -> Numeric {
     if sign < 0 { NegativeInfinity } else { Infinity }
 }
@@ -80,7 +80,7 @@ impl Numeric {
         }
     }
 
-    /// `self / other`, with at least 16 significant digits and the scale of either operand.
+    /// `self / other`, with at least 16 significant digits and at least the scale of each operand.
     pub fn div(&self, other: &Self) -> Result<Self> {
         let scale = match (self, other) {
             (Finite { .. }, Finite { .. }) => self.quotient_scale(other),
@@ -115,7 +115,7 @@ impl Numeric {
         }
     }
 
-    /// The scale of a quotient (`select_div_scale`).
+    /// Chooses the scale of a quotient (`select_div_scale`).
     fn quotient_scale(&self, other: &Self) -> u32 {
         let (weight1, first1) = self.leading();
         let (weight2, first2) = other.leading();
@@ -128,7 +128,7 @@ impl Numeric {
         u32::try_from(scale).unwrap_or(0)
     }
 
-    /// The weight and the value of the first digit in base 10,000, in which PostgreSQL computes.
+    /// Returns the weight and value of the leading digit in base 10,000, the base that PostgreSQL computes in.
     pub(crate) fn leading(&self) -> (i64, u32) {
         let Finite { coefficient, scale } = self else { return (0, 0) };
         if coefficient.is_zero() {
@@ -147,7 +147,7 @@ impl Numeric {
         (weight, first.to_u32().unwrap_or(0))
     }
 
-    /// The quotient without its fraction.
+    /// Returns the quotient, truncated to an integer.
     pub fn div_trunc(&self, other: &Self) -> Result<Self> {
         match (self, other) {
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t })
@@ -160,7 +160,7 @@ impl Numeric {
         }
     }
 
-    /// The remainder of the truncated division.
+    /// Returns the remainder of truncating division.
     pub fn rem(&self, other: &Self) -> Result<Self> {
         match (self, other) {
             (NaN, _) | (_, NaN) => Ok(NaN),
@@ -191,25 +191,25 @@ impl Numeric {
         if self.signum() < 0 { self.neg() } else { self.clone() }
     }
 
-    /// Rounded half away from zero to so many places; negative ones round before the point.
+    /// Rounds half away from zero to `places` decimal places. Negative `places` round to tens, hundreds and so on.
     #[must_use]
     pub fn round(&self, places: i64) -> Self {
         self.at_places(places, divide_rounded)
     }
 
-    /// Cut off after so many places; negative ones cut before the point.
+    /// Truncates to `places` decimal places. Negative `places` truncate to tens, hundreds and so on.
     #[must_use]
     pub fn trunc(&self, places: i64) -> Self {
         self.at_places(places, |a, b| a / b)
     }
 
-    /// The largest integer that is not above.
+    /// Returns the largest integer that is less than or equal to the value.
     #[must_use]
     pub fn floor(&self) -> Self {
         self.at_places(0, BigInt::div_floor)
     }
 
-    /// The least integer that is not below.
+    /// Returns the smallest integer that is greater than or equal to the value.
     #[must_use]
     pub fn ceil(&self) -> Self {
         self.at_places(0, |a, b| -(-a).div_floor(b))
@@ -222,7 +222,7 @@ impl Numeric {
         let Ok(excess @ 1..) = u32::try_from(excess) else {
             return Self::new(raise(coefficient, *scale, shown.max(*scale)), shown.max(*scale));
         };
-        // Far more places than there are digits leave nothing.
+        // Dropping far more places than there are digits gives zero, without computing a large power of ten.
         if u64::from(excess) > digits_of(coefficient) + 1 && places < 0 {
             return Self::zero();
         }
@@ -233,19 +233,19 @@ impl Numeric {
         Self::new(quotient, shown)
     }
 
-    /// The same value with at least so many decimal places shown.
+    /// Returns the value with exactly `places` decimal places, rounding if necessary.
     #[must_use]
     pub fn with_scale(&self, places: u32) -> Self {
         self.round(i64::from(places))
     }
 
-    /// The decimal places that the value needs.
+    /// Returns the smallest scale that represents the value exactly.
     pub fn scale_min(&self) -> u32 {
         let Finite { coefficient, scale } = self.trimmed() else { return 0 };
         if coefficient.is_zero() { 0 } else { scale }
     }
 
-    /// Without zeros at the end of the fraction.
+    /// Returns the value without trailing fractional zeros.
     #[must_use]
     pub fn trimmed(&self) -> Self {
         let Finite { coefficient, scale } = self else { return self.clone() };

@@ -1,4 +1,4 @@
-//! Between `numeric` and the other numbers.
+//! Conversions between `numeric` and the integer and float types.
 
 use num_traits::ToPrimitive;
 
@@ -6,7 +6,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::{Numeric, PgType};
 
 impl Numeric {
-    /// The nearest integer (half away from zero) of a type.
+    /// Rounds half away from zero and checks that the result fits the integer type `ty`.
     pub fn to_integer(&self, ty: PgType) -> Result<i64> {
         let Self::Finite { coefficient, .. } = self.round(0) else {
             let what = if self.is_nan() { "NaN" } else { "infinity" };
@@ -25,7 +25,7 @@ impl Numeric {
         })
     }
 
-    /// The nearest `float8`.
+    /// Converts to the nearest `float8`, or fails if the value is out of range.
     pub fn to_float8(&self) -> Result<f64> {
         match self {
             Self::NaN => Ok(f64::NAN),
@@ -35,13 +35,13 @@ impl Numeric {
         }
     }
 
-    /// The nearest `float8`, infinite where it would overflow.
+    /// Converts to the nearest `float8`. A value that is out of range becomes an infinity.
     pub fn to_float8_lossy(&self) -> f64 {
         self.to_float8()
             .unwrap_or_else(|_| if self.signum() < 0 { f64::NEG_INFINITY } else { f64::INFINITY })
     }
 
-    /// The nearest `float4`.
+    /// Converts to the nearest `float4`, or fails if the value is out of range.
     pub fn to_float4(&self) -> Result<f32> {
         match self {
             Self::NaN => Ok(f32::NAN),
@@ -51,12 +51,12 @@ impl Numeric {
         }
     }
 
-    /// A `float8` with its 15 reliable digits.
+    /// Converts a `float8`, rounded to its 15 reliable digits.
     pub fn from_float8(value: f64) -> Result<Self> {
         Self::from_digits(value, 15)
     }
 
-    /// A `float4` with its 6 reliable digits.
+    /// Converts a `float4`, rounded to its 6 reliable digits.
     pub fn from_float4(value: f32) -> Result<Self> {
         Self::from_digits(f64::from(value), 6)
     }

@@ -1,7 +1,7 @@
-//! `numeric`: exact decimals with PostgreSQL's rules for the scale of results.
+//! The `numeric` type: exact decimals with PostgreSQL's rules for the scale of results.
 //!
-//! A finite value is a coefficient and a display scale. Results are rounded half away from zero. [`arithmetic`] holds
-//! what is exact, [`transcendental`] roots, logarithms and powers, whose number of digits follows PostgreSQL's rules.
+//! A finite value is an integer coefficient and a display scale. Results are rounded half away from zero.
+//! [`arithmetic`] implements the basic operations, and [`transcendental`] implements roots, logarithms and powers.
 
 mod arithmetic;
 mod convert;
@@ -18,10 +18,10 @@ use super::text::{invalid_syntax, is_space, trim};
 use super::{Datum, Numeric, PgType};
 use crate::error::{Result, SqlError, SqlState};
 
-/// The decimal places at most (`NUMERIC_DSCALE_MAX`).
+/// The maximum number of decimal places (`NUMERIC_DSCALE_MAX`).
 pub const SCALE_MAX: u32 = 16_383;
 
-/// The digits before the point at most.
+/// The maximum number of digits before the decimal point.
 pub const WHOLE_DIGITS_MAX: u64 = 131_072;
 
 impl From<Numeric> for Datum {
@@ -43,27 +43,27 @@ impl From<i128> for Numeric {
 }
 
 impl Numeric {
-    /// `coefficient * 10^-scale`.
+    /// Creates the value `coefficient * 10^-scale`.
     pub fn new(coefficient: impl Into<BigInt>, scale: u32) -> Self {
         Self::Finite { coefficient: coefficient.into(), scale }
     }
 
-    /// Zero.
+    /// Returns zero with scale 0.
     pub fn zero() -> Self {
         Self::new(0, 0)
     }
 
-    /// Whether it is a number and zero.
+    /// Whether the value is zero.
     pub fn is_zero(&self) -> bool {
         matches!(self, Self::Finite { coefficient, .. } if coefficient.is_zero())
     }
 
-    /// Whether it is NaN.
+    /// Whether the value is NaN.
     pub fn is_nan(&self) -> bool {
         matches!(self, Self::NaN)
     }
 
-    /// -1, 0 or 1; NaN counts as 1.
+    /// Returns the sign as -1, 0 or 1. NaN gives 1.
     pub fn signum(&self) -> i32 {
         match self {
             Self::Finite { coefficient, .. } => match coefficient.sign() {
@@ -76,7 +76,7 @@ impl Numeric {
         }
     }
 
-    /// The decimal places shown; 0 for what is not finite.
+    /// Returns the display scale, or 0 for NaN and the infinities.
     pub fn scale(&self) -> u32 {
         match self {
             Self::Finite { scale, .. } => *scale,
@@ -93,7 +93,7 @@ pub(crate) fn power_of_ten(exponent: u32) -> BigInt {
     }
 }
 
-/// The number of decimal digits; 0 for zero.
+/// Returns the number of decimal digits, or 0 for zero.
 pub(crate) fn digits_of(coefficient: &BigInt) -> u64 {
     if let Some(small) = coefficient.abs().to_u128() {
         return small.checked_ilog10().map_or(0, |log| u64::from(log) + 1);
@@ -101,14 +101,14 @@ pub(crate) fn digits_of(coefficient: &BigInt) -> u64 {
     u64::try_from(coefficient.magnitude().to_str_radix(10).len()).unwrap_or(u64::MAX)
 }
 
-/// The error for a result that no `numeric` can hold.
+/// Returns the "value overflows numeric format" error.
 pub(crate) fn overflow() -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
 }
 
-/// A result, if it fits into the format.
+/// Builds a value, or fails if it exceeds the limits of `numeric`.
 pub(crate) fn checked(coefficient: BigInt, scale: u32) -> Result<Numeric> {
-    // A coefficient of so few bits cannot have too many digits.
+    // Counting digits is slow, and a coefficient of up to 400,000 bits cannot have too many.
     if scale > SCALE_MAX
         || (coefficient.bits() > 400_000
             && digits_of(&coefficient) > WHOLE_DIGITS_MAX + u64::from(scale))
@@ -118,7 +118,7 @@ pub(crate) fn checked(coefficient: BigInt, scale: u32) -> Result<Numeric> {
     Ok(Numeric::Finite { coefficient, scale })
 }
 
-/// Compares two values: NaN is equal to itself and above everything else.
+/// Compares two values. NaN equals itself and is greater than any other value.
 pub fn compare(left: &Numeric, right: &Numeric) -> Ordering {
     let rank = |it: &Numeric| match it {
         Numeric::NegativeInfinity => 0,
@@ -139,7 +139,7 @@ pub fn compare(left: &Numeric, right: &Numeric) -> Ordering {
     if s < t { (a * power_of_ten(t - s)).cmp(b) } else { a.cmp(&(b * power_of_ten(s - t))) }
 }
 
-/// Hashes so that equal values have equal hashes, whatever their scale.
+/// Hashes a value so that equal values have equal hashes, regardless of scale.
 pub fn hash(value: &Numeric, state: &mut impl std::hash::Hasher) {
     let Numeric::Finite { coefficient, scale } = value else {
         return state.write_i32(match value {
@@ -167,7 +167,7 @@ pub fn hash(value: &Numeric, state: &mut impl std::hash::Hasher) {
     }
 }
 
-/// Reads a `numeric`.
+/// Parses a `numeric` from text.
 pub fn read(text: &str) -> Result<Numeric> {
     let word = trim(text);
     let special = match word.to_ascii_lowercase().as_str() {
@@ -182,7 +182,7 @@ pub fn read(text: &str) -> Result<Numeric> {
     parse(word).ok_or_else(|| invalid_syntax(PgType::Numeric, text))?
 }
 
-/// Parses a number; none if it is not written as one.
+/// Parses a trimmed, finite number. Returns `None` on invalid syntax and an error on overflow.
 fn parse(word: &str) -> Option<Result<Numeric>> {
     debug_assert!(!word.bytes().next().is_some_and(is_space));
     let (negative, unsigned) = match word.as_bytes() {

@@ -1,7 +1,6 @@
-//! Roots, logarithms and powers, computed in fixed point with a few digits more than are shown.
+//! Roots, logarithms and powers of `numeric`, computed in fixed point with guard digits.
 //!
-//! How many digits are shown follows `numeric.c`: at least 16 significant ones, and never fewer decimal places than
-//! the operands have.
+//! The result scale follows `numeric.c`: at least 16 significant digits, and at least the scale of each operand.
 
 use num_bigint::{BigInt, BigUint};
 use num_traits::{One, Signed, ToPrimitive, Zero};
@@ -11,13 +10,14 @@ use super::{checked, digits_of, overflow, power_of_ten};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
 use crate::error::{Result, SqlError, SqlState};
 
-/// The significant digits shown at least.
+/// The minimum number of significant digits in a result.
 const SIGNIFICANT_DIGITS_MIN: i64 = 16;
 
-/// Digits computed beyond those shown.
+/// The extra digits computed before rounding to the result scale.
 const GUARD_DIGITS: u32 = 12;
 
-/// The decimal logarithm of a result beyond which it surely overflows or vanishes (`NUMERIC_MAX_RESULT_SCALE`).
+/// The bound on a result's estimated decimal exponent, from which the overflow and underflow checks derive
+/// (`NUMERIC_MAX_RESULT_SCALE`).
 const RESULT_SCALE_MAX: f64 = 2000.0;
 
 const LOG10_E: f64 = std::f64::consts::LOG10_E;
@@ -31,7 +31,7 @@ fn invalid(state: SqlState, message: &str) -> SqlError {
     SqlError::new(state, message)
 }
 
-/// A float cut to an integer, as C does.
+/// Truncates a float toward zero, like a C cast, but saturating.
 #[expect(
     clippy::as_conversions,
     clippy::cast_possible_truncation,
@@ -46,7 +46,7 @@ fn float(value: i64) -> f64 {
     value as f64
 }
 
-/// A value in fixed point.
+/// Converts a coefficient to fixed point with `wanted` decimal places.
 fn fixed(coefficient: &BigInt, scale: u32, wanted: u32) -> BigInt {
     if wanted >= scale {
         coefficient * power_of_ten(wanted - scale)
@@ -83,14 +83,14 @@ fn fixed_root(value: &BigInt, one: &BigInt) -> BigInt {
     BigInt::from((value * one).magnitude().sqrt())
 }
 
-/// `ln` of a positive number, in fixed point.
+/// Returns `ln` of a positive number in fixed point with `places` decimal places.
 fn fixed_ln(coefficient: &BigInt, scale: u32, places: u32) -> BigInt {
     const ROOTS: u32 = 8;
     let digits = i64::try_from(digits_of(coefficient)).unwrap_or(i64::MAX);
     let mut exponent = digits - i64::from(scale) - 1;
     let working = places + 8;
     let one = power_of_ten(working);
-    // A mantissa from 1 to 10, or below 1 if the number itself lies near 1.
+    // Normalise the mantissa to between 1 and 10, but leave numbers from 0.1 to 1 unscaled.
     if exponent == -1 {
         exponent = 0;
     }
@@ -113,7 +113,7 @@ fn fixed_ln(coefficient: &BigInt, scale: u32, places: u32) -> BigInt {
     (logarithm + shifted) / power_of_ten(8)
 }
 
-/// `e^x` as a coefficient of about so many significant digits and a power of ten, for `x` in fixed point.
+/// Computes `e^x` for a fixed-point `x`. Returns a coefficient of about `places` digits and a decimal exponent.
 fn fixed_exp(x: &BigInt, places: u32) -> (BigInt, i64) {
     const HALVINGS: u32 = 10;
     let ten = ln_of_ten(places);
@@ -143,7 +143,7 @@ fn assemble(coefficient: &BigInt, exponent: i64, scale: u32) -> Result<Numeric> 
     )
 }
 
-/// The decimal weight of `ln(value)` (`estimate_ln_dweight`).
+/// Estimates the decimal exponent of `ln(value)` (`estimate_ln_dweight`).
 fn ln_weight(value: &Numeric) -> i64 {
     let Finite { coefficient, scale } = value else { return 0 };
     if !coefficient.is_positive() {
@@ -184,10 +184,10 @@ impl Numeric {
         self.sqrt_to(places(SIGNIFICANT_DIGITS_MIN - root_weight, &[self]))
     }
 
-    /// The square root of a finite number that is not negative, rounded to a scale.
+    /// Returns the square root of a finite, non-negative number, rounded to `shown` decimal places.
     pub(crate) fn sqrt_to(&self, shown: u32) -> Result<Self> {
         let Finite { coefficient, scale } = self else { return Ok(self.clone()) };
-        // One digit more, and twice the places under the root.
+        // Compute one extra digit for rounding. The radicand needs twice as many places as the root.
         let radicand = fixed(coefficient, *scale, (shown + 1) * 2);
         let root = BigInt::from(radicand.magnitude().sqrt());
         checked(divide_rounded(&root, &BigInt::from(10)), shown)
@@ -239,7 +239,7 @@ impl Numeric {
         checked(divide_rounded(&quotient, &divisor), shown)
     }
 
-    /// The value itself, if it has a logarithm.
+    /// Returns the value, or an error if it is zero or negative.
     fn logarithmic(&self) -> Result<&Self> {
         match self {
             Self::NaN => Ok(self),
@@ -327,7 +327,7 @@ impl Numeric {
         Ok(if self.signum() < 0 && odd { NegativeInfinity } else { Infinity })
     }
 
-    /// A power with an integer exponent, by repeated squaring with as many digits as count.
+    /// Raises to an integer power by repeated squaring, keeping only the digits that affect the result.
     fn power_integer(&self, exponent: i32) -> Result<Self> {
         let Finite { coefficient, scale } = self else { return Ok(NaN) };
         let shown = places(SIGNIFICANT_DIGITS_MIN, &[self]);
@@ -363,7 +363,7 @@ impl Numeric {
         if exponent > 0 {
             return assemble(&value, power, shown);
         }
-        // The reciprocal: 10^n / value, with n large enough for all digits shown.
+        // Compute the reciprocal as `10^n / value`, with `n` large enough for the result scale.
         let extra = i64::from(shown) - power + 2;
         if extra < 0 {
             return Ok(Self::new(0, shown));
@@ -372,7 +372,7 @@ impl Numeric {
         assemble(&divide_rounded(&numerator, &value), -extra - power, shown)
     }
 
-    /// A power of a positive number with any exponent: `e^(exponent * ln(self))`.
+    /// Raises a positive number to any power, as `e^(exponent * ln(self))`.
     fn power_real(&self, exponent: &BigInt, exponent_scale: u32, other: &Self) -> Result<Self> {
         let Finite { coefficient, scale } = self else { return Ok(NaN) };
         let weight = ln_weight(self);
@@ -399,7 +399,7 @@ fn negative_root() -> SqlError {
     )
 }
 
-/// `e^x` rounded to a scale, where `estimate` is about `x`.
+/// Returns `e^x` rounded to `shown` decimal places. `estimate` is `x` as a float.
 fn exp_to(coefficient: &BigInt, scale: u32, estimate: f64, shown: u32) -> Result<Numeric> {
     if estimate.abs() >= RESULT_SCALE_MAX * 3.0 {
         return if estimate > 0.0 { Err(overflow()) } else { Ok(Numeric::new(0, shown)) };
@@ -411,11 +411,11 @@ fn exp_to(coefficient: &BigInt, scale: u32, estimate: f64, shown: u32) -> Result
     assemble(&value, exponent, shown)
 }
 
-/// A power as a coefficient of at most so many digits and a power of ten.
+/// Computes a power as a coefficient, truncated to about `digits` digits, and a decimal exponent.
 fn power_truncated(base: &BigInt, scale: u32, exponent: u32, digits: i64) -> (BigInt, i64) {
     let limit = u64::try_from(digits).unwrap_or(u64::MAX);
     let reduce = |value: BigInt, power: i64| -> (BigInt, i64) {
-        // Rough first, because counting digits is dear.
+        // Check the bit length first, because counting decimal digits is slow.
         if value.bits() < limit.saturating_mul(10) / 3 {
             return (value, power);
         }
@@ -438,9 +438,9 @@ fn power_truncated(base: &BigInt, scale: u32, exponent: u32, digits: i64) -> (Bi
     (result, power)
 }
 
-/// The factorial.
+/// Returns the factorial of `n`.
 pub fn factorial(n: i64) -> Result<Numeric> {
-    /// The largest whose factorial PostgreSQL computes.
+    /// The largest argument that PostgreSQL accepts.
     const LARGEST: i64 = 32_177;
     if n < 0 {
         return Err(SqlError::new(

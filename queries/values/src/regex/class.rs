@@ -1,10 +1,10 @@
-//! Sets of characters: one character, `.`, `\w`, `[a-z[:alpha:]]`.
+//! Character sets, such as a literal, `.`, `\w` or `[a-z[:alpha:]]`.
 
 use std::fmt::Write as _;
 
 use crate::text::case;
 
-/// A class with a name.
+/// A named character class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
     Alpha,
@@ -24,7 +24,7 @@ pub(super) enum Class {
 }
 
 impl Class {
-    /// The class with a name, as in `[:alpha:]`.
+    /// Looks up a class by the name used in `[:alpha:]`.
     pub(super) fn named(name: &str) -> Option<Self> {
         Some(match name {
             "alpha" => Self::Alpha,
@@ -70,7 +70,7 @@ impl Class {
         }
     }
 
-    /// The same class in the syntax of the crate, inside of brackets.
+    /// Returns the class in the `regex` crate's syntax, for use inside brackets.
     fn syntax(self) -> &'static str {
         match self {
             Self::Alpha => r"\p{Alphabetic}",
@@ -91,12 +91,12 @@ impl Class {
     }
 }
 
-/// Whether a character is part of a word.
+/// Whether a character is a word character: a letter, digit or underscore.
 pub(super) fn is_word(it: char) -> bool {
     it == '_' || it.is_alphanumeric()
 }
 
-/// The other case of a character, if it is one character.
+/// Returns a character with its lower-case and upper-case forms. Mappings to several characters are ignored.
 fn cases(it: char) -> [char; 3] {
     let lower = case::lower(it).unwrap_or(it);
     let upper = case::upper(it).unwrap_or(it);
@@ -112,28 +112,28 @@ pub(super) fn same_letter(a: char, b: char) -> bool {
 /// A set of characters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Set {
-    /// From one character to another, both included.
+    /// Inclusive character ranges.
     pub(super) ranges: Vec<(char, char)>,
-    /// Classes; `false` is the complement.
+    /// Named classes. `false` selects a class's complement.
     pub(super) classes: Vec<(Class, bool)>,
-    /// Everything that is not in it.
+    /// Whether the whole set is complemented.
     pub(super) negated: bool,
-    /// Letters alike in upper and lower case.
+    /// Whether matching ignores case.
     pub(super) ignore_case: bool,
 }
 
 impl Set {
-    /// One character.
+    /// Creates a set of one character.
     pub(super) fn one(it: char, ignore_case: bool) -> Self {
         Self { ranges: vec![(it, it)], ignore_case, ..Self::default() }
     }
 
-    /// A class or its complement.
+    /// Creates a set from a class, or from its complement if `holds` is false.
     pub(super) fn class(class: Class, holds: bool) -> Self {
         Self { classes: vec![(class, holds)], ..Self::default() }
     }
 
-    /// Every character but a line feed.
+    /// Creates the set of all characters except the line feed.
     pub(super) fn not_newline() -> Self {
         Self { ranges: vec![('\n', '\n')], negated: true, ..Self::default() }
     }
@@ -153,14 +153,14 @@ impl Set {
         found != self.negated
     }
 
-    /// The set in the syntax of the crate.
+    /// Appends the set in the `regex` crate's syntax.
     pub(super) fn syntax(&self, out: &mut String) {
         out.push_str(if self.ignore_case { "(?i:[" } else { "[" });
         if self.negated {
             out.push('^');
         }
         for (low, high) in &self.ranges {
-            // A code point is written as such: no character is special then.
+            // Hexadecimal escapes avoid having to quote special characters.
             let _ = write!(out, "\\x{{{:x}}}-\\x{{{:x}}}", u32::from(*low), u32::from(*high));
         }
         for (class, holds) in &self.classes {
@@ -168,7 +168,7 @@ impl Set {
             let _ = write!(out, "{open}{}{close}", class.syntax());
         }
         if self.ranges.is_empty() && self.classes.is_empty() {
-            // Nothing at all.
+            // An empty intersection, which matches nothing.
             out.push_str(r"\x00&&\x01");
         }
         out.push_str(if self.ignore_case { "])" } else { "]" });

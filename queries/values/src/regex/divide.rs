@@ -1,4 +1,4 @@
-//! Finding the groups of a match: dividing its text among the parts of the pattern.
+//! Assigns the capture groups of a match by dividing its text among the pattern's subexpressions.
 
 use rustc_hash::FxHashSet;
 
@@ -8,24 +8,24 @@ use super::program::Search;
 use super::tree::{Kind, Node};
 use crate::error::Result;
 
-/// How many divisions may be tried for one match. Only back references can need many.
+/// The maximum number of divisions tried for one match. Only back references can need many.
 const ATTEMPTS_MAX: usize = 2_000_000;
 
-/// Where the groups of a match are; the first is all of it.
+/// The byte range of each capture group. Group 0 is the whole match.
 pub(super) type Groups = Vec<Option<(usize, usize)>>;
 
-/// A match that is being divided.
+/// The state of dividing one match among subexpressions.
 pub(super) struct Division<'s, 'a> {
     pub(super) search: &'s mut Search<'a>,
     pub(super) groups: Groups,
     pub(super) ignore_case: bool,
-    /// Whether back references can refuse what the machines accept.
+    /// Whether the pattern has back references, which can reject a division that the NFAs accept.
     pub(super) references: bool,
     pub(super) attempts: usize,
 }
 
 impl Division<'_, '_> {
-    /// Divides the text between two places; whether that works out.
+    /// Divides the range `from..to` among the children of `node` and records the groups. Returns whether it succeeded.
     pub(super) fn divide(&mut self, node: &Node, from: usize, to: usize) -> Result<bool> {
         self.attempts += 1;
         if self.attempts > ATTEMPTS_MAX {
@@ -56,13 +56,13 @@ impl Division<'_, '_> {
         }
     }
 
-    /// Where the first part may end, in the order in which it prefers to.
+    /// Returns the offsets at which `left` can end and `right` can start, in the order that `left` prefers.
     fn middles(&mut self, left: &Node, right: &Node, from: usize, to: usize) -> Result<Vec<usize>> {
         let ends = left.forward.ends(self.search, from, to, false)?;
         if ends.is_empty() {
             return Ok(ends);
         }
-        // Those come last first, so they are in ascending order from behind.
+        // The backward NFA returns descending offsets, so reverse them.
         let starts = right.backward.ends(self.search, to, from, false)?;
         let mut starts = starts.into_iter().rev().peekable();
         let mut both = Vec::new();
@@ -91,7 +91,8 @@ impl Division<'_, '_> {
         Ok(false)
     }
 
-    /// One part several times over: each round takes what it prefers as long as the rest can still be divided.
+    /// Divides a range among the iterations of `inner`. Each iteration takes its preferred length, and backtracks if
+    /// the remainder cannot be divided.
     fn iterate(
         &mut self,
         inner: &Node,
@@ -101,7 +102,7 @@ impl Division<'_, '_> {
         to: usize,
     ) -> Result<bool> {
         if min == 0 && from == to {
-            // One empty round is better than none, unless the part prefers to be short.
+            // Prefer one empty iteration to none, unless the subexpression is non-greedy.
             let before = self.groups.clone();
             if inner.shorter {
                 return Ok(true);
@@ -114,7 +115,7 @@ impl Division<'_, '_> {
         let least = min.max(1);
         let most = max.unwrap_or(usize::MAX).min((to - from).max(least));
         let before = self.groups.clone();
-        // For each round the ends that are left to try, the preferred one last.
+        // The untried end offsets of each iteration, with the preferred one last.
         let mut rounds: Vec<Vec<usize>> = Vec::new();
         let mut ends = vec![from];
         let mut failed: FxHashSet<(usize, usize)> = FxHashSet::default();
@@ -149,7 +150,7 @@ impl Division<'_, '_> {
         Ok(false)
     }
 
-    /// The ends of a round, the preferred one last.
+    /// Returns the possible end offsets of one iteration, with the preferred one last.
     fn round_ends(&mut self, inner: &Node, from: usize, to: usize) -> Result<Vec<usize>> {
         let mut ends = inner.forward.ends(self.search, from, to, false)?;
         if inner.shorter {
@@ -168,7 +169,7 @@ impl Division<'_, '_> {
         self.groups.clone_from(before);
         let all: Vec<usize> = ends.iter().copied().chain([last]).collect();
         for pair in all.windows(2) {
-            // What an earlier round has found does not count for a later one.
+            // Groups captured in an earlier iteration do not carry over.
             self.groups.clone_from(before);
             if !self.divide(inner, pair[0], pair[1])? {
                 self.groups.clone_from(before);

@@ -1,11 +1,13 @@
-//! PostgreSQL's regular expressions ("advanced", `re_syntax`).
+//! PostgreSQL's advanced regular expressions (`re_syntax`).
 //!
-//! A pattern is parsed once ([`parse`]) and kept in a small cache of the thread. Whether and from where on a text can
-//! match is found out by the `regex` crate, to whose syntax it is translated ([`translate`]). Which text is the match
-//! and what its groups hold follows PostgreSQL's rules, which are not those of the crate: [`tree`] takes the pattern
-//! apart, [`program`] runs its parts over the text, [`divide`] finds the groups. A pattern with back references or
-//! look-around is translated to one that matches more, and decided by our own machines: libraries that know these backtrack
-//! as Perl does and take the first alternative that fits, where PostgreSQL takes the longest match.
+//! A pattern is parsed once ([`parse`]) and cached per thread. Its translation for the `regex` crate ([`translate`])
+//! quickly finds the positions where a match may start. The extent of the match and its groups follow PostgreSQL's
+//! rules, which differ from the crate's: [`tree`] splits the pattern into subexpressions, [`program`] runs them as
+//! NFAs, and [`divide`] assigns the groups.
+//!
+//! A pattern with back references or lookaround is translated to one that matches a superset, and the NFAs then confirm
+//! each match. Libraries with these features do not fit, because they backtrack like Perl and take the first matching
+//! alternative, whereas PostgreSQL takes the longest match.
 
 mod class;
 mod divide;
@@ -26,42 +28,41 @@ use parse::{Ast, invalid};
 use program::{Search, Size};
 use tree::{Kind, Node, Planner, note_groups};
 
-/// The compiled patterns that a thread keeps.
+/// The maximum number of compiled patterns cached per thread.
 const CACHE_SIZE: usize = 64;
 
-/// The bytes that a compiled pattern may take.
+/// The size limit of a pattern compiled by the `regex` crate, in bytes.
 const COMPILED_BYTES_MAX: usize = 10 << 20;
 
 thread_local! {
     static CACHE: RefCell<Vec<(String, Options, Rc<Pattern>)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// How a pattern is read.
+/// The matching options, each documented with its flag letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a letter of its own")]
 pub(crate) struct Options {
-    /// `i`.
+    /// `i`: case-insensitive matching.
     ignore_case: bool,
     /// `g`: every match, not only the first.
     pub(crate) global: bool,
     /// `n`, `p`: `.` does not match a line feed.
     stop_at_newline: bool,
-    /// `n`, `w`: `^` and `$` match at lines.
+    /// `n`, `w`: `^` and `$` also match at line boundaries.
     lines: bool,
-    /// `x`.
+    /// `x`: whitespace and comments in the pattern are ignored.
     expanded: bool,
-    /// `q`.
+    /// `q`: the pattern is a literal string.
     literal: bool,
 }
 
 impl Options {
-    /// Letters alike in upper and lower case, or not.
+    /// Returns the default options with the given case sensitivity.
     pub(crate) fn with_case(ignore_case: bool) -> Self {
         Self { ignore_case, ..Self::default() }
     }
 
-    /// The options of `like_regex` in a jsonpath, by its flags: a line feed is like any other character only if that is
-    /// asked for.
+    /// Converts the flags of a `jsonpath` `like_regex`. There, `.` matches a line feed only with the `s` flag.
     pub(crate) fn of_xquery(flags: &str) -> Self {
         let literal = flags.contains('q');
         Self {
@@ -73,7 +74,7 @@ impl Options {
         }
     }
 
-    /// Reads option letters.
+    /// Parses a string of flag letters.
     pub(crate) fn parse(letters: &str) -> Result<Self> {
         let mut options = Self::default();
         for letter in letters.chars() {
@@ -109,12 +110,12 @@ impl Options {
     }
 }
 
-/// A pattern, ready to be searched for.
+/// A compiled pattern.
 #[derive(Debug)]
 pub(crate) struct Pattern {
     /// Finds where a match may begin.
     finder: Regex,
-    /// Whether it finds nothing else.
+    /// Whether `finder` is equivalent to the pattern, and so has no false positives.
     exact: bool,
     root: Node,
     groups: usize,
@@ -129,23 +130,23 @@ pub(crate) struct Match {
 }
 
 impl Match {
-    /// Where all of it begins, in bytes.
+    /// Returns the byte offset at which the match starts.
     pub(crate) fn start(&self) -> usize {
         self.groups.first().copied().flatten().map_or(0, |it| it.0)
     }
 
-    /// Where all of it ends.
+    /// Returns the byte offset just after the match.
     pub(crate) fn end(&self) -> usize {
         self.groups.first().copied().flatten().map_or(0, |it| it.1)
     }
 
-    /// Where a group begins and ends; group 0 is all of it.
+    /// Returns the byte range of a capture group. Group 0 is the whole match.
     pub(crate) fn group(&self, number: usize) -> Option<(usize, usize)> {
         self.groups.get(number).copied().flatten()
     }
 }
 
-/// A compiled pattern.
+/// Compiles a pattern, or returns it from the thread's cache.
 pub(crate) fn compile(pattern: &str, options: Options) -> Result<Rc<Pattern>> {
     let found = CACHE.with_borrow(|cache| {
         let mut entries = cache.iter().rev();
@@ -200,12 +201,12 @@ fn has_references(ast: &Ast) -> bool {
 }
 
 impl Pattern {
-    /// How many groups it has.
+    /// Returns the number of capture groups.
     pub(crate) fn groups(&self) -> usize {
         self.groups
     }
 
-    /// Whether it matches anywhere in a text.
+    /// Whether the pattern matches anywhere in `text`.
     pub(crate) fn is_match(&self, context: &EvalContext, text: &str) -> Result<bool> {
         if !self.finder.is_match(text) {
             return Ok(false);
@@ -216,7 +217,7 @@ impl Pattern {
         Ok(self.find(context, text, 0)?.is_some())
     }
 
-    /// The first match that begins at a place or after it.
+    /// Returns the first match that starts at or after byte offset `from`.
     pub(crate) fn find(
         &self,
         context: &EvalContext,
@@ -236,7 +237,7 @@ impl Pattern {
         Ok(None)
     }
 
-    /// The match that begins at a place.
+    /// Returns the groups of the match that starts exactly at `start`.
     fn match_at(&self, search: &mut Search<'_>, start: usize) -> Result<Option<Groups>> {
         let shortest = self.root.shorter;
         let end = search.text.len();
@@ -265,8 +266,8 @@ impl Pattern {
         Ok(None)
     }
 
-    /// All matches from a place on, one after the other; `visit` says whether to go on. After an empty match the
-    /// search goes on one character further.
+    /// Calls `visit` for each match from byte offset `from`, until it returns false. After an empty match, the search
+    /// resumes one character later.
     pub(crate) fn each(
         &self,
         context: &EvalContext,

@@ -1,4 +1,4 @@
-//! The grammar of PostgreSQL's advanced regular expressions (`regc_lex.c`, `regcomp.c`).
+//! The parser for PostgreSQL's advanced regular expressions (`regc_lex.c`, `regcomp.c`).
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -7,13 +7,13 @@ use super::Options;
 use super::class::{Class, Set};
 use crate::error::{Result, SqlError, SqlState};
 
-/// How deep parentheses may be nested.
+/// The maximum nesting depth of parentheses.
 const DEPTH_MAX: usize = 100;
 
-/// The largest count in braces.
+/// The maximum repetition count in braces.
 const COUNT_MAX: u32 = 255;
 
-/// The error for a pattern that is none.
+/// Returns an "invalid regular expression" error (2201B).
 pub(super) fn invalid(reason: &str) -> SqlError {
     SqlError::new(
         SqlState::INVALID_REGULAR_EXPRESSION,
@@ -21,7 +21,7 @@ pub(super) fn invalid(reason: &str) -> SqlError {
     )
 }
 
-/// A condition on a place in the text.
+/// A zero-width assertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Assertion {
     TextStart,
@@ -39,11 +39,11 @@ pub(super) enum Assertion {
 pub(super) struct Quantifier {
     pub(super) min: u32,
     pub(super) max: Option<u32>,
-    /// Whether it prefers fewer; none for `{m}`, which has no choice.
+    /// Whether the quantifier is non-greedy, or `None` for `{m}`, which has no preference.
     pub(super) shorter: Option<bool>,
 }
 
-/// A regular expression.
+/// The syntax tree of a regular expression.
 #[derive(Clone, Debug)]
 pub(super) enum Ast {
     Set(Set),
@@ -55,20 +55,20 @@ pub(super) enum Ast {
     },
     /// A back reference to a group.
     Back(usize),
-    /// In parentheses; with a number if it is a group.
+    /// A parenthesised expression, with its group number if it captures.
     Group(Box<Ast>, Option<usize>),
     Repeat(Box<Ast>, Quantifier),
     Concat(Vec<Ast>),
     Alternate(Vec<Ast>),
 }
 
-/// A pattern, parsed.
+/// A parsed pattern.
 #[derive(Debug)]
 pub(super) struct Parsed {
     pub(super) ast: Ast,
-    /// How many groups there are.
+    /// The number of capture groups.
     pub(super) groups: usize,
-    /// What the pattern's start changed the options to.
+    /// The options after applying any that are embedded at the start of the pattern.
     pub(super) options: Options,
 }
 
@@ -76,10 +76,10 @@ struct Parser<'a> {
     rest: Peekable<Chars<'a>>,
     options: Options,
     groups: usize,
-    /// Which groups are closed, so that they can be referred to.
+    /// Whether each group is closed. A back reference may refer only to a closed group.
     closed: Vec<bool>,
     depth: usize,
-    /// Inside of look-around, where groups do not count.
+    /// The number of enclosing lookarounds, inside which parentheses do not capture.
     looking: usize,
 }
 
@@ -116,7 +116,7 @@ pub(super) fn parse(pattern: &str, mut options: Options) -> Result<Parsed> {
     Ok(Parsed { ast, groups: parser.groups, options })
 }
 
-/// Takes options embedded at the start: `(?i)`.
+/// Applies leading embedded options such as `(?i)`, and returns the rest of the pattern.
 fn embedded<'a>(pattern: &'a str, options: &mut Options) -> Result<&'a str> {
     let Some(inner) = pattern.strip_prefix("(?") else { return Ok(pattern) };
     let letters = inner.len() - inner.trim_start_matches(|it: char| it.is_ascii_alphabetic()).len();
@@ -134,7 +134,7 @@ fn embedded<'a>(pattern: &'a str, options: &mut Options) -> Result<&'a str> {
 }
 
 impl Parser<'_> {
-    /// Passes over what is no part of the expression: comments, and blanks in expanded form.
+    /// Skips comments, and also whitespace in expanded mode.
     fn skip(&mut self) {
         loop {
             match self.rest.peek() {
@@ -249,7 +249,7 @@ impl Parser<'_> {
         self.checked(Quantifier { min, max, shorter: Some(shorter) }).map(Some)
     }
 
-    /// A quantifier cannot follow another.
+    /// Returns the quantifier, or an error if another one follows directly.
     fn checked(&mut self, quantifier: Quantifier) -> Result<Quantifier> {
         let another = match self.peek() {
             Some('*' | '+' | '?') => true,
@@ -263,7 +263,7 @@ impl Parser<'_> {
         if another { Err(invalid("quantifier operand invalid")) } else { Ok(quantifier) }
     }
 
-    /// `m}`, `m,}` or `m,n}`, and a question mark behind.
+    /// Parses `m}`, `m,}` or `m,n}` and an optional trailing `?`.
     fn bounds(&mut self) -> Result<Quantifier> {
         let min = self.count()?.unwrap_or(0);
         let comma = self.rest.next_if_eq(&',').is_some();
@@ -277,7 +277,7 @@ impl Parser<'_> {
             return Err(invalid("invalid repetition count(s)"));
         }
         let shorter = self.rest.next_if_eq(&'?').is_some();
-        // `{m}` has no preference of its own, `{m,m}` has.
+        // `{m}` has no greediness of its own, whereas `{m,m}` does.
         Ok(Quantifier { min, max, shorter: comma.then_some(shorter) })
     }
 
@@ -354,7 +354,7 @@ impl Parser<'_> {
         })
     }
 
-    /// `\1`; of several digits it is a reference if there are so many groups, and else a character in octal.
+    /// Parses a back reference such as `\1`. A multi-digit number above the group count is an octal escape instead.
     fn back_reference(&mut self, first: char) -> Result<Ast> {
         let mut ahead = self.rest.clone();
         let mut number = first.to_digit(10).unwrap_or(0);
@@ -376,7 +376,7 @@ impl Parser<'_> {
         Ok(Ast::Back(number))
     }
 
-    /// Up to three octal digits, the first of which has been read.
+    /// Parses an octal escape of up to three digits, whose first digit is already consumed.
     fn octal(&mut self, first: char) -> Result<char> {
         let escape = || invalid("invalid escape \\ sequence");
         let mut value = first.to_digit(8).ok_or_else(escape)?;
@@ -391,7 +391,7 @@ impl Parser<'_> {
         char::from_u32(value).ok_or_else(escape)
     }
 
-    /// The character that an escape stands for.
+    /// Parses an escape that denotes a single character.
     fn character(&mut self, escape: char) -> Result<char> {
         let failed = || invalid("invalid escape \\ sequence");
         let mut code = |digits: usize| -> Result<char> {
@@ -436,7 +436,7 @@ impl Parser<'_> {
         })
     }
 
-    /// `[…]`.
+    /// Parses a bracket expression after its `[`.
     fn bracket(&mut self) -> Result<Ast> {
         let ahead: String = self.rest.clone().take(6).collect();
         for (word, assertion) in [("[:<:]]", Assertion::WordStart), ("[:>:]]", Assertion::WordEnd)]
@@ -477,7 +477,7 @@ impl Parser<'_> {
         Ok(Ast::Set(set))
     }
 
-    /// The end of a range that may follow its first character.
+    /// Parses the upper end of a range, or returns `low` if no range follows.
     fn range_end(&mut self, low: char) -> Result<char> {
         let mut ahead = self.rest.clone();
         if ahead.next() != Some('-') || ahead.peek() == Some(&']') {
@@ -510,7 +510,7 @@ impl Parser<'_> {
         })
     }
 
-    /// `[:alpha:]`, `[.-.]`, `[=a=]`, after the first bracket.
+    /// Parses `[:alpha:]`, `[.-.]` or `[=a=]` after its `[`.
     fn named(&mut self) -> Result<Element> {
         let kind = self.rest.next().unwrap_or(':');
         let mut name = String::new();

@@ -1,48 +1,48 @@
-//! Patterns without back references as state machines, run over a text in either direction.
+//! Compiles expressions to Thompson NFAs and runs them forward or backward over a text.
 //!
-//! All states that the text so far can lead to are followed side by side, so the time is bounded by the product of
-//! both lengths, and nothing recurses on either.
+//! All reachable states are simulated in parallel. Apart from lookaround, the time is therefore bounded by the product
+//! of the pattern and text lengths, and there is no recursion. Back references are only approximated.
 
 use super::class::{Set, is_word};
 use super::parse::{Assertion, Ast, invalid};
 use crate::context::EvalContext;
 use crate::error::Result;
 
-/// The states that the machines of one pattern may have together.
+/// The maximum total number of states in all NFAs of one pattern.
 const STATES_MAX: usize = 100_000;
 
-/// How many states are visited between two looks at the cancel flag.
+/// The number of states visited between cancellation checks.
 const STEPS_UNCHECKED: usize = 1 << 16;
 
-/// What a state asks for.
+/// An NFA state. The indexes are those of its successor states.
 #[derive(Clone, Debug)]
 enum Step {
-    /// A character of a set.
+    /// Consumes one character from the set.
     Set(Set, usize),
-    /// Nothing; both may follow.
+    /// Continues at both states without consuming input.
     Both(usize, usize),
-    /// Nothing.
+    /// Continues without consuming input.
     Jump(usize),
-    /// That a condition holds here.
+    /// Continues if the assertion holds at the current position.
     Assert(Assertion, usize),
-    /// That another machine matches from here on, or up to here.
+    /// Continues if the lookaround NFA matches at the current position, or does not match if `negated`.
     Look { machine: usize, ahead: bool, negated: bool, next: usize },
-    /// Nothing more.
+    /// The accepting state.
     Accept,
 }
 
-/// A state machine.
+/// An NFA.
 #[derive(Debug)]
 pub(super) struct Program {
     states: Vec<Step>,
     start: usize,
-    /// Whether it reads the text from behind.
+    /// Whether the NFA reads the text backward.
     reverse: bool,
-    /// The machines that its look-around uses.
+    /// The NFAs of its lookaround expressions.
     looks: Vec<Program>,
 }
 
-/// Counts the states of all machines of a pattern.
+/// Counts the states of all NFAs of a pattern, to enforce `STATES_MAX`.
 #[derive(Debug, Default)]
 pub(super) struct Size(usize);
 
@@ -56,18 +56,18 @@ impl Size {
     }
 }
 
-/// Builds a machine from its end.
+/// Builds an NFA backward from its accepting state.
 struct Builder<'a> {
     states: Vec<Step>,
     looks: Vec<Program>,
     reverse: bool,
     size: &'a mut Size,
-    /// What the groups hold, for back references, which are approximated by them.
+    /// The expression of each capture group. A back reference is approximated by its group's expression.
     groups: &'a [Option<Ast>],
 }
 
 impl Program {
-    /// The machine of an expression.
+    /// Compiles an expression to an NFA.
     pub(super) fn new(
         ast: &Ast,
         reverse: bool,
@@ -88,7 +88,7 @@ impl Builder<'_> {
         Ok(self.states.len() - 1)
     }
 
-    /// The state in which an expression begins that is followed by `next`.
+    /// Adds the states for `ast`, leading to state `next`, and returns the entry state.
     fn build(&mut self, ast: &Ast, next: usize) -> Result<usize> {
         match ast {
             Ast::Set(set) => self.push(Step::Set(set.clone(), next)),
@@ -150,7 +150,7 @@ impl Builder<'_> {
     }
 }
 
-/// A text that is searched, and what the search may take.
+/// The text being searched, and a work counter for cancellation checks.
 pub(super) struct Search<'a> {
     pub(super) text: &'a str,
     pub(super) context: &'a EvalContext,
@@ -162,7 +162,7 @@ impl<'a> Search<'a> {
         Self { text, context, steps: 0 }
     }
 
-    /// Counts work, and stops once the statement is cancelled.
+    /// Counts work, and periodically checks for cancellation.
     pub(super) fn step(&mut self, count: usize) -> Result<()> {
         self.steps += count;
         if self.steps >= STEPS_UNCHECKED {
@@ -197,17 +197,17 @@ impl<'a> Search<'a> {
     }
 }
 
-/// States that are followed, each once.
+/// The work list of active states. Each state is visited once per input position.
 struct Active {
     list: Vec<usize>,
-    /// The round in which a state was put in last.
+    /// The last round (input position) in which each state was visited.
     seen: Vec<usize>,
     round: usize,
 }
 
 impl Program {
-    /// Where a match that begins at `from` can end, up to `limit`: in the order in which the text is read. Stops at
-    /// the first if it is the only one of interest.
+    /// Returns the offsets up to `limit` at which a match starting at `from` can end, in reading order. `first_only`
+    /// stops at the first.
     pub(super) fn ends(
         &self,
         search: &mut Search<'_>,
@@ -247,7 +247,8 @@ impl Program {
         }
     }
 
-    /// Follows everything that takes no character; gathers the states that wait for one.
+    /// Computes the epsilon closure, collecting the states that consume a character in `sets`. Returns whether it
+    /// reached the accepting state.
     fn close(
         &self,
         search: &mut Search<'_>,
@@ -283,7 +284,7 @@ impl Program {
         Ok(accepted)
     }
 
-    /// Whether the text between two places matches as a whole.
+    /// Whether the NFA matches exactly the range `from..to`.
     pub(super) fn matches(&self, search: &mut Search<'_>, from: usize, to: usize) -> Result<bool> {
         let (from, to) = if self.reverse { (to, from) } else { (from, to) };
         Ok(self.ends(search, from, to, false)?.last() == Some(&to))

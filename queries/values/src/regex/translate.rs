@@ -1,24 +1,24 @@
-//! A pattern in the syntax of the `regex` crate, which finds out fast whether and where a text can match.
+//! Translates a pattern for the `regex` crate, which quickly finds where a text may match.
 //!
-//! What the crate does not have is left out so that more matches, never less: back references become the group that
-//! they refer to, look-around nothing.
+//! Features that the crate lacks are approximated so that the translation matches more, never less. A back reference
+//! becomes its group's expression, and lookaround is dropped.
 
 use std::fmt::Write as _;
 
 use super::parse::{Assertion, Ast};
 
-/// A translation, and whether it says the same.
+/// A translated pattern. `exact` is set if it is equivalent to the original.
 pub(super) struct Translation {
     pub(super) pattern: String,
     pub(super) exact: bool,
-    /// The groups, as they stand in the translation.
+    /// The translation of each capture group, for back references.
     groups: Vec<String>,
 }
 
-/// The longest translation; a pattern that needs more is too complex.
+/// The maximum length of a translation in bytes. A longer one is rejected as too complex.
 const BYTES_MAX: usize = 1 << 20;
 
-/// Translates a pattern with so many groups; none if it becomes too long.
+/// Translates a pattern that has `groups` capture groups. Returns `None` if the result is too long.
 pub(super) fn translate(ast: &Ast, groups: usize) -> Option<Translation> {
     let mut translation = Translation {
         pattern: String::new(),
@@ -41,7 +41,7 @@ impl Translation {
                 Assertion::TextEnd => r"\z",
                 Assertion::LineStart => "(?m:^)",
                 Assertion::LineEnd => "(?m:$)",
-                // Words of the crate have letters that ours have not; what is left is found out later.
+                // The crate's word characters differ from PostgreSQL's, so the NFAs check word boundaries later.
                 _ => {
                     self.exact = false;
                     ""

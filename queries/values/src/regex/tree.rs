@@ -1,29 +1,30 @@
-//! How a pattern divides the text that it matches among its parts.
+//! Splits a pattern into the tree of subexpressions among which a match is divided.
 //!
-//! PostgreSQL takes the leftmost match, and of those the longest or the shortest, as the first quantifier of the
-//! pattern prefers. Within it each part is as long or as short as it prefers itself, earlier ones before later ones.
-//! Parts of one preference without groups or back references are one part: nobody sees how they share their text.
+//! PostgreSQL takes the leftmost match, and among those the longest or shortest, depending on whether the pattern's
+//! first quantifier is greedy. Within the match, each subexpression follows its own greediness, and earlier ones have
+//! priority. Adjacent subexpressions of equal greediness without groups or back references form one node, because their
+//! division is not observable.
 
 use super::parse::{Ast, Quantifier};
 use super::program::{Program, Size};
 use crate::error::Result;
 
-/// A part of a pattern.
+/// A subexpression of a pattern.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) kind: Kind,
-    /// Whether it prefers to be short.
+    /// Whether the subexpression is non-greedy.
     pub(super) shorter: bool,
-    /// What it matches, back references aside.
+    /// The NFA that matches the subexpression, with back references approximated.
     pub(super) forward: Program,
-    /// The same, from behind.
+    /// The same NFA for reading the text backward.
     pub(super) backward: Program,
 }
 
-/// What a part is made of.
+/// The structure of a subexpression.
 #[derive(Debug)]
 pub(super) enum Kind {
-    /// No one asks how it matches.
+    /// A leaf, whose internal division is not observable.
     Plain,
     Group(usize, Box<Node>),
     Concat(Box<Node>, Box<Node>),
@@ -40,17 +41,17 @@ pub(super) enum Kind {
     },
 }
 
-/// What is known of an expression before it is taken apart.
+/// The properties of an expression that determine whether it must be split into subexpressions.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "four independent facts")]
 struct Traits {
-    /// Which it prefers; none if it has no choice.
+    /// Whether the expression is non-greedy, or `None` if it has no preference.
     shorter: Option<bool>,
-    /// Whether parts of it prefer otherwise.
+    /// Whether it contains both greedy and non-greedy parts.
     mixed: bool,
     groups: bool,
     references: bool,
-    /// Something in it prefers to be long, or short.
+    /// Whether it contains a greedy part. `shorts` is the same for non-greedy parts.
     longs: bool,
     shorts: bool,
 }
@@ -65,7 +66,7 @@ impl Traits {
         }
     }
 
-    /// Both together; the preference is that of the first that has one.
+    /// Combines the properties of two expressions. The first one that has a greediness determines the result's.
     fn with(self, other: Self) -> Self {
         let longs = self.longs || other.longs;
         let shorts = self.shorts || other.shorts;
@@ -79,12 +80,12 @@ impl Traits {
         }
     }
 
-    /// Whether it matters how it matches.
+    /// Whether the division of the match is observable, so that the expression must be split.
     fn is_messy(self) -> bool {
         self.mixed || self.groups || self.references
     }
 
-    /// What is seen of it from outside: its own preference, not those of its parts.
+    /// Returns the properties as the parent sees them, with only the expression's own greediness.
     fn outside(self) -> Self {
         Self { longs: self.shorter == Some(false), shorts: self.shorter == Some(true), ..self }
     }
@@ -112,14 +113,14 @@ fn traits(ast: &Ast) -> Traits {
     }
 }
 
-/// Makes the parts of a pattern.
+/// Builds the subexpression tree of a pattern.
 pub(super) struct Planner<'a> {
-    /// What the groups hold.
+    /// The expression of each capture group.
     pub(super) groups: Vec<Option<Ast>>,
     pub(super) size: &'a mut Size,
 }
 
-/// Notes what the groups of an expression hold.
+/// Records the expression of each capture group in `groups`.
 pub(super) fn note_groups(ast: &Ast, groups: &mut [Option<Ast>]) {
     match ast {
         Ast::Group(inner, number) => {
@@ -145,7 +146,7 @@ impl Planner<'_> {
         Ok(Node { kind, shorter: shorter.unwrap_or(false), forward, backward })
     }
 
-    /// The parts of an expression.
+    /// Builds the subexpression tree for `ast`.
     pub(super) fn plan(&mut self, ast: &Ast) -> Result<Node> {
         let all = traits(ast);
         if !all.is_messy() {
@@ -191,7 +192,7 @@ impl Planner<'_> {
             return self.node(whole, kind, all.shorter);
         }
         if min > 0 && !of_inner.references && (min, max) != (1, Some(1)) {
-            // Only the last round shows in the groups, so all before it need not be taken apart.
+            // Groups report only the last iteration, so the earlier iterations need not be divided.
             let fewer = Quantifier { min: min - 1, max: max.map(|max| max - 1), shorter };
             let before = Ast::Repeat(Box::new(inner.clone()), fewer);
             let left = self.node(&before, Kind::Plain, all.shorter)?;
@@ -202,7 +203,7 @@ impl Planner<'_> {
         self.node(whole, Kind::Iterate { min: count(min), max: max.map(count), inner }, all.shorter)
     }
 
-    /// Parts one after the other: as many as are alike, then one to be taken apart, then the rest.
+    /// Splits a concatenation into the longest prefix that needs no division, the next part, and the rest.
     fn plan_concat(&mut self, parts: &[Ast]) -> Result<Node> {
         let mut prefix = Traits::default();
         let messy = parts.iter().position(|part| {

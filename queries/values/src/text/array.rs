@@ -1,5 +1,7 @@
-//! Arrays: `{1,2,NULL}`, nested for more dimensions, with bounds in front if they do not start at 1; and the vectors
-//! `1 2 3`.
+//! The text format of arrays and vectors.
+//!
+//! An array is written as `{1,2,NULL}`, with nested braces for more dimensions and leading bounds if a lower bound is
+//! not 1. `int2vector` and `oidvector` are written as `1 2 3`.
 
 use std::sync::Arc;
 
@@ -9,13 +11,13 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::functions::limit::VALUE_BYTES_MAX;
 use crate::{ArrayValue, Datum, PgType};
 
-/// The dimensions of an array at most (`MAXDIM`).
+/// The maximum number of array dimensions (`MAXDIM`).
 pub(crate) const DIMENSIONS_MAX: usize = 6;
 
-/// The elements of an array at most: as many as fit the memory that a value may take (`MaxArraySize`).
+/// The maximum number of array elements, derived from the size limit of a value (`MaxArraySize`).
 pub const ELEMENTS_MAX: usize = VALUE_BYTES_MAX / size_of::<Datum>();
 
-/// Reads an array.
+/// Parses an array literal.
 pub(super) fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
     let element =
         ty.element().ok_or_else(|| SqlError::internal(format!("{ty} is no array type")))?;
@@ -49,9 +51,9 @@ fn malformed(text: &str, detail: &str) -> SqlError {
 
 #[derive(Default)]
 struct Shape {
-    /// The length of each level, once its first part has been closed.
+    /// The length of each dimension, known once its first sub-array is closed.
     lengths: Vec<Option<usize>>,
-    /// The level that elements stand at.
+    /// The nesting level of the elements, known once the first one is read.
     depth: Option<usize>,
     elements: Vec<Datum>,
 }
@@ -86,7 +88,7 @@ impl Reader<'_> {
         self.text[start..self.at].parse().ok()
     }
 
-    /// `[1:2][0:3]=` in front.
+    /// Parses the optional leading bounds, such as `[1:2][0:3]=`.
     fn bounds(&mut self) -> Result<Option<Vec<(i32, i32)>>> {
         let mut found = Vec::new();
         loop {
@@ -130,7 +132,7 @@ impl Reader<'_> {
         Ok(Some(found))
     }
 
-    /// What stands between `{` and `}`.
+    /// Parses one brace-enclosed list at nesting depth `level`.
     fn level(&mut self, level: usize, shape: &mut Shape) -> Result<()> {
         if level == DIMENSIONS_MAX {
             return Err(too_many_dimensions(level + 1));
@@ -293,8 +295,7 @@ impl Reader<'_> {
     }
 }
 
-/// Refuses dimensions, of which each has a length and a lower bound, that go on behind the last subscript
-/// (`ArrayCheckBounds`).
+/// Rejects dimensions whose lower bound plus length overflows `i32` (`ArrayCheckBounds`).
 pub(crate) fn check_bounds(dimensions: &[(usize, i32)]) -> Result<()> {
     let ends = |length: usize, lower: i32| lower.checked_add(i32::try_from(length).ok()?);
     let too_large = dimensions.iter().find(|(length, lower)| ends(*length, *lower).is_none());
@@ -304,7 +305,7 @@ pub(crate) fn check_bounds(dimensions: &[(usize, i32)]) -> Result<()> {
     })
 }
 
-/// The error for an array of too many dimensions.
+/// Returns the error for an array with too many dimensions.
 pub(crate) fn too_many_dimensions(count: usize) -> SqlError {
     let message = format!(
         "number of array dimensions ({count}) exceeds the maximum allowed ({DIMENSIONS_MAX})"
@@ -312,7 +313,7 @@ pub(crate) fn too_many_dimensions(count: usize) -> SqlError {
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
 }
 
-/// The error for an array of too many elements.
+/// Returns the error for an array with too many elements.
 pub fn too_large() -> SqlError {
     let message = format!("array size exceeds the maximum allowed ({ELEMENTS_MAX})");
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
@@ -363,7 +364,7 @@ fn write_level<'a>(
     out.push(b'}');
 }
 
-/// Puts what stands in `out` from `start` between double quotes, if an array element has to be quoted.
+/// Quotes and escapes `out[start..]` in place, if an array element requires it.
 pub fn quote_element(out: &mut Vec<u8>, start: usize) {
     let text = &out[start..];
     let special = |byte: &u8| matches!(byte, b'"' | b'\\' | b'{' | b'}' | b',') || is_space(*byte);

@@ -1,9 +1,9 @@
-//! `bytea`: the hex form and the older escape form.
+//! The text formats of `bytea`: hex and the older escape format.
 
 use super::simple::hex;
 use crate::error::{Result, SqlError, SqlState};
 
-/// Reads either form.
+/// Parses either format. The prefix `\x` selects hex.
 pub(crate) fn read(text: &str) -> Result<Vec<u8>> {
     match text.strip_prefix("\\x") {
         Some(digits) => read_hex(digits),
@@ -11,7 +11,7 @@ pub(crate) fn read(text: &str) -> Result<Vec<u8>> {
     }
 }
 
-/// Reads hexadecimal digits; white space may stand between bytes.
+/// Parses hexadecimal digits, allowing whitespace between bytes.
 pub(crate) fn read_hex(digits: &str) -> Result<Vec<u8>> {
     let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let digit = |character: char| {
@@ -35,7 +35,7 @@ pub(crate) fn read_hex(digits: &str) -> Result<Vec<u8>> {
     Ok(out)
 }
 
-/// Reads the escape form: `\\` and `\ooo` stand for one byte.
+/// Parses the escape format, in which `\\` and `\ooo` each denote one byte.
 pub(crate) fn read_escape(text: &str) -> Result<Vec<u8>> {
     let octal = |digit: u8, most: u8| (b'0'..=most).contains(&digit).then(|| digit - b'0');
     let mut out = Vec::with_capacity(text.len());

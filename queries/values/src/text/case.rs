@@ -1,11 +1,11 @@
-//! Letters in upper and lower case, one by one as PostgreSQL maps them.
+//! Case mapping of single characters, as in PostgreSQL.
 
-/// A letter in upper case, if that is one letter.
+/// Returns the upper-case form, or `None` if it has several characters.
 pub(crate) fn upper(letter: char) -> Option<char> {
     single(letter.to_uppercase())
 }
 
-/// A letter in lower case, if that is one letter.
+/// Returns the lower-case form, or `None` if it has several characters.
 pub(crate) fn lower(letter: char) -> Option<char> {
     single(letter.to_lowercase())
 }

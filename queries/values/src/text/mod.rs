@@ -1,9 +1,8 @@
-//! The text forms of values: what a literal, a parameter in text format or a COPY field is read from, and what a
-//! client sees.
+//! The text format of values, used for literals, text parameters, COPY fields and query results.
 //!
-//! One module for each family of types. Reading fails with PostgreSQL's SQLSTATE and message; writing cannot fail.
-//! Both depend on the session's settings (time zone, order of day and month, digits of floats), never on anything
-//! else of the statement but the time of its transaction, which `now` and `today` mean.
+//! Each family of types has a module. Parsing fails with PostgreSQL's SQLSTATE and message, and formatting cannot fail.
+//! Both depend on session settings such as `TimeZone`, `DateStyle` and `extra_float_digits`. The only other input is
+//! the transaction's start time, for values such as `now` and `today`.
 
 mod array;
 pub(crate) mod bytes;
@@ -28,7 +27,7 @@ pub use simple::clip_name;
 pub(crate) use simple::{NAME_BYTES_MAX, read_char, write_char};
 pub(crate) use syntax::{invalid_syntax, is_space, trim};
 
-/// Reads a value of a type. A type modifier is applied afterwards, by the type's length coercion.
+/// Parses a value of type `ty`. The caller applies any type modifier afterwards with the type's length coercion.
 pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
     Ok(match ty {
         PgType::Bool => Datum::Bool(simple::read_bool(text)?),
@@ -78,7 +77,7 @@ fn unreadable(message: &str) -> SqlError {
     SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
 
-/// Writes a value of a type; nothing for null.
+/// Appends the text format of a value. Appends nothing for null.
 pub fn write(value: &Datum, ty: PgType, settings: &Settings, out: &mut Vec<u8>) {
     match value {
         Datum::Null => {}
@@ -116,7 +115,7 @@ pub fn write(value: &Datum, ty: PgType, settings: &Settings, out: &mut Vec<u8>) 
     }
 }
 
-/// The text form as a string; a `"char"` that is no character on its own becomes the replacement character.
+/// Returns the text format of a value as a string. Any invalid UTF-8 becomes the replacement character.
 pub fn to_string(value: &Datum, ty: PgType, settings: &Settings) -> String {
     let mut out = Vec::new();
     write(value, ty, settings, &mut out);

@@ -1,4 +1,4 @@
-//! Integers, floats and `oid`.
+//! The text formats of integers, floats and `oid`.
 
 use std::num::ParseFloatError;
 
@@ -8,7 +8,7 @@ use super::{invalid_syntax, is_space, trim};
 use crate::PgType;
 use crate::error::{Result, SqlError, SqlState};
 
-/// Reads an integer of a type: white space, a sign, digits, white space.
+/// Parses an integer with an optional sign and surrounding whitespace. `ty` names the type in errors.
 pub(crate) fn read_int<T: TryFrom<i64>>(text: &str, ty: PgType) -> Result<T> {
     let out_of_range = || {
         let message = format!("value \"{text}\" is out of range for type {ty}");
@@ -30,7 +30,7 @@ pub(crate) fn read_int<T: TryFrom<i64>>(text: &str, ty: PgType) -> Result<T> {
     }
     let mut value: i64 = 0;
     for digit in &bytes[..digits] {
-        // Negative throughout, because the least value has no positive counterpart.
+        // Accumulate a negative value, because the minimum has no positive counterpart.
         let next = value.checked_mul(10).and_then(|it| it.checked_sub(i64::from(digit - b'0')));
         value = next.ok_or_else(out_of_range)?;
     }
@@ -43,7 +43,7 @@ pub(crate) fn read_int<T: TryFrom<i64>>(text: &str, ty: PgType) -> Result<T> {
     }
 }
 
-/// Reads an `oid` or `xid`; a negative number counts down from 2^32, as in C.
+/// Parses an `oid` or `xid`. A negative number wraps around modulo 2^32, as in C.
 pub(crate) fn read_oid(text: &str, ty: PgType) -> Result<u32> {
     let digits = trim(text);
     let unsigned = digits.strip_prefix(['-', '+']).unwrap_or(digits);
@@ -59,7 +59,7 @@ pub(crate) fn read_oid(text: &str, ty: PgType) -> Result<u32> {
     })
 }
 
-/// Reads an `xid8` as C's `strtoull` does: what is no digit ends it.
+/// Parses an `xid8` like C's `strtoull`, stopping at the first non-digit.
 pub(super) fn read_xid8(text: &str) -> i64 {
     let digits: String = trim(text).chars().take_while(char::is_ascii_digit).collect();
     digits.parse::<u64>().unwrap_or(0).cast_signed()
@@ -88,7 +88,7 @@ pub(crate) fn write_u64(mut value: u64, out: &mut Vec<u8>) {
     out.extend_from_slice(&buffer[start..]);
 }
 
-/// The parts of a float's text: `None` if it is not written as a number.
+/// Parses a decimal float, NaN or infinity. Returns `None` on invalid syntax.
 fn float_word<T: FloatText>(text: &str) -> Option<Result<T, ParseFloatError>> {
     let word = trim(text);
     let (negative, unsigned) = match word.as_bytes() {
@@ -192,8 +192,8 @@ pub(crate) fn read_float4(text: &str) -> Result<f32> {
     }
 }
 
-/// Writes a `float8`: the shortest digits that read back the same, or `15 + extra_float_digits` digits if that
-/// setting is below 1.
+/// Writes a `float8` with the shortest digits that round-trip, or with `15 + extra_float_digits` digits if that setting
+/// is below 1.
 pub(crate) fn write_float8(value: f64, extra_float_digits: i32, out: &mut Vec<u8>) {
     if write_special(value, out) {
         return;
@@ -203,7 +203,7 @@ pub(crate) fn write_float8(value: f64, extra_float_digits: i32, out: &mut Vec<u8
     }
     let mut text = format!("{value:e}");
     if is_midpoint(value, &text) {
-        // PostgreSQL does not take a decimal that lies exactly between two floats for the shortest form.
+        // PostgreSQL's shortest form excludes a decimal that lies exactly between two floats.
         text = (1..17)
             .map(|digits| format!("{value:.digits$e}"))
             .find(|it| it.parse() == Ok(value) && !is_midpoint(value, it))
@@ -235,7 +235,8 @@ fn write_special(value: f64, out: &mut Vec<u8>) -> bool {
     true
 }
 
-/// Whether the decimal lies exactly half-way between the float and a neighbour of it. Only integers from 2^53 do.
+/// Whether the decimal `text` lies exactly halfway between `value` and an adjacent float. This happens only for
+/// integers from 2^53 upward.
 fn is_midpoint(value: f64, text: &str) -> bool {
     const LEAST: f64 = 9_007_199_254_740_992.0;
     let magnitude = value.abs();
@@ -267,7 +268,7 @@ fn integer_of(value: f64) -> BigUint {
     BigUint::from(mantissa) << exponent
 }
 
-/// Writes digits in Rust's form `d.ddde±x` as C would: plain for exponents from -4 to below `fixed_below`.
+/// Rewrites Rust's `{:e}` output as C would print it, in fixed notation for exponents in `-4..fixed_below`.
 fn write_scientific(text: &str, fixed_below: i32, out: &mut Vec<u8>) {
     let (mantissa, exponent) = text.split_once('e').expect("`{:e}` has an exponent");
     let exponent: i32 = exponent.parse().expect("an exponent is a number");

@@ -1,11 +1,11 @@
-//! Two numbers that are one value: `tid`, the place of a row, and `pg_lsn`, a place in the log.
+//! The text formats of `tid` (a row location) and `pg_lsn` (a log position). Each packs two numbers into an `i64`.
 
 use super::invalid_syntax;
 use super::number::write_u64;
 use crate::PgType;
 use crate::error::Result;
 
-/// The bits of a `tid` that are the offset in its block.
+/// The number of low bits of a `tid` that hold the offset within the block.
 const OFFSET_BITS: u32 = 16;
 
 /// Reads a `tid`: `(block,offset)`.
@@ -15,7 +15,7 @@ pub(super) fn read_tid(text: &str) -> Result<i64> {
         let (block, rest) = inner.split_once(',')?;
         let (offset, _) = rest.split_once(')')?;
         let block: i64 = number(block).ok()?;
-        // As in PostgreSQL, a negative block is counted from the end.
+        // As in PostgreSQL, a negative block number wraps around modulo 2^32.
         let block =
             u32::try_from(block).ok().or_else(|| i32::try_from(block).ok().map(i32::cast_unsigned));
         let offset = u16::try_from(number(offset).ok()?).ok()?;
@@ -24,12 +24,12 @@ pub(super) fn read_tid(text: &str) -> Result<i64> {
     found.ok_or_else(|| invalid_syntax(PgType::Tid, text))
 }
 
-/// A `tid` from its parts.
+/// Packs a block number and an offset into a `tid`.
 pub(crate) fn tid(block: u32, offset: u16) -> i64 {
     (i64::from(block) << OFFSET_BITS) | i64::from(offset)
 }
 
-/// The parts of a `tid`.
+/// Splits a `tid` into its block number and offset.
 pub(crate) fn tid_parts(value: i64) -> (u32, u16) {
     let part = |value: i64| u32::try_from(value).unwrap_or(u32::MAX);
     let offset = u16::try_from(value & i64::from(u16::MAX)).unwrap_or(u16::MAX);

@@ -1,4 +1,4 @@
-//! Records: `(1,two,"three, four",)`.
+//! The text format of records, such as `(1,two,"three, four",)`.
 
 use super::{is_space, write as write_value};
 use crate::context::Settings;
@@ -21,7 +21,7 @@ pub(super) fn write(fields: &[(PgType, Datum)], settings: &Settings, out: &mut V
     out.push(b')');
 }
 
-/// Puts what stands in `out` from `start` between double quotes, if a record's field has to be quoted.
+/// Quotes and escapes `out[start..]` in place, if a record field requires it.
 pub fn quote_field(out: &mut Vec<u8>, start: usize) {
     let text = &out[start..];
     let special = |byte: &u8| matches!(byte, b'"' | b'\\' | b'(' | b')' | b',') || is_space(*byte);

@@ -5,7 +5,7 @@ use crate::PgType;
 use crate::context::Settings;
 use crate::error::Result;
 
-/// Reads `-`, a number, or a name.
+/// Parses `-` (OID 0), a numeric OID or an object name.
 pub(super) fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<u32> {
     if text == "-" {
         return Ok(0);

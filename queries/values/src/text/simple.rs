@@ -1,4 +1,4 @@
-//! `bool`, `uuid`, `"char"` and `name`.
+//! The text formats of `bool`, `uuid`, `"char"` and `name`.
 
 use uuid::Uuid;
 
@@ -6,10 +6,10 @@ use super::{invalid_syntax, trim};
 use crate::PgType;
 use crate::error::Result;
 
-/// The bytes of a `name` at most (`NAMEDATALEN - 1`).
+/// The maximum length of a `name` in bytes (`NAMEDATALEN - 1`).
 pub(crate) const NAME_BYTES_MAX: usize = 63;
 
-/// Reads a `bool`: any unambiguous prefix of true, false, yes, no, on, off, or a digit.
+/// Parses a `bool`: 1, 0, or any unambiguous prefix of true, false, yes, no, on or off.
 pub(super) fn read_bool(text: &str) -> Result<bool> {
     let word = trim(text).to_ascii_lowercase();
     let prefix_of = |whole: &str, least: usize| word.len() >= least && whole.starts_with(&word);
@@ -22,7 +22,7 @@ pub(super) fn read_bool(text: &str) -> Result<bool> {
     }
 }
 
-/// Reads a `"char"`: the first byte, or the one that a backslash and three octal digits stand for.
+/// Parses a `"char"`: a backslash with three octal digits, or else the first byte.
 pub(crate) fn read_char(text: &str) -> u8 {
     match text.as_bytes() {
         [b'\\', digits @ ..] if digits.len() == 3 && digits[0] != b'+' => {
@@ -33,7 +33,7 @@ pub(crate) fn read_char(text: &str) -> u8 {
     }
 }
 
-/// Writes a `"char"`: zero is empty, and what is not ASCII a backslash and three octal digits.
+/// Writes a `"char"`. Zero is the empty string, and a non-ASCII byte is a backslash with three octal digits.
 pub(crate) fn write_char(byte: u8, out: &mut Vec<u8>) {
     match byte {
         0 => {}
@@ -42,13 +42,13 @@ pub(crate) fn write_char(byte: u8, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads a `uuid`: 32 hexadecimal digits, a hyphen allowed after each four, braces allowed around it.
+/// Parses a `uuid`: 32 hexadecimal digits, with optional hyphens after groups of four and optional enclosing braces.
 pub(super) fn read_uuid(text: &str) -> Result<Uuid> {
     parse_uuid(text.as_bytes()).ok_or_else(|| invalid_syntax(PgType::Uuid, text))
 }
 
 fn parse_uuid(mut text: &[u8]) -> Option<Uuid> {
-    // As it is mostly written, which the library reads faster.
+    // The fast path for the standard hyphenated form.
     if text.len() == 36
         && let Ok(uuid) = Uuid::try_parse_ascii(text)
     {
@@ -79,7 +79,7 @@ pub(crate) fn hex(digit: u8) -> Option<u8> {
     }
 }
 
-/// The part of a text that fits into a `name`, cut between characters.
+/// Truncates text at a character boundary to fit a `name`.
 pub fn clip_name(text: &str) -> &str {
     let mut end = text.len().min(NAME_BYTES_MAX);
     while !text.is_char_boundary(end) {

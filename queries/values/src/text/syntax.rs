@@ -1,20 +1,20 @@
-//! What all text forms have in common: white space, and the error for what cannot be read.
+//! Helpers shared by the text parsers: whitespace handling and the syntax error.
 
 use crate::PgType;
 use crate::error::{SqlError, SqlState};
 
-/// The error for a text that is no value of a type.
+/// Returns the "invalid input syntax" error (22P02) for a type.
 pub(crate) fn invalid_syntax(ty: PgType, text: &str) -> SqlError {
     let message = format!("invalid input syntax for type {ty}: \"{text}\"");
     SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
 }
 
-/// What C's `isspace` takes for white space.
+/// Whether a byte is whitespace according to C's `isspace`.
 pub(crate) fn is_space(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r' | 0x0b | 0x0c)
 }
 
-/// A text without C's white space around it.
+/// Trims the whitespace that C's `isspace` recognises from both ends.
 pub(crate) fn trim(text: &str) -> &str {
     text.trim_matches([' ', '\t', '\n', '\r', '\u{b}', '\u{c}'])
 }

@@ -1,4 +1,4 @@
-//! What the fields come to together, once all have been given.
+//! Validates and combines the components after all fields have been decoded.
 
 use super::{Clock, Decoded, Decoder, Offset, Step, field};
 use crate::datetime::error::ParseError;
@@ -6,7 +6,7 @@ use crate::datetime::token::Named;
 use crate::datetime::{DAY, calendar, zone};
 
 impl Decoder<'_> {
-    /// Brings year, month and day together and checks them (`ValidateDate`).
+    /// Resolves BC years, two-digit years and the day of the year, and validates the date (`ValidateDate`).
     fn validate(&mut self) -> Step {
         let clock = &mut self.clock;
         if self.given & field::YEAR != 0 && !self.julian {
@@ -50,7 +50,7 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    /// The offset in seconds east at the local time of a clock.
+    /// Returns the offset in seconds east of UTC at the local time `clock`.
     fn offset_of(&self, clock: &Clock) -> Step<i64> {
         if matches!(self.offset, Offset::Session | Offset::Zone(_))
             && self.given & field::DAYLIGHT != 0
@@ -66,7 +66,7 @@ impl Decoder<'_> {
         })
     }
 
-    /// The moment that the fields of a date, and perhaps of a time, come to.
+    /// Completes the decoding of a date or timestamp.
     pub(super) fn finish(mut self) -> Step<Decoded> {
         match self.named {
             Some(Named::Epoch) => return Ok(Decoded::Epoch),
@@ -83,7 +83,7 @@ impl Decoder<'_> {
         Ok(Decoded::Moment(self.clock, offset))
     }
 
-    /// The same where only a time is wanted.
+    /// Completes the decoding of a time. Without a date, the current date determines the UTC offset.
     pub(super) fn finish_time(mut self) -> Step<Decoded> {
         self.validate()?;
         self.twelve_hours()?;

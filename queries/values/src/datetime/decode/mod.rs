@@ -1,9 +1,9 @@
-//! Decodes the fields of a date and time, in any of the ways that PostgreSQL takes them.
+//! Interprets the fields of date and time input, in all formats that PostgreSQL accepts.
 //!
-//! Fields are taken from left to right; each says which of year, month, day, hour … it gives, and giving one twice
-//! is an error. What a bare number means depends on what is there already and on the order of day and month.
+//! Fields are processed from left to right. Each sets some components (year, month, day, hour and so on), and setting
+//! one twice is an error. The meaning of a bare number depends on the components already set and on `DateStyle`.
 //!
-//! Source: `datetime.c` (`DecodeDateTime`, `DecodeTimeOnly` and what they call).
+//! Source: `datetime.c` (`DecodeDateTime`, `DecodeTimeOnly` and their helpers).
 
 mod finish;
 
@@ -19,7 +19,7 @@ use super::token::{self, Named, Token, Unit};
 use super::{DAY, HOUR, MINUTE, SECOND, zone};
 use crate::text::ReadContext;
 
-/// Which fields have been given, as bits.
+/// Bit flags for the components that the input has specified.
 pub(super) mod field {
     pub(crate) const MONTH: u32 = 1;
     pub(crate) const YEAR: u32 = 1 << 1;
@@ -40,7 +40,7 @@ pub(super) mod field {
     pub(crate) const TIME: u32 = HOUR | MINUTE | SECONDS;
 }
 
-/// What the fields came to.
+/// The result of decoding date and time input.
 #[derive(Clone, Debug)]
 pub(super) enum Decoded {
     /// A date and a time, and the offset from UTC in seconds east.
@@ -50,7 +50,7 @@ pub(super) enum Decoded {
     MinusInfinity,
 }
 
-/// A date and a time as they are shown.
+/// A local date and time, broken down into components.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Clock {
     pub(super) year: i64,
@@ -95,16 +95,16 @@ impl Clock {
     }
 }
 
-/// How the offset from UTC is given.
+/// The source of the UTC offset.
 #[derive(Clone, Debug)]
 enum Offset {
-    /// Not at all.
+    /// The input has no zone, so the session's time zone applies.
     Session,
-    /// Seconds east.
+    /// A fixed offset in seconds east of UTC.
     Fixed(i64),
-    /// By a zone's name.
+    /// A named time zone.
     Zone(TimeZone),
-    /// By an abbreviation whose meaning has changed.
+    /// An abbreviation whose offset has changed over time, with its zone.
     Abbreviation(TimeZone, String),
 }
 
@@ -113,7 +113,7 @@ type Step<T = ()> = Result<T, ParseError>;
 #[expect(clippy::struct_excessive_bools, reason = "each says one thing about the date")]
 pub(super) struct Decoder<'a> {
     context: &'a ReadContext<'a>,
-    /// Whether only a time is wanted.
+    /// Whether the target type is `time` or `timetz`.
     time_only: bool,
     given: u32,
     clock: Clock,
@@ -181,7 +181,7 @@ impl<'a> Decoder<'a> {
         self.given & fields == fields
     }
 
-    /// The fields given, with the date assumed if only a time is wanted.
+    /// Returns the components set so far. The date counts as set when parsing only a time.
     fn assumed(&self) -> u32 {
         if self.time_only { self.given | field::DATE } else { self.given }
     }
@@ -207,7 +207,7 @@ impl<'a> Decoder<'a> {
             self.offset = Offset::Zone(zone);
             return Ok(field::ZONE);
         }
-        // A time written together, with a zone: hhmmss-zz.
+        // A time without separators, followed by an offset: `hhmmss-zz`.
         if self.label.take().is_some_and(|label| label != Unit::Time) || self.has(field::TIME) {
             return Err(ParseError::Format);
         }
@@ -228,7 +228,7 @@ impl<'a> Decoder<'a> {
         Ok(field::DATE | field::TIME | field::ZONE)
     }
 
-    /// A date with separators.
+    /// Decodes a date with separators. Returns the components that it set.
     fn date(&mut self, text: &str) -> Step<u32> {
         let mut pieces = Vec::new();
         let mut rest = text;
@@ -240,7 +240,7 @@ impl<'a> Decoder<'a> {
             };
             let (piece, after) = rest.split_at(rest.find(|it| !same(it)).unwrap_or(rest.len()));
             pieces.push(piece);
-            // Whatever follows is dropped, a separator or not.
+            // Skip the next character, whether or not it is a separator.
             rest = after.get(1..).unwrap_or("");
         }
         let mut given = self.given;
@@ -270,7 +270,7 @@ impl<'a> Decoder<'a> {
         Ok(given & !self.given)
     }
 
-    /// `hh:mm`, `hh:mm:ss`, `mm:ss.fff`.
+    /// Decodes `hh:mm`, `hh:mm:ss` or `mm:ss.fff`.
     fn time(&mut self, text: &str) -> Step<u32> {
         let clock = &mut self.clock;
         let Scanned { value: hour, rest } = integer(text)?;
@@ -332,7 +332,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// A number after a label: `y2001m02d04`, `j2451187`, `t040506`.
+    /// Decodes a number that follows a label, as in `y2001m02d04`, `j2451187` or `t040506`.
     fn labelled(&mut self, label: Unit, text: &str) -> Step<u32> {
         let Scanned { value, rest } = integer(text)?;
         if !rest.is_empty() && !rest.starts_with('.') {
@@ -378,7 +378,7 @@ impl<'a> Decoder<'a> {
         Ok(given)
     }
 
-    /// Digits without separators: a date if there is none yet, else a time.
+    /// Decodes digits without separators as a date if the date is incomplete, and otherwise as a time.
     fn run_together(&mut self, text: &str, given: u32) -> Step<u32> {
         let number = |range: std::ops::Range<usize>| -> i64 {
             text.get(range).and_then(|digits| digits.parse().ok()).unwrap_or(0)
@@ -404,7 +404,7 @@ impl<'a> Decoder<'a> {
         Err(ParseError::Format)
     }
 
-    /// One number: year, month or day, whichever comes next.
+    /// Decodes a single number as the year, month or day, whichever is expected next.
     fn number(&mut self, text: &str, text_month: bool, given: u32) -> Step<u32> {
         let Scanned { value, rest } = integer(text)?;
         let digits = text.len() - rest.len();
@@ -453,7 +453,7 @@ impl<'a> Decoder<'a> {
         Ok(found)
     }
 
-    /// A word: a month, a zone, `now`, `PM` … None if it says nothing.
+    /// Decodes a word, such as a month, a zone, `now` or `PM`. Returns `None` for a noise word such as `at`.
     fn word(&mut self, parts: &[DateField], place: usize) -> Step<Option<u32>> {
         let text = &parts[place].text;
         let short = text.get(..10).unwrap_or(text);
@@ -481,7 +481,7 @@ impl<'a> Decoder<'a> {
                 let mut given = field::MONTH;
                 let numeric = self.given & field::MONTH != 0 && !self.text_month;
                 if numeric && self.given & field::DAY == 0 && (1..=31).contains(&self.clock.month) {
-                    // What was taken for a month was the day.
+                    // The number that was decoded as the month is really the day.
                     self.clock.day = self.clock.month;
                     given = field::DAY;
                 }

@@ -10,7 +10,7 @@ use crate::functions::{Accumulator, AggregateFunction, Arguments};
 use crate::json::{self, build};
 use crate::{ArrayValue, Datum};
 
-/// Texts with separators between them.
+/// The state of `string_agg` on `text`.
 #[derive(Debug, Default)]
 struct Strings {
     text: Option<String>,
@@ -42,7 +42,7 @@ impl Accumulator for Strings {
     }
 }
 
-/// Bytes with separators between them.
+/// The state of `string_agg` on `bytea`.
 #[derive(Debug, Default)]
 struct Bytes {
     joined: Option<Vec<u8>>,
@@ -74,7 +74,7 @@ impl Accumulator for Bytes {
     }
 }
 
-/// Values, nulls too.
+/// The state of `array_agg` on non-array values. It keeps nulls.
 #[derive(Debug)]
 struct Elements {
     element: PgType,
@@ -104,7 +104,7 @@ impl Accumulator for Elements {
     }
 }
 
-/// Arrays of one shape, which become an array of one dimension more.
+/// The state of `array_agg` on arrays. The inputs must have equal dimensions, and the result has one more.
 #[derive(Debug)]
 struct Arrays {
     element: PgType,
@@ -158,7 +158,7 @@ impl Accumulator for Arrays {
 }
 
 impl Datum {
-    /// Roughly the bytes that a value holds beyond its own size.
+    /// Estimates the heap memory that a value holds, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Text(it) if it.is_heap_allocated() => it.len(),
@@ -173,7 +173,7 @@ impl Datum {
     }
 }
 
-/// `json_agg`: the text is built as rows come.
+/// The state of `json_agg`, which builds the text incrementally.
 #[derive(Debug)]
 struct JsonArray {
     ty: PgType,
@@ -206,7 +206,7 @@ impl Accumulator for JsonArray {
     }
 }
 
-/// `jsonb_agg`.
+/// The state of `jsonb_agg`.
 #[derive(Debug)]
 struct JsonbArray {
     ty: PgType,
@@ -233,7 +233,7 @@ impl Accumulator for JsonbArray {
     }
 }
 
-/// `json_object_agg`: the text is built as rows come; keys may repeat.
+/// The state of `json_object_agg`, which builds the text incrementally and keeps duplicate keys.
 #[derive(Debug)]
 struct JsonObject {
     types: [PgType; 2],
@@ -273,7 +273,7 @@ impl Accumulator for JsonObject {
     }
 }
 
-/// `jsonb_object_agg`.
+/// The state of `jsonb_object_agg`.
 #[derive(Debug)]
 struct JsonbObject {
     types: [PgType; 2],

@@ -10,7 +10,7 @@ use crate::functions::define::aggregate;
 use crate::functions::{Accumulator, AggregateFunction, CompareFn};
 use crate::{Datum, compare, is_ordered};
 
-/// The extreme value so far.
+/// The minimum or maximum seen so far.
 #[derive(Debug)]
 struct Extreme {
     ty: PgType,

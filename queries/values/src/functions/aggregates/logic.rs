@@ -1,4 +1,4 @@
-//! `bool_and`, `bool_or`, and the bits of integers.
+//! The boolean and bitwise aggregates, such as `bool_and` and `bit_or`.
 
 use crate::Datum;
 use crate::PgType::*;
@@ -7,7 +7,7 @@ use crate::error::Result;
 use crate::functions::define::aggregate;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
-/// A value joined with the next one by an operation.
+/// An accumulator that reduces its inputs with a binary operation.
 #[derive(Debug)]
 struct Joined {
     value: Datum,
@@ -42,7 +42,7 @@ fn or(before: &Datum, next: &[Datum]) -> Result<Datum> {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "joining by a function pointer that may fail")]
-/// Joins integers of any width by an operation on 64 bits.
+/// Applies a 64-bit bitwise operation to integers of any width.
 fn bits(before: &Datum, next: &[Datum], join: fn(i64, i64) -> i64) -> Result<Datum> {
     let wide = |it: &Datum| match it {
         Datum::Int2(it) => i64::from(*it),

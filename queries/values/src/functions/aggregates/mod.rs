@@ -1,4 +1,4 @@
-//! Aggregates: the state of a group, fed row by row.
+//! Aggregate functions. Each is an accumulator that receives the rows of one group.
 
 mod collect;
 mod extreme;

@@ -1,5 +1,6 @@
-//! Ordered-set aggregates: percentiles and the mode. The rows come in order, without nulls. Hypothetical-set aggregates
-//! are only declared here.
+//! Ordered-set aggregates: percentiles and the mode. Their input arrives sorted and without nulls.
+//!
+//! Hypothetical-set aggregates are declared here but computed by the executor.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use crate::functions::floats::from_int8;
 use crate::functions::{Accumulator, AggregateFunction, CompareFn, WindowKind};
 use crate::{ArrayValue, Datum, compare};
 
-/// All values, and the fraction or the fractions wanted.
+/// The state of `percentile_cont` and `percentile_disc`: all input values, and the requested fraction or fractions.
 #[derive(Debug)]
 struct Percentile {
     /// The type of the values.
@@ -57,7 +58,7 @@ impl Percentile {
     }
 }
 
-/// A value a part of the way from one to another.
+/// Interpolates linearly between `low` and `high` at the fraction `part`.
 fn between(low: &Datum, high: &Datum, part: f64) -> Result<Datum> {
     Ok(match (low, high) {
         (Datum::Float8(a), Datum::Float8(b)) => Datum::Float8(a + part * (b - a)),
@@ -112,7 +113,7 @@ impl Accumulator for Percentile {
     }
 }
 
-/// The most frequent value; the first of several.
+/// The state of `mode`. Ties go to the first value in sort order.
 #[derive(Debug)]
 struct Mode {
     order: CompareFn,
@@ -148,7 +149,7 @@ fn mode(types: &[PgType]) -> Box<dyn Accumulator> {
     Box::new(Mode { order, current: Datum::Null, run: 0, best: Datum::Null, best_run: 0 })
 }
 
-/// The state of what has none: a hypothetical row is compared with the sorted rows where they are gathered.
+/// A placeholder for hypothetical-set aggregates. The executor compares the hypothetical row with the input itself.
 #[derive(Debug)]
 struct Nothing;
 

@@ -8,7 +8,7 @@ use crate::functions::define::aggregate;
 use crate::functions::floats::{from_int8, overflow};
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
-/// Sums over the pairs, the dependent variable first (`float8_regr_accum`).
+/// The count, sums and sums of squared deviations of (y, x) pairs, where y is dependent (`float8_regr_accum`).
 #[derive(Clone, Copy, Debug, Default)]
 struct Sums {
     count: i64,
@@ -56,7 +56,7 @@ impl Sums {
     }
 }
 
-/// What is made of the sums.
+/// A regression aggregate: `of` computes its result from the sums, and fewer than `least` rows give null.
 #[derive(Debug)]
 struct Regression {
     sums: Sums,
@@ -77,7 +77,7 @@ impl Accumulator for Regression {
     }
 }
 
-/// How many pairs there are.
+/// The state of `regr_count`.
 #[derive(Debug, Default)]
 struct Pairs(i64);
 

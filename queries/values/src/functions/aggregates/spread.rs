@@ -1,4 +1,4 @@
-//! Variance and standard deviation: exact over exact numbers, by Youngs and Cramer's method over floats.
+//! Variance and standard deviation. Integers and `numeric` use exact sums, and floats use the Youngs-Cramer algorithm.
 
 use crate::Datum;
 use crate::PgType::*;
@@ -8,23 +8,23 @@ use crate::functions::define::aggregate;
 use crate::functions::floats::{from_int8, overflow};
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
-/// Which measure.
+/// The statistic to compute.
 #[derive(Clone, Copy, Debug)]
 struct Measure {
-    /// Of a sample rather than of the whole population.
+    /// Whether to compute the sample statistic instead of the population statistic.
     sample: bool,
-    /// The root of the variance.
+    /// Whether to return the standard deviation instead of the variance.
     root: bool,
 }
 
-/// Sums of exact numbers and of their squares.
+/// The state for integers and `numeric`: the exact sum and sum of squares.
 #[derive(Debug)]
 struct Exact {
     measure: Measure,
     count: i64,
     sum: crate::Numeric,
     squares: crate::Numeric,
-    /// Whether something was NaN or infinite.
+    /// Whether any input was NaN or infinite.
     unusual: bool,
 }
 
@@ -66,7 +66,7 @@ impl Accumulator for Exact {
     }
 }
 
-/// The number of floats, their sum, and the sum of their squared differences from the mean.
+/// The state for floats: the count, the sum, and the sum of squared deviations from the mean.
 #[derive(Debug)]
 struct Floats {
     measure: Measure,

@@ -12,7 +12,7 @@ use crate::functions::integers::out_of_range;
 use crate::functions::{Accumulator, AggregateFunction, Arguments, floats};
 use crate::numeric::power_of_ten;
 
-/// Counts rows; those with null arguments do not come here.
+/// The state of `count`. The aggregate is strict, so it never receives null arguments.
 #[derive(Debug, Default)]
 struct Count(i64);
 
@@ -27,14 +27,14 @@ impl Accumulator for Count {
     }
 }
 
-/// What becomes of a sum.
+/// Whether an accumulator returns the sum or the average.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wanted {
     Sum,
     Average,
 }
 
-/// Integers of any width. 128 bits hold the sum of any number of rows.
+/// The state for integers of any width. A 128-bit sum cannot overflow for any possible row count.
 #[derive(Debug)]
 struct Integers {
     sum: i128,
@@ -77,7 +77,7 @@ impl Accumulator for Integers {
     }
 }
 
-/// Exact decimals. What is not finite is counted apart, so that one NaN does not slow the others down.
+/// The state for `numeric`. NaN and the infinities are separate flags, which keeps the sum a plain big integer.
 #[derive(Debug)]
 struct Numerics {
     sum: BigInt,
@@ -143,7 +143,7 @@ impl Accumulator for Numerics {
     }
 }
 
-/// Floats, in the order of the rows.
+/// The state for floats, which are added in row order.
 #[derive(Debug)]
 struct Floats {
     sum: f64,
@@ -196,7 +196,7 @@ impl Accumulator for Floats {
     }
 }
 
-/// Intervals.
+/// The state for intervals.
 #[derive(Debug)]
 struct Intervals {
     sum: crate::Interval,

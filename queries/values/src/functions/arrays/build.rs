@@ -1,4 +1,4 @@
-//! Arrays from elements and arrays: `||`, `array_append`, `array_fill`, `trim_array`.
+//! Functions that build arrays, such as `||`, `array_append`, `array_fill` and `trim_array`.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::{ArrayValue, Datum};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// An array with one element more, at the end or in front.
+/// Appends an element, or prepends it if `front` is set. A null array counts as empty.
 fn with_element(array: &Datum, element: &Datum, ty: PgType, front: bool) -> Result<Datum> {
     let Datum::Array(array) = array else { return Ok(flat(ty, vec![element.clone()])) };
     let lower = match array.dimensions.as_slice() {
@@ -50,7 +50,7 @@ fn incompatible(detail: &str) -> SqlError {
     subscripts("cannot concatenate incompatible arrays").with_detail(detail)
 }
 
-/// Two arrays one after the other; one may have a dimension less and is then an element of the other.
+/// Concatenates two arrays. An array with one dimension fewer becomes an element of the other.
 fn concat(left: &Datum, right: &Datum) -> Result<Datum> {
     let (left, right) = match (left, right) {
         (Datum::Array(left), Datum::Array(right)) => (left, right),

@@ -10,7 +10,7 @@ use crate::{ArrayValue, Datum, compare, is_comparable};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// The order of an array's elements, if they have an equality.
+/// Returns the comparison function for the elements, or an error if their type has no equality.
 fn order(array: &ArrayValue) -> Result<CompareFn> {
     if !is_comparable(array.element) {
         return Err(no_operator(array.element, "an equality operator"));
@@ -18,7 +18,7 @@ fn order(array: &ArrayValue) -> Result<CompareFn> {
     Ok(compare(array.element))
 }
 
-/// Whether an element is the one looked for; null is null.
+/// Compares like `IS NOT DISTINCT FROM`, so that null equals null.
 fn same(order: CompareFn, element: &Datum, wanted: &Datum) -> bool {
     match (element.is_null(), wanted.is_null()) {
         (false, false) => order(element, wanted).is_eq(),
@@ -26,7 +26,7 @@ fn same(order: CompareFn, element: &Datum, wanted: &Datum) -> bool {
     }
 }
 
-/// The subscripts of the elements that are the one looked for.
+/// Returns the subscripts of the elements that equal `wanted`.
 fn places<'a>(array: &'a ArrayValue, wanted: &'a Datum) -> Result<impl Iterator<Item = i32> + 'a> {
     one_dimension(array, "searching for elements in")?;
     let order = order(array)?;
@@ -89,7 +89,7 @@ fn replace(a: &[Datum]) -> Result<Datum> {
 /// Up to this many searches scan the array. For more, sorting it first is cheaper.
 const SCANS_MAX: usize = 16;
 
-/// Returns, for each element of `wanted`, whether `array` has it. No array has null.
+/// Returns, for each element of `wanted`, whether `array` contains it. A null is never contained.
 fn found<'a>(
     array: &'a ArrayValue,
     wanted: &'a ArrayValue,
@@ -116,7 +116,7 @@ fn overlap(left: &ArrayValue, right: &ArrayValue) -> Result<Datum> {
     Ok(Datum::Bool(found(left, right)?.any(|is_found| is_found)))
 }
 
-/// The bucket of a value among thresholds in order.
+/// Returns the number of the bucket that contains the operand, given sorted lower bounds.
 fn width_bucket(a: &[Datum]) -> Result<Datum> {
     let thresholds: &ArrayValue = a.array(1)?;
     if thresholds.dimensions.len() > 1 {

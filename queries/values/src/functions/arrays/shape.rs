@@ -1,4 +1,4 @@
-//! The shape of arrays: `array_length`, `array_dims`, `cardinality` and their kin.
+//! Functions on array dimensions, such as `array_length`, `array_dims` and `cardinality`.
 
 use crate::PgType::*;
 use crate::error::Result;
@@ -16,7 +16,7 @@ fn length(length: usize) -> i64 {
     i64::try_from(length).unwrap_or(i64::MAX)
 }
 
-/// A number about one dimension, counted from 1.
+/// Applies `of` to the length and lower bound of a 1-based dimension. Returns null if there is no such dimension.
 fn of_dimension(a: &[Datum], of: fn(usize, i32) -> i64) -> Result<Datum> {
     let array: &ArrayValue = a.array(0)?;
     let dimension = usize::try_from(a.int4(1)?).ok().and_then(|it| it.checked_sub(1));

@@ -1,4 +1,4 @@
-//! Arrays to and from separated texts.
+//! Conversion between arrays and delimited strings.
 
 use super::flat;
 use crate::Datum;
@@ -24,7 +24,7 @@ fn to_text(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     limit::join(shown, a.text(1)?)
 }
 
-/// The parts of a text, those equal to a given one null.
+/// Splits a string at a delimiter. Parts that equal the optional third argument become null.
 pub(in crate::functions) fn parts(a: &[Datum]) -> Result<Option<Vec<Datum>>> {
     if a.null(0) {
         return Ok(None);

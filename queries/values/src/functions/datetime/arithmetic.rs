@@ -1,4 +1,4 @@
-//! Sums and differences.
+//! Date and time arithmetic operators, and functions such as `age`, `date_bin` and `overlaps`.
 
 use super::session_zone;
 use crate::PgType::{self, Bool, Date, Float8, Int4, Time, TimeTz, Timestamp, TimestampTz};
@@ -62,7 +62,7 @@ fn date_and_time_tz(date: i32, (time, west): (i64, i32)) -> Result<i64> {
     crate::datetime::arithmetic::checked(local.checked_add(i64::from(west) * 1_000_000))
 }
 
-/// A time of day moved around the clock.
+/// Adds microseconds to a time of day, wrapping at midnight.
 fn around(time: i64, by: i64) -> i64 {
     (time + by % DAY).rem_euclid(DAY)
 }
@@ -75,7 +75,7 @@ fn divided(it: Interval, divisor: f64) -> Result<Interval> {
     if divisor == 0.0 { Err(division_by_zero()) } else { scale(it, |part| part / divisor) }
 }
 
-/// The age on the day of the transaction.
+/// Implements one-argument `age`, which measures from midnight of the transaction's date.
 fn age_today(context: &EvalContext, timestamp: i64, with_zone: bool) -> Result<Datum> {
     let zone = session_zone(context);
     let today = date_to_timestamp(day_of(utc_to_local(context.transaction_time, zone)))?;
@@ -88,7 +88,7 @@ fn age_tz(context: &EvalContext, left: i64, right: i64) -> Result<Datum> {
     iv(age(utc_to_local(left, zone), utc_to_local(right, zone)))
 }
 
-/// A moment of an `OVERLAPS`, or a length after the start.
+/// Returns an endpoint of an `OVERLAPS` period in microseconds. An interval is added to `start`.
 fn moment(context: &EvalContext, start: &Datum, end: &Datum) -> Result<Option<i64>> {
     let zone = session_zone(context);
     Ok(match (start, end) {
@@ -101,7 +101,7 @@ fn moment(context: &EvalContext, start: &Datum, end: &Datum) -> Result<Option<i6
     })
 }
 
-/// Whether two periods share a moment. A null end is not known; an end before the start is swapped with it.
+/// Whether two periods overlap, in three-valued logic. A null endpoint is unknown, and reversed endpoints are swapped.
 fn overlaps(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let [s1, e1, s2, e2] = a else { return Err(SqlError::internal("OVERLAPS has four arguments")) };
     let mut periods = [
@@ -201,7 +201,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1271, "overlaps", &[TimeTz, TimeTz, TimeTz, TimeTz], Bool, overlaps).lax(),
 ];
 
-/// The moment at which a date begins for the session.
+/// Returns the `timestamptz` at which a date begins in the session's time zone.
 pub(super) fn midnight(context: &EvalContext, date: i32) -> Result<i64> {
     local_to_utc(date_to_timestamp(date)?, session_zone(context))
 }

@@ -1,4 +1,4 @@
-//! Between dates, times, timestamps and intervals, and the fitting to a precision.
+//! Casts between date and time types, precision coercion, and the functions that return the current time.
 
 use super::arithmetic::{date_and_time, midnight};
 use super::session_zone;
@@ -29,7 +29,7 @@ fn time_tz_of(context: &EvalContext, moment: i64) -> Datum {
     Datum::TimeTz(local.rem_euclid(DAY), i32::try_from(-offset).unwrap_or(0))
 }
 
-/// A time with the session's offset on the day of the transaction.
+/// Casts `time` to `timetz`, using the session's UTC offset on the transaction's date.
 fn time_with_zone(context: &EvalContext, time: i64) -> Datum {
     let zone = session_zone(context);
     let today = utc_to_local(context.transaction_time, zone).div_euclid(DAY) * DAY;
@@ -38,7 +38,7 @@ fn time_with_zone(context: &EvalContext, time: i64) -> Datum {
 }
 
 fn timestamp_to(timestamp: i64, places: i32) -> Result<i64> {
-    // -1 is a type without a precision.
+    // -1 means that the type has no precision modifier.
     if !is_finite(timestamp) || places == -1 {
         return Ok(timestamp);
     }
@@ -49,7 +49,7 @@ fn timestamp_to(timestamp: i64, places: i32) -> Result<i64> {
     Ok(round_to(timestamp, places))
 }
 
-/// An interval without the fields that its type does not keep.
+/// Applies the field restriction and precision of an interval modifier.
 fn interval_to(mut it: Interval, typmod: i32) -> Interval {
     IntervalFields::of(typmod).cut(&mut it);
     if let Some(places) = places_of_interval(typmod) {
@@ -62,7 +62,7 @@ fn today_zone(context: &EvalContext, moment: i64) -> i64 {
     utc_to_local(moment, session_zone(context))
 }
 
-/// The local time of a moment, which can lie outside the range of `timestamp`.
+/// Converts a `timestamptz` to the session's local time, and fails if that is outside the range of `timestamp`.
 fn local_timestamp(context: &EvalContext, moment: i64) -> Result<i64> {
     if is_finite(moment) { checked(Some(today_zone(context, moment))) } else { Ok(moment) }
 }

@@ -1,4 +1,4 @@
-//! Dates, times and intervals from their parts.
+//! Functions that construct dates, times and intervals from their components, such as `make_date`.
 
 use super::session_zone;
 use super::zone::{NamedZone, zone_of};
@@ -20,7 +20,7 @@ fn overflow(message: String) -> SqlError {
     SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, message)
 }
 
-/// Days since 2000-01-01; a negative year is before Christ.
+/// Validates a date and converts it to days since 2000-01-01. A negative year is BC.
 fn day(year: i32, month: i32, day: i32) -> Option<i64> {
     let (y, month, day) = (i64::from(year), i64::from(month), i64::from(day));
     let y = if y < 0 { y + 1 } else { y };
@@ -68,7 +68,7 @@ fn make_time(hour: i32, minute: i32, seconds: f64) -> Result<Datum> {
     })
 }
 
-/// The local time of the first six arguments.
+/// Builds a local timestamp from the first six arguments, year to seconds.
 fn local(a: &[Datum]) -> Result<i64> {
     let (y, m, d) = (a.int4(0)?, a.int4(1)?, a.int4(2)?);
     let (hour, minute, seconds) = (a.int4(3)?, a.int4(4)?, a.float8(5)?);
@@ -95,7 +95,7 @@ fn make_timestamptz_at(_: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::TimestampTz(checked(Some(zone.to_utc(local)))?))
 }
 
-/// `make_interval` with the first parts; the others are 0.
+/// Implements `make_interval`. Omitted trailing arguments are 0.
 fn make_interval(a: &[Datum]) -> Result<Datum> {
     let part = |place: usize| if place < a.len() { a.int4(place).map(i64::from) } else { Ok(0) };
     let seconds = if a.len() > 6 { a.float8(6)? } else { 0.0 };
@@ -127,7 +127,7 @@ fn to_timestamp(seconds: f64) -> Result<Datum> {
         crate::text::number::write_general(seconds, 6, &mut text);
         overflow(format!("timestamp out of range: \"{}\"", String::from_utf8_lossy(&text)))
     };
-    // Seconds first, so that no digits are lost that the result could hold.
+    // Shift the epoch before scaling to microseconds, to avoid losing precision.
     let shifted = seconds - 946_684_800.0;
     if !(-211_813_488_000.0..9_223_371_331_200.0).contains(&shifted) {
         return Err(out_of_range());

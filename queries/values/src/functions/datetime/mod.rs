@@ -1,4 +1,4 @@
-//! Dates, times, timestamps and intervals.
+//! Functions and operators on dates, times, timestamps and intervals.
 
 pub(super) mod arithmetic;
 pub(super) mod convert;
@@ -9,7 +9,7 @@ pub(super) mod zone;
 
 use crate::context::EvalContext;
 
-/// The session's time zone.
+/// Returns the session's time zone.
 fn session_zone(context: &EvalContext) -> &jiff::tz::TimeZone {
     &context.settings.time_zone
 }

@@ -1,6 +1,6 @@
-//! `extract` and `date_part`: one field of a date or time.
+//! `extract` and `date_part`, which return one field of a date, time or interval.
 //!
-//! `extract` gives an exact `numeric`, `date_part` a float; both are made from one [`FieldValue`].
+//! Both compute a [`FieldValue`]. `extract` converts it to an exact `numeric`, and `date_part` to a float.
 
 use super::session_zone;
 use crate::PgType::{self, Date, Float8, Text, Time, TimeTz, Timestamp, TimestampTz};
@@ -21,15 +21,15 @@ pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FU
 enum FieldValue {
     /// An integer.
     Whole(i64),
-    /// An integer of so many decimal places.
+    /// A decimal number, as an unscaled integer and a scale.
     Scaled(i64, u32),
     /// A duration in whole seconds and microseconds. Its total in microseconds may exceed `i64`.
     Seconds(i64, i64),
     /// A Julian day: the day and the microseconds since its midnight.
     Julian(i64, i64),
-    /// Above or below everything.
+    /// Positive (true) or negative (false) infinity.
     Infinite(bool),
-    /// None, for an infinite value's field that goes around.
+    /// Null, for a cyclic field of an infinite value, such as its month.
     Null,
 }
 
@@ -76,25 +76,25 @@ impl FieldValue {
     }
 }
 
-/// The error for a field that a type does not have.
+/// Returns the error for a unit that does not apply to a type.
 pub(super) fn unsupported(name: &str, ty: PgType) -> SqlError {
     SqlError::unsupported(format!("unit \"{name}\" not supported for type {ty}"))
 }
 
-/// The error for a field that there is not.
+/// Returns the error for an unknown unit name.
 pub(super) fn unrecognized(name: &str, ty: PgType) -> SqlError {
     let message = format!("unit \"{name}\" not recognized for type {ty}");
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// A field by its name, which comes back in lower case.
+/// Looks up a unit by name. Also returns the lower-cased name, for error messages.
 pub(super) fn unit_named(name: &str, ty: PgType) -> Result<(Unit, String)> {
     let lower = name.to_lowercase();
     let found = token::unit(&lower).or_else(|| token::field(&lower));
     found.map(|unit| (unit, lower.clone())).ok_or_else(|| unrecognized(&lower, ty))
 }
 
-/// The fields of a time of day.
+/// Extracts a field from a time in microseconds.
 fn of_time(unit: Unit, time: i64) -> Option<FieldValue> {
     Some(match unit {
         Unit::Microsecond => FieldValue::Whole(time % MINUTE),
@@ -106,12 +106,12 @@ fn of_time(unit: Unit, time: i64) -> Option<FieldValue> {
     })
 }
 
-/// Division that counts the first unit as 1 and has no unit 0.
+/// Returns the century or millennium of a year, for a period of `years`. Numbering starts at 1 and skips 0.
 fn era(year: i64, years: i64) -> i64 {
     if year > 0 { (year + years - 1) / years } else { -((years - 1 - (year - 1)) / years) }
 }
 
-/// The fields of a day.
+/// Extracts a field from a date in days since 2000-01-01.
 fn of_day(unit: Unit, days: i64) -> Option<FieldValue> {
     let Civil { year, month, day } = calendar::civil(days);
     let weekday = calendar::weekday(days);
@@ -140,7 +140,7 @@ fn of_day(unit: Unit, days: i64) -> Option<FieldValue> {
     }))
 }
 
-/// The fields of something infinite.
+/// Extracts a field from an infinite value: infinity for monotonic fields, and null for the others.
 fn of_infinity(unit: Unit, positive: bool) -> FieldValue {
     match unit {
         Unit::Year
@@ -187,7 +187,7 @@ fn timestamp_tz(context: &EvalContext, name: &str, moment: i64) -> Result<FieldV
     }
 }
 
-/// The fields of an offset in seconds east.
+/// Extracts a time zone field from an offset in seconds east of UTC.
 fn of_zone(unit: Unit, offset: i64) -> Option<FieldValue> {
     Some(FieldValue::Whole(match unit {
         Unit::Zone => offset,

@@ -1,4 +1,4 @@
-//! `date_trunc`: what is smaller than a field set to its start.
+//! `date_trunc`, which truncates a timestamp or interval to a given unit.
 
 use jiff::tz::TimeZone;
 
@@ -17,7 +17,7 @@ use crate::{Datum, Interval};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// The length of a unit of the clock.
+/// Returns the length in microseconds of a unit that is shorter than a day.
 fn clock_unit(unit: Unit) -> Option<i64> {
     Some(match unit {
         Unit::Microsecond => 1,
@@ -29,7 +29,7 @@ fn clock_unit(unit: Unit) -> Option<i64> {
     })
 }
 
-/// The first year of an era of so many years that starts with a year 1.
+/// Returns the first year of the century or millennium that contains `year`, such as 2001.
 fn era_start(year: i64, years: i64) -> i64 {
     if year > 0 {
         (year + years - 1) / years * years - (years - 1)
@@ -38,7 +38,7 @@ fn era_start(year: i64, years: i64) -> i64 {
     }
 }
 
-/// The first day of a unit of the calendar.
+/// Returns the first day of the calendar unit that contains `days`.
 fn day_start(unit: Unit, days: i64) -> Option<i64> {
     let Civil { year, month, day } = calendar::civil(days);
     let decade = if year > 0 { year / 10 * 10 } else { -((8 - (year - 1)) / 10) * 10 };
@@ -72,7 +72,7 @@ fn timestamp(name: &str, moment: i64) -> Result<Datum> {
     local(unit, &name, moment, Timestamp).map(Datum::Timestamp)
 }
 
-/// In a zone: units of the clock keep the offset, others get that of the day they come to.
+/// Truncates in a time zone. Units below a day keep the input's UTC offset, and others use the offset at the result.
 fn with_zone(name: &str, moment: i64, zone: &TimeZone) -> Result<Datum> {
     let (unit, name) = unit_named(name, TimestampTz)?;
     if !is_finite(moment) {

@@ -14,18 +14,18 @@ use crate::{Datum, Interval};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// A zone that an expression names.
+/// A time zone given as a function argument.
 #[derive(Debug)]
 pub(crate) enum NamedZone {
     /// Seconds east of UTC.
     Fixed(i64),
-    /// A zone of the tz database or with a rule.
+    /// A tz database zone or a POSIX zone.
     Zone(TimeZone),
-    /// An abbreviation whose meaning has changed.
+    /// An abbreviation whose offset has changed over time, with its zone.
     Abbreviation(TimeZone, String),
 }
 
-/// The zone with a name or an abbreviation.
+/// Looks up a time zone abbreviation or name. Abbreviations take precedence.
 pub(crate) fn zone_of(name: &str) -> Result<NamedZone> {
     let lower = name.to_ascii_lowercase();
     match abbreviation::find(&lower) {
@@ -60,7 +60,7 @@ fn zone_of_interval(it: Interval) -> Result<NamedZone> {
 }
 
 impl NamedZone {
-    /// The moment of a local time.
+    /// Converts a local timestamp to UTC.
     pub(crate) fn to_utc(&self, local: i64) -> i64 {
         let offset = match self {
             Self::Fixed(seconds) => *seconds,
@@ -70,7 +70,7 @@ impl NamedZone {
         local.saturating_sub(offset * SECOND)
     }
 
-    /// The offset in seconds east at a moment.
+    /// Returns the offset in seconds east of UTC at a UTC timestamp.
     fn offset_at(&self, utc: i64) -> i64 {
         match self {
             Self::Fixed(seconds) => *seconds,
@@ -97,7 +97,7 @@ fn to_utc(zone: &NamedZone, local: i64) -> Result<Datum> {
 
 fn time(context: &EvalContext, zone: &NamedZone, (time, west): (i64, i32)) -> Datum {
     let offset = zone.offset_at(context.transaction_time);
-    // Whole days make no difference, and an interval may be a zone of any number of them.
+    // An interval offset can span many days. Whole days do not affect the time of day, so drop them first.
     let moved = time + (i64::from(west) + offset) % (DAY / SECOND) * SECOND;
     Datum::TimeTz(moved.rem_euclid(DAY), i32::try_from(-offset).unwrap_or(0))
 }

@@ -1,4 +1,4 @@
-//! Getting at parts: `->`, `->>`, `#>`, `#>>` and the functions behind them.
+//! JSON field and element access (`->`, `->>`, `#>`, `#>>`), type inspection, and casts of `jsonb` scalars.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use crate::{ArrayValue, Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// What is looked for in one step.
+/// One step of a lookup in a JSON value.
 enum Step<'a> {
     Key(&'a str),
     Index(i64),
-    /// Part of a path: a key of an object, or a number for an array.
+    /// A path element, which is a key in an object or an index in an array.
     Either(&'a str),
 }
 
@@ -25,7 +25,7 @@ fn in_jsonb<'a>(value: &'a Jsonb, step: &Step<'_>) -> Option<&'a Jsonb> {
         (Jsonb::Array(items), Step::Index(index)) => {
             place(*index, items.len()).map(|it| &items[it])
         }
-        // A scalar is stored as the one element of an array, which shows here.
+        // PostgreSQL stores a scalar as a one-element array, so a scalar can be indexed but an object cannot.
         (Jsonb::Object(_), Step::Index(_)) => None,
         (scalar, Step::Index(index)) => place(*index, 1).map(|_| scalar),
         (Jsonb::Array(items), Step::Either(text)) => {
@@ -39,7 +39,7 @@ fn in_jsonb<'a>(value: &'a Jsonb, step: &Step<'_>) -> Option<&'a Jsonb> {
 fn in_json<'a>(text: &'a str, step: &Step<'_>) -> Result<Option<&'a str>> {
     let Some(found) = children(text)? else { return Ok(None) };
     let at = match step {
-        // The last of equal keys counts.
+        // With duplicate keys, the last one wins.
         Step::Key(key) | Step::Either(key) if found.object => {
             found.items.iter().rposition(|(name, _)| name == key)
         }
@@ -76,7 +76,7 @@ fn json_step_text(text: &str, step: &Step<'_>) -> Result<Datum> {
     })
 }
 
-/// The elements of a path; none if one of them is null.
+/// Returns the elements of a path array, or `None` if any is null.
 pub(super) fn path(array: &ArrayValue) -> Option<Vec<&str>> {
     array
         .elements
@@ -122,7 +122,7 @@ fn json_extract(a: &[Datum], as_text: bool) -> Result<Datum> {
     }
 }
 
-/// The arguments of a spread-out variadic call, the path gathered into an array.
+/// Collects the expanded variadic arguments of a call into one path array.
 fn gathered(a: &[Datum]) -> Vec<Datum> {
     if let [_, Datum::Array(_)] = a {
         return a.to_vec();
@@ -179,7 +179,7 @@ fn json_array_length(text: &str) -> Result<Datum> {
     }
 }
 
-/// A `jsonb` scalar as a value of another type.
+/// Casts a `jsonb` boolean or number to a SQL type.
 fn cast(value: &Jsonb, ty: PgType) -> Result<Datum> {
     let kind = match value {
         Jsonb::Null => "null",

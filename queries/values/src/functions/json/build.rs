@@ -1,4 +1,4 @@
-//! Building JSON: `to_json`, `json_build_object`, `row_to_json` and their kin.
+//! Functions that build JSON, such as `to_json`, `json_build_object` and `row_to_json`.
 
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
@@ -29,7 +29,7 @@ fn to_jsonb(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Jsonb(build::to_jsonb(value, ty, &context.settings)?.into()))
 }
 
-/// `array_to_json` and `row_to_json`; pretty ones have line feeds between the parts at the top.
+/// Implements `array_to_json` and `row_to_json`. Pretty output has line feeds between top-level elements.
 fn top_to_json(context: &EvalContext, a: &[Datum], is_pretty: bool) -> Result<Datum> {
     let ty = match &a[0] {
         Datum::Record(_) => Record,
@@ -40,7 +40,7 @@ fn top_to_json(context: &EvalContext, a: &[Datum], is_pretty: bool) -> Result<Da
     if is_pretty { pretty(plain) } else { Ok(Datum::Json(plain.into())) }
 }
 
-/// With line feeds between the parts at the top.
+/// Inserts line feeds between the top-level elements.
 fn pretty(plain: String) -> Result<Datum> {
     let Some(children) = super::children(&plain)? else { return Ok(Datum::Json(plain.into())) };
     let mut parts = Vec::new();
@@ -60,7 +60,7 @@ fn pretty(plain: String) -> Result<Datum> {
 /// A key and a value with their types.
 type Pair = [(PgType, Datum); 2];
 
-/// Keys and values in turns.
+/// Pairs up alternating key and value arguments.
 fn pairs(a: &[Datum], function: &str) -> Result<Option<Vec<Pair>>> {
     let Some(all) = typed(a)?.spread(0) else { return Ok(None) };
     if all.len() % 2 != 0 {
@@ -134,7 +134,8 @@ fn jsonb_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Jsonb(Jsonb::Array(all.iter().map(convert).collect::<Result<_>>()?).into()))
 }
 
-/// The keys and values of `json_object`: two arrays, one of both in turns, or one of pairs.
+/// Returns the keys and values for `json_object`. The input is two arrays, one array of alternating keys and values, or
+/// one two-column array.
 fn text_pairs(
     keys: &ArrayValue,
     values: Option<&ArrayValue>,

@@ -1,4 +1,5 @@
-//! Changing `jsonb`: `||`, `-`, `#-`, `jsonb_set`, `jsonb_insert`, `jsonb_strip_nulls`, `jsonb_pretty`.
+//! Functions that modify or reformat `jsonb`: `||`, `-`, `#-`, `jsonb_set`, `jsonb_insert`, `jsonb_strip_nulls` and
+//! `jsonb_pretty`.
 
 use super::place;
 use crate::PgType::{Bool, Int4, Json, Jsonb as JsonbType, Text, TextArray};
@@ -44,7 +45,7 @@ fn delete_keys(value: &Jsonb, keys: &[&str]) -> Result<Datum> {
     }))
 }
 
-/// The same for keys in an array, or spread out.
+/// Deletes several keys, given as one array or as separate arguments.
 fn delete_all(a: &[Datum]) -> Result<Datum> {
     if let Some(Datum::Array(keys)) = a.get(1) {
         check_flat(keys)?;
@@ -66,7 +67,7 @@ fn delete_index(value: &Jsonb, index: i32) -> Result<Datum> {
     }
 }
 
-/// What happens at the end of a path.
+/// The modification to apply at the end of a path.
 #[derive(Clone, Copy, PartialEq)]
 enum Change<'a> {
     Delete,
@@ -166,7 +167,7 @@ fn change_item(
         (Some(at), Change::Insert { value, after }) => {
             items.insert(at + usize::from(after), value.clone());
         }
-        // Beyond either end: there.
+        // An out-of-range index prepends if it is negative and appends otherwise.
         (None, Change::Set { value, create: true } | Change::Insert { value, .. }) => {
             let at = if index < 0 { 0 } else { items.len() };
             items.insert(at, value.clone());
@@ -180,7 +181,7 @@ fn is_scalar(value: &Jsonb) -> bool {
     !matches!(value, Jsonb::Array(_) | Jsonb::Object(_))
 }
 
-/// Whether there is nothing in it, so that no path is looked at that only leads to what is there.
+/// Whether the value is an empty array or object. Operations that cannot add to it return before validating the path.
 fn is_empty(value: &Jsonb) -> bool {
     match value {
         Jsonb::Array(items) => items.is_empty(),
@@ -212,7 +213,7 @@ fn set(a: &[Datum], create: bool) -> Result<Datum> {
     Ok(b(change(target, &steps(a.array(1)?)?, 0, Change::Set { value: a.jsonb(2)?, create })?))
 }
 
-/// `jsonb_set_lax`: what a null as the new value does is the fifth argument.
+/// Implements `jsonb_set_lax`. The fifth argument selects how a null replacement value is treated.
 fn set_lax(a: &[Datum]) -> Result<Datum> {
     if a.null(0) || a.null(1) || (a.len() > 3 && a.null(3)) {
         return Ok(Datum::Null);
@@ -263,7 +264,7 @@ fn strip(value: &Jsonb) -> Jsonb {
     }
 }
 
-/// `json_strip_nulls`: the text without white space and without fields that are null.
+/// Implements `json_strip_nulls`, which removes whitespace and object fields whose value is null.
 fn strip_text(text: &str) -> Result<String> {
     let Some(children) = super::children(text)? else { return Ok(text.trim().to_owned()) };
     let mut parts = Vec::new();
@@ -284,7 +285,7 @@ fn strip_text(text: &str) -> Result<String> {
     Ok(format!("{open}{}{close}", parts.join(",")))
 }
 
-/// Writes with one part a line and four blanks a level.
+/// Writes one field or element per line, indented by four spaces per level.
 fn pretty(value: &Jsonb, level: usize, out: &mut Vec<u8>) -> Result<()> {
     let line = |level: usize, out: &mut Vec<u8>| {
         out.push(b'\n');
@@ -329,7 +330,7 @@ fn pretty_text(value: &Jsonb) -> Result<Datum> {
     Ok(Datum::text(String::from_utf8_lossy(&out)))
 }
 
-/// The texts of an array, or of arguments spread out.
+/// Returns the non-null strings, given as one array or as separate arguments.
 fn texts(values: &[Datum]) -> Vec<&str> {
     let elements = match values {
         [Datum::Array(array)] => array.elements.as_slice(),

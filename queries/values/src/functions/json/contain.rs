@@ -1,4 +1,4 @@
-//! What a `jsonb` contains: `@>`, `?`, `?|`, `?&`.
+//! The `jsonb` containment and existence operators: `@>`, `<@`, `?`, `?|` and `?&`.
 
 use crate::PgType::{Bool, Jsonb as JsonbType, Text, TextArray};
 use crate::context::Cancel;
@@ -13,7 +13,7 @@ fn same(left: &Jsonb, right: &Jsonb) -> bool {
     json::compare(left, right).is_eq()
 }
 
-/// Whether the right value's structure is found in the left one. At the top an array contains a scalar.
+/// Whether `left` contains `right`. Only at the top level can an array contain a bare scalar.
 ///
 /// Arrays take quadratic time. After a cancellation the result is meaningless, and the caller must check for that.
 fn contains(cancel: &Cancel, left: &Jsonb, right: &Jsonb, top: bool) -> bool {

@@ -1,4 +1,4 @@
-//! JSON as rows: `jsonb_each`, `jsonb_array_elements`, `jsonb_object_keys` and their kin.
+//! Functions that expand JSON into rows, such as `jsonb_each`, `jsonb_array_elements` and `jsonb_object_keys`.
 
 use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{Json, Jsonb as JsonbType, Text};
@@ -19,7 +19,7 @@ fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// How values come out.
+/// Whether values are returned as JSON or as unquoted text.
 #[derive(Clone, Copy, PartialEq)]
 enum Form {
     Json,

@@ -11,21 +11,21 @@ pub(super) mod record;
 use crate::error::Result;
 use crate::json::{self, Event};
 
-/// A part of a `json` text, kept as it is written.
+/// Returns a byte range of `json` text verbatim.
 fn part(text: &str, start: usize, end: usize) -> &str {
     &text[start..end]
 }
 
-/// The fields or elements of a `json` text: keys (of an object) and where the values stand. None of a scalar.
+/// The top-level fields of a `json` object, or the elements of a `json` array.
 #[derive(Debug)]
 pub(super) struct Children {
-    /// Whether it is an object.
+    /// Whether the container is an object.
     pub(super) object: bool,
-    /// Keys, empty in an array, and values.
+    /// Each child's key (empty in an array) and the byte range of its value.
     pub(super) items: Vec<(String, (usize, usize))>,
 }
 
-/// Takes a `json` text apart.
+/// Splits `json` text into its top-level children. Returns `None` for a scalar.
 pub(super) fn children(text: &str) -> Result<Option<Children>> {
     let events = json::events(text)?;
     let Some(Event::Start { object, .. }) = events.first() else { return Ok(None) };
@@ -55,7 +55,7 @@ pub(super) fn children(text: &str) -> Result<Option<Children>> {
     Ok(Some(Children { object: *object, items }))
 }
 
-/// A `json` value as text: a string without its quotes, null as none.
+/// Converts a `json` value to text as `->>` does: a string is unquoted, and JSON null gives `None`.
 pub(super) fn unquoted(text: &str) -> Result<Option<String>> {
     let trimmed = text.trim_matches([' ', '\t', '\n', '\r']);
     if trimmed == "null" {
@@ -70,7 +70,7 @@ pub(super) fn unquoted(text: &str) -> Result<Option<String>> {
     Ok(Some(trimmed.to_owned()))
 }
 
-/// A `jsonb` value as text: a string without its quotes, null as none.
+/// Converts a `jsonb` value to text as `->>` does: a string is unquoted, and JSON null gives `None`.
 pub(super) fn unquoted_jsonb(value: &serde_json::Value) -> Option<String> {
     match value {
         serde_json::Value::Null => None,
@@ -79,7 +79,7 @@ pub(super) fn unquoted_jsonb(value: &serde_json::Value) -> Option<String> {
     }
 }
 
-/// The place in an array that an index means; negative ones count from the end.
+/// Resolves an array index, where a negative index counts from the end. Returns `None` if it is out of bounds.
 pub(super) fn place(index: i64, length: usize) -> Option<usize> {
     let length = i64::try_from(length).ok()?;
     let index = if index < 0 { index + length } else { index };

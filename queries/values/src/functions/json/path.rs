@@ -1,4 +1,4 @@
-//! Paths through `jsonb`: `jsonb_path_query` and its kin, `@?` and `@@`.
+//! The SQL/JSON path functions, such as `jsonb_path_query`, and the operators `@?` and `@@`.
 
 use crate::PgType::{Bool, Jsonb as JsonbType, Jsonpath};
 use crate::context::EvalContext;
@@ -17,14 +17,14 @@ pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
     windows: &[],
 };
 
-/// The items of a path, and whether an error was passed over.
+/// The items that a path produced, and whether silent mode suppressed an error.
 struct Walked {
     items: Vec<Jsonb>,
     failed: bool,
     silent: bool,
 }
 
-/// Walks `target, path [, vars [, silent]]`.
+/// Evaluates a path with the arguments `target, path [, vars [, silent]]`.
 fn walk(c: &EvalContext, a: &[Datum], first_only: bool) -> Result<Walked> {
     let silent = if a.len() > 3 { a.bool(3)? } else { false };
     walk_with(c, a, silent, first_only)

@@ -1,7 +1,6 @@
-//! JSON as rows of columns that the query defines: `json_to_record(..) AS x(a int, b text)` and its kin.
+//! Functions that convert JSON to rows with a column definition list, as in `json_to_record(..) AS x(a int, b text)`.
 //!
-//! The binder passes the column definitions after the other arguments: names, types and type modifiers, an array of
-//! each.
+//! The binder appends the column definitions to the arguments as three arrays: names, types and type modifiers.
 
 use std::sync::Arc;
 
@@ -33,7 +32,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// The column definitions among the arguments, and the arguments before them.
+/// Splits the arguments into the ordinary ones and the trailing column definitions.
 fn definition(a: &[Datum]) -> Result<(&[Datum], Vec<Column>)> {
     let [before @ .., Datum::Array(names), Datum::Array(types), Datum::Array(typmods)] = a else {
         return Err(SqlError::internal("a record was asked for without its columns"));
@@ -54,7 +53,7 @@ fn definition(a: &[Datum]) -> Result<(&[Datum], Vec<Column>)> {
     Ok((before, columns.collect::<Result<_>>()?))
 }
 
-/// A part of a document, as text or as a tree.
+/// A value within a document: `json` text or a `jsonb` tree.
 #[derive(Clone, Copy)]
 enum JsonPart<'a> {
     Json(&'a str),
@@ -62,7 +61,7 @@ enum JsonPart<'a> {
 }
 
 impl<'a> JsonPart<'a> {
-    /// The parts of an array; none if it is none.
+    /// Returns the elements, or `None` if the value is not an array.
     fn elements(self) -> Result<Option<Vec<JsonPart<'a>>>> {
         Ok(match self {
             Self::Jsonb(Jsonb::Array(items)) => Some(items.iter().map(JsonPart::Jsonb).collect()),
@@ -76,7 +75,7 @@ impl<'a> JsonPart<'a> {
         })
     }
 
-    /// The fields of an object, the last of equal keys first; none if it is none.
+    /// Returns the fields, or `None` if the value is not an object. Among duplicate keys, the last one is listed first.
     fn fields(self) -> Result<Option<Vec<(String, JsonPart<'a>)>>> {
         Ok(match self {
             Self::Jsonb(Jsonb::Object(fields)) => Some(
@@ -92,7 +91,7 @@ impl<'a> JsonPart<'a> {
         })
     }
 
-    /// Its text, a string without its quotes; none if it is null.
+    /// Returns the value as text, with strings unquoted, or `None` for JSON null.
     fn text(self) -> Result<Option<String>> {
         match self {
             Self::Json(text) => unquoted(text),
@@ -104,7 +103,6 @@ impl<'a> JsonPart<'a> {
         Ok(self.elements()?.is_some())
     }
 
-    /// Whether it is a string.
     fn is_string(self) -> bool {
         match self {
             Self::Json(text) => text.trim_start().starts_with('"'),
@@ -113,7 +111,7 @@ impl<'a> JsonPart<'a> {
     }
 }
 
-/// A part as a value of a type.
+/// Converts a JSON value to a SQL value of type `ty`. `key` is for error messages.
 fn value(c: &EvalContext, part: JsonPart<'_>, ty: PgType, typmod: i32, key: &str) -> Result<Datum> {
     let Some(text) = part.text()? else { return Ok(Datum::Null) };
     match (ty, part) {
@@ -135,7 +133,7 @@ fn value(c: &EvalContext, part: JsonPart<'_>, ty: PgType, typmod: i32, key: &str
     }
 }
 
-/// A JSON array as an array; how deep its first elements are nested says how many dimensions it has.
+/// Converts a JSON array to a SQL array. The nesting depth of its first element determines the number of dimensions.
 fn array(
     c: &EvalContext,
     part: JsonPart<'_>,
@@ -162,7 +160,7 @@ fn array(
         return Err(expected(&[]));
     }
     let mut lengths: Vec<Option<usize>> = vec![None; depth];
-    // Parts that are still to be taken apart, the next one last, each with its place.
+    // A stack of the values still to visit, each with its subscripts.
     let mut pending = vec![(part, Vec::<usize>::new())];
     let mut values = Vec::new();
     while let Some((part, place)) = pending.pop() {
@@ -195,7 +193,7 @@ fn array(
     Ok(Datum::Array(Arc::new(ArrayValue { element, dimensions, elements: values })))
 }
 
-/// The row of an object; none if it is no object.
+/// Converts an object to a row. Returns `None` if the value is not an object.
 fn row(c: &EvalContext, part: JsonPart<'_>, columns: &[Column]) -> Result<Option<Vec<Datum>>> {
     let Some(fields) = part.fields()? else { return Ok(None) };
     let cell = |column: &Column| match fields.iter().find(|(key, _)| *key == column.name) {
@@ -213,7 +211,7 @@ fn document(argument: &Datum) -> Option<JsonPart<'_>> {
     }
 }
 
-/// One row, from the argument at a place.
+/// Returns one row from the JSON object in argument `place`.
 fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<Rows> {
     let (arguments, columns) = definition(a)?;
     let Some(part) = arguments.get(place).and_then(document) else {
@@ -231,7 +229,7 @@ fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<Rows> {
     Ok(Box::new(std::iter::once(Ok(found))))
 }
 
-/// A row for each element of the array at a place.
+/// Returns one row per element of the JSON array in argument `place`.
 fn several(c: &EvalContext, a: &[Datum], place: usize, function: &str) -> Result<Rows> {
     let (arguments, columns) = definition(a)?;
     let Some(part) = arguments.get(place).and_then(document) else {

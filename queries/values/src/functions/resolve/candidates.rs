@@ -1,28 +1,28 @@
-//! Choosing among functions or operators that all accept the arguments.
+//! Selects the best overload among the functions or operators that accept the arguments.
 //!
-//! Source: `parse_func.c` (`func_match_argtypes`, `func_select_candidate`); the steps are numbered as in chapter
-//! 10.3 of the manual.
+//! Source: `parse_func.c` (`func_match_argtypes`, `func_select_candidate`). The steps are lettered as in section 10.3
+//! of PostgreSQL's manual.
 
 use super::coerce::{CoercionContext, can_coerce};
 use crate::PgType;
 
-/// Something to choose, with the argument types it would get.
+/// An overload and its argument types.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate<T> {
-    /// The argument types, as many as the call has arguments.
+    /// The declared type for each argument of the call.
     pub(super) arguments: Vec<PgType>,
-    /// What is chosen.
+    /// The function or operator.
     pub(super) item: T,
 }
 
-/// What the choice came to.
+/// The outcome of overload resolution.
 pub(super) enum Choice<T> {
     One(Candidate<T>),
     None,
     Ambiguous,
 }
 
-/// Keeps the candidates that accept the arguments, then chooses.
+/// Discards the candidates that cannot accept the arguments, then selects the best of the rest.
 pub(super) fn choose<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Choice<T> {
     let accepts = |it: &Candidate<T>| can_coerce(actual, &it.arguments, CoercionContext::Implicit);
     let mut candidates: Vec<_> = candidates.into_iter().filter(accepts).collect();
@@ -50,7 +50,7 @@ fn keep_best<T: Clone>(
     candidates.into_iter().filter(|it| score(it) == best).collect()
 }
 
-/// Step c: the most exact matches.
+/// Step c: keeps the candidates with the most exact matches.
 fn most_exact<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Vec<Candidate<T>> {
     keep_best(candidates, |it| {
         let pairs = actual.iter().zip(&it.arguments);
@@ -58,7 +58,7 @@ fn most_exact<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Vec
     })
 }
 
-/// Step d: the most exact matches or preferred types of the argument's own category.
+/// Step d: keeps the candidates with the most exact matches or preferred types in the argument's category.
 fn most_preferred<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Vec<Candidate<T>> {
     keep_best(candidates, |it| {
         let fits = |(actual, declared): &(&PgType, &PgType)| {
@@ -70,7 +70,7 @@ fn most_preferred<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) ->
     })
 }
 
-/// Step e: the category that the candidates accept at each unknown place; strings win.
+/// Step e: selects a type category for each `unknown` argument, favouring strings, and keeps the candidates that match.
 fn by_category<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Vec<Candidate<T>> {
     let mut wanted = Vec::new();
     for place in (0..actual.len()).filter(|place| actual[*place] == PgType::Unknown) {

@@ -1,4 +1,4 @@
-//! Conversions between types: which there are, where they happen, and the calls that carry them out.
+//! Determines whether a cast is allowed in a context, and which function calls perform it.
 //!
 //! Source: `parse_coerce.c` (`find_coercion_pathway`, `can_coerce_type`, `find_typmod_coercion_function`).
 
@@ -10,36 +10,36 @@ use crate::functions::tables::casts::{Context, Method};
 use crate::functions::{ScalarFunction, io};
 use crate::{Datum, PgType};
 
-/// Where a conversion is wanted.
+/// The context of a cast. Each context also allows the casts of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CoercionContext {
-    /// In an expression, by itself.
+    /// An implicit cast in an expression.
     Implicit,
-    /// Storing into a column.
+    /// An assignment to a column.
     Assignment,
-    /// A cast that is written out.
+    /// An explicit `CAST` or `::`.
     Explicit,
 }
 
-/// One call of a conversion: the function applied to the value and the extra arguments.
+/// One function call in a coercion. The function receives the value, followed by the extra arguments.
 #[derive(Clone, Debug)]
 pub struct Step {
     /// The function.
     pub function: &'static ScalarFunction,
-    /// Literals after the value.
+    /// The constant arguments that follow the value.
     pub extra: SmallVec<[(Datum, PgType); 2]>,
-    /// The type after the step.
+    /// The step's result type.
     pub result: PgType,
 }
 
-/// A conversion: no step means that the value stays as it is and only its type changes.
+/// The calls that convert a value to another type. Without steps, the value is only relabelled.
 #[derive(Clone, Debug, Default)]
 pub struct Coercion {
     /// The steps, innermost first.
     pub steps: SmallVec<[Step; 2]>,
 }
 
-/// The way from one type to another.
+/// The method that converts one type to another.
 enum Pathway {
     Relabel,
     Function(&'static ScalarFunction),
@@ -85,7 +85,7 @@ fn by_row(found: &RegisteredCast) -> Pathway {
     }
 }
 
-/// Whether all values can be brought to the wanted types in a context; `unknown` can become anything.
+/// Whether each type in `from` can be coerced to its counterpart in `to`. `unknown` can be coerced to any type.
 pub fn can_coerce(from: &[PgType], to: &[PgType], context: CoercionContext) -> bool {
     let one = |(from, to): (&PgType, &PgType)| {
         from == to
@@ -99,8 +99,8 @@ pub fn can_coerce(from: &[PgType], to: &[PgType], context: CoercionContext) -> b
     from.iter().zip(to).all(one) && (!generic || polymorphic::unify(from, to).is_ok())
 }
 
-/// The conversion from one type to another in a context, if there is one. A type modifier of the target is
-/// applied afterwards, see [`length_coercion`]. `unknown` counts as `text` here: literals are read, not converted.
+/// Returns the coercion from one type to another, if the context allows it. Apply the target's modifier afterwards with
+/// [`length_coercion`]. `unknown` counts as `text` here, because literals are parsed and not cast.
 pub fn resolve_cast(from: PgType, to: PgType, context: CoercionContext) -> Option<Coercion> {
     let from = if from == PgType::Unknown { PgType::Text } else { from };
     let mut coercion = Coercion::default();
@@ -129,7 +129,7 @@ pub fn resolve_cast(from: PgType, to: PgType, context: CoercionContext) -> Optio
     Some(coercion)
 }
 
-/// The extra arguments of a conversion function: no type modifier, and whether the cast is written out.
+/// Returns the extra arguments that a cast function takes: the modifier -1, and whether the cast is explicit.
 fn cast_extras(
     function: &ScalarFunction,
     context: CoercionContext,
@@ -141,8 +141,8 @@ fn cast_extras(
     all.into_iter().take(function.arguments.len() - 1).collect()
 }
 
-/// The call that fits a value of a type to a type modifier (`varchar(3)`, `numeric(10,2)`, `timestamp(0)`); none
-/// if the type or the modifier asks for nothing. Too long is an error unless the cast is written out.
+/// Returns the call that applies a type modifier, as in `varchar(3)`, `numeric(10,2)` or `timestamp(0)`, or `None` if
+/// none is needed. An overlong string is an error unless the cast is explicit.
 pub fn length_coercion(ty: PgType, typmod: i32, context: CoercionContext) -> Option<Step> {
     if typmod < 0 {
         return None;
@@ -178,7 +178,8 @@ impl Coercion {
         self.steps.push(Step { function, extra, result });
     }
 
-    /// PostgreSQL keeps `integer` and the types like `oid` in the same four bytes; our values tell them apart.
+    /// Adds a step between `integer` and the OID types. They are binary-coercible in PostgreSQL, but different `Datum`
+    /// variants here.
     fn reinterpret(&mut self, from: PgType, to: PgType) {
         let oid_like = |ty: PgType| ty == PgType::Oid || ty.is_reg();
         if from == PgType::Int4 && oid_like(to) {

@@ -1,4 +1,4 @@
-//! The type that several expressions agree on: `UNION`, `CASE`, `COALESCE`, `VALUES`, `ARRAY`.
+//! Selects the common type of several expressions, as for `UNION`, `CASE`, `COALESCE`, `VALUES` and `ARRAY`.
 //!
 //! Source: `parse_coerce.c` (`select_common_type`).
 
@@ -6,7 +6,7 @@ use super::coerce::{CoercionContext, can_coerce};
 use crate::PgType;
 use crate::error::{Result, SqlError, SqlState};
 
-/// The common type, or the two types that cannot be matched. Only `unknown`s give `text`.
+/// Returns the common type, or the two types that cannot be matched. If all types are `unknown`, returns `text`.
 pub fn select_common_type(types: &[PgType]) -> Result<PgType, (PgType, PgType)> {
     let mut chosen = types.first().copied().unwrap_or(PgType::Text);
     for &ty in types {
@@ -27,8 +27,8 @@ pub fn select_common_type(types: &[PgType]) -> Result<PgType, (PgType, PgType)> 
     Ok(if chosen == PgType::Unknown { PgType::Text } else { chosen })
 }
 
-/// The common type of the branches of a construct, which the error names: `UNION`, `CASE`, `VALUES`, `ARRAY`,
-/// `COALESCE`, `GREATEST`, `LEAST`, `IN`, `INTERSECT`, `EXCEPT`. All values have to be convertible to it implicitly.
+/// Returns the common type of a construct's inputs, and checks that each is implicitly coercible to it. `construct`
+/// names the construct in errors, for example `UNION`, `CASE` or `COALESCE`.
 pub fn common_type(types: &[PgType], construct: &str) -> Result<PgType> {
     let mismatch = |(left, right): (PgType, PgType)| {
         let message = format!("{construct} types {left} and {right} cannot be matched");

@@ -1,4 +1,4 @@
-//! Choosing a function (chapter 10.3 of the manual; `parse_func.c`).
+//! Function resolution, as in section 10.3 of PostgreSQL's manual and `parse_func.c`.
 
 use super::candidates::{Candidate, Choice, choose};
 use super::coerce::{CoercionContext, resolve_cast};
@@ -8,25 +8,25 @@ use crate::functions::registry::{self, Functions, Registered};
 use crate::functions::{AggregateFunction, Procedure, ScalarFunction, SetFunction, WindowFunction};
 use crate::{Datum, PgType};
 
-/// What a call calls.
+/// The target of a call.
 #[derive(Clone, Copy, Debug)]
 pub enum Callee {
-    /// A function from values to a value.
+    /// A scalar function.
     Scalar(&'static ScalarFunction),
     /// An aggregate.
     Aggregate(&'static AggregateFunction),
     /// A set-returning function.
     Set(&'static SetFunction),
-    /// A window function that is no aggregate.
+    /// A window function that is not an aggregate.
     Window(&'static WindowFunction),
-    /// No function: a type's name used as one, `float8('1')`. The one argument is cast to it explicitly.
+    /// A function-style cast, such as `float8('1')`, which explicitly casts its one argument.
     Cast(PgType),
     /// A procedure, which only `CALL` can run.
     Procedure(&'static Procedure),
 }
 
 impl Callee {
-    /// Its name.
+    /// Returns the name of the function, or of the type for a cast.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Scalar(it) => it.name,
@@ -38,7 +38,7 @@ impl Callee {
         }
     }
 
-    /// Its OID in `pg_proc`, or 0.
+    /// Returns the OID in `pg_proc`, or 0 if there is none.
     pub fn oid(&self) -> u32 {
         match self {
             Self::Scalar(it) => it.oid,
@@ -50,7 +50,7 @@ impl Callee {
         }
     }
 
-    /// Its declared argument types.
+    /// Returns the declared argument types.
     pub fn arguments(&self) -> &'static [PgType] {
         match self {
             Self::Scalar(it) => it.arguments,
@@ -62,7 +62,7 @@ impl Callee {
         }
     }
 
-    /// Whether its last argument repeats.
+    /// Whether the last argument is variadic.
     pub fn is_variadic(&self) -> bool {
         match self {
             Self::Scalar(it) => it.variadic,
@@ -73,12 +73,12 @@ impl Callee {
         }
     }
 
-    /// How many of its last arguments may be left out.
+    /// Returns the number of trailing arguments that may be omitted.
     fn optional(&self) -> usize {
         if let Self::Procedure(it) = self { it.optional } else { 0 }
     }
 
-    /// Its declared result type: of several columns `record`.
+    /// Returns the declared result type, which is `record` for a function with several columns.
     pub fn result(&self) -> PgType {
         match self {
             Self::Scalar(it) => it.result,
@@ -94,27 +94,28 @@ impl Callee {
     }
 }
 
-/// The function of a call.
+/// The result of resolving a function call.
 #[derive(Clone, Debug)]
 pub struct ResolvedFunction {
-    /// What is called.
+    /// The selected function.
     pub callee: Callee,
-    /// The types that the arguments have to be brought to, as many as were given. An argument for `any` keeps its
-    /// type; `unknown` becomes `text`.
+    /// The target type of each argument of the call. An argument declared as `any` keeps its type, except that
+    /// `unknown` becomes `text`.
     pub arguments: Vec<PgType>,
     /// A literal to pass after the arguments, if the function is [typed](ScalarFunction::typed).
     pub extra: Option<(Datum, PgType)>,
-    /// The type of the result, polymorphism resolved.
+    /// The result type, with polymorphic types resolved.
     pub result: PgType,
-    /// Of a set-returning function: the names and types of its columns, polymorphism resolved.
+    /// The column names and types of a set-returning function, with polymorphic types resolved.
     pub columns: Vec<(&'static str, PgType)>,
-    /// Whether the last argument was declared `VARIADIC` and the arguments are spread out.
+    /// Whether the function is variadic and the call passes separate arguments instead of a `VARIADIC` array.
     pub spread: bool,
 }
 
-/// Chooses among `functions` for arguments of these types. `schema` limits the search; `variadic_call` says that the
-/// last argument is marked `VARIADIC`. For an ordered-set aggregate the arguments are the direct ones and then
-/// those of `WITHIN GROUP`.
+/// Selects the overload in `functions` that best matches the argument types.
+///
+/// `schema` restricts the search. `variadic_call` means that the last argument is marked `VARIADIC`. For an ordered-set
+/// aggregate, pass the direct arguments followed by those of `WITHIN GROUP`.
 pub fn resolve_function(
     functions: &Functions,
     schema: Option<&str>,
@@ -150,8 +151,8 @@ pub fn resolve_function(
     }
 }
 
-/// The functions that take so many arguments, with the types each argument would need; plain ones before those
-/// whose variadic argument is spread out.
+/// Returns the overloads that accept `count` arguments, with the type of each. If an expanded variadic function has the
+/// same signature as a plain one, the plain one wins.
 fn candidates(
     functions: &Functions,
     schema: Option<&str>,
@@ -206,7 +207,8 @@ impl PgType {
     }
 }
 
-/// A type's name called with one argument that can be cast to it without a function.
+/// Returns the target type if the call is a function-style cast: a type name with one argument that converts to it
+/// without a cast function.
 fn cast_by_name(schema: Option<&str>, name: &str, actual: &[PgType]) -> Option<PgType> {
     let [source] = *actual else { return None };
     if schema.is_some_and(|schema| schema != "pg_catalog") {
@@ -250,7 +252,8 @@ fn resolved(
         _ => vec![],
     };
     let typed = matches!(callee, Callee::Scalar(it) if it.typed);
-    // The types as they were given, so that `pg_typeof` of a literal is `unknown`; polymorphic ones as resolved.
+    // An `any` argument reports its original type, so that `pg_typeof` of a literal is `unknown`. Other arguments
+    // report their resolved types.
     let seen: Vec<PgType> = declared
         .iter()
         .zip(actual.iter().zip(&arguments))
@@ -264,7 +267,7 @@ fn resolved(
     Ok(ResolvedFunction { callee, arguments, extra, result, columns, spread })
 }
 
-/// A call as error messages name it: `foo(integer, unknown)`.
+/// Formats a call for error messages, as in `foo(integer, unknown)`.
 pub fn signature(schema: Option<&str>, name: &str, actual: &[PgType]) -> String {
     let types: Vec<&str> = actual.iter().map(|ty| ty.name()).collect();
     let qualifier = schema.map(|schema| format!("{schema}.")).unwrap_or_default();

@@ -1,8 +1,8 @@
-//! How a call, an operator or a conversion finds its function: chapter 10 of PostgreSQL's manual.
+//! Type resolution for function calls, operators and casts, as in chapter 10 of PostgreSQL's manual.
 //!
-//! The binder asks with the types of the arguments, `unknown` for literals and parameters without a type. It gets
-//! the function and the type that each argument has to be brought to; for every argument that has another type
-//! it asks for a [`Coercion`] (an `unknown` literal it reads with [`crate::text::read`] instead).
+//! The binder passes the argument types, with `unknown` for untyped literals and parameters. It receives the function
+//! and the target type of each argument, and then requests a [`Coercion`] wherever the types differ. It parses an
+//! `unknown` literal with [`crate::text::read`] instead.
 
 mod candidates;
 mod coerce;
@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use crate::{ArrayValue, Datum, PgType};
 
-/// The extra argument of a [typed](super::ScalarFunction::typed) function: an `oid[]` with the types. Its lower
-/// bound is 0 rather than 1 if the last argument was given as `VARIADIC`.
+/// Builds the extra argument of a [typed](super::ScalarFunction::typed) function: an `oid[]` of the argument types. Its
+/// lower bound is 0 instead of 1 if the last argument was passed with `VARIADIC`.
 fn types_literal(types: &[PgType], variadic_call: bool) -> (Datum, PgType) {
     let elements: Vec<Datum> = types.iter().map(|ty| Datum::Oid(ty.oid())).collect();
     let dimensions = vec![(elements.len(), i32::from(!variadic_call))];

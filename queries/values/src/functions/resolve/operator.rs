@@ -1,4 +1,4 @@
-//! Choosing an operator (chapter 10.2 of the manual; `parse_oper.c`).
+//! Operator resolution, as in section 10.2 of PostgreSQL's manual and `parse_oper.c`.
 
 use super::candidates::{Candidate, Choice, choose};
 use super::{polymorphic, types_literal};
@@ -8,14 +8,14 @@ use crate::functions::registry::{self, RegisteredOperator};
 use crate::functions::tables::operators::Operator;
 use crate::{Datum, PgType};
 
-/// The operator of an expression.
+/// The result of resolving an operator expression.
 #[derive(Clone, Debug)]
 pub struct ResolvedOperator {
     /// The row of `pg_operator`.
     pub operator: &'static Operator,
-    /// Its function.
+    /// The function that implements the operator.
     pub function: &'static ScalarFunction,
-    /// The types that the arguments have to be brought to.
+    /// The target type of each argument.
     pub arguments: Vec<PgType>,
     /// A literal to pass after the arguments, if the function is [typed](ScalarFunction::typed).
     pub extra: Option<(Datum, PgType)>,
@@ -23,7 +23,7 @@ pub struct ResolvedOperator {
     pub result: PgType,
 }
 
-/// Chooses the operator for arguments of these types; a prefix operator has no left one.
+/// Selects the operator that best matches the argument types. `left` is `None` for a prefix operator.
 pub fn resolve_operator(
     name: &str,
     left: Option<PgType>,
@@ -52,7 +52,7 @@ pub fn resolve_operator(
     }
 }
 
-/// An exact match, where an unknown side is first assumed to have the other side's type.
+/// Finds an exact match, assuming that an `unknown` operand has the other operand's type.
 fn exact(actual: &[PgType], candidates: &[RegisteredOperator]) -> Option<RegisteredOperator> {
     let find =
         |types: &[PgType]| candidates.iter().find(|it| it.operator.arguments() == types).copied();

@@ -1,4 +1,4 @@
-//! Functions over `anyelement` and its kin: what the type parameters stand for in a call.
+//! Resolves polymorphic types, such as `anyelement` and `anycompatible`, to the concrete types of a call.
 //!
 //! Source: `parse_coerce.c` (`check_generic_type_consistency`, `enforce_generic_type_consistency`).
 
@@ -7,7 +7,7 @@ use super::common::select_common_type;
 use crate::PgType;
 use crate::error::{Result, SqlError, SqlState};
 
-/// What the type parameters stand for, as far as the arguments say.
+/// The concrete types that a call's arguments assign to the polymorphic types.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Unified {
     element: Option<PgType>,
@@ -19,7 +19,7 @@ fn mismatch(message: String) -> SqlError {
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
 }
 
-/// Matches argument types with declared types.
+/// Infers the polymorphic types from the argument types, and fails if they are inconsistent.
 pub(super) fn unify(actual: &[PgType], declared: &[PgType]) -> Result<Unified> {
     let mut unified = Unified::default();
     let mut compatible = Vec::new();
@@ -108,7 +108,7 @@ impl Unified {
         }
     }
 
-    /// The real type behind a declared one.
+    /// Returns the concrete type for a declared type, which may be polymorphic.
     pub(super) fn resolve(self, declared: PgType) -> Result<PgType> {
         let undetermined = || {
             mismatch(

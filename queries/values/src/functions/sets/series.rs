@@ -81,7 +81,7 @@ fn numerics(a: &[Datum]) -> Result<Rows> {
     })))
 }
 
-/// Timestamps; with a zone, steps are taken in its local time.
+/// Generates a series of timestamps. With a zone, each step is added in that zone's local time.
 fn moments(start: i64, end: i64, step: crate::Interval, zone: Option<TimeZone>) -> Result<Rows> {
     let direction = span(step).cmp(&0);
     if direction.is_eq() {
@@ -94,7 +94,7 @@ fn moments(start: i64, end: i64, step: crate::Interval, zone: Option<TimeZone>) 
         if value.cmp(&end) == direction {
             return None;
         }
-        // An infinite start would repeat for ever.
+        // An infinite start never advances, so return it only once.
         if !is_finite(value) {
             return Some(Ok(vec![if with_zone {
                 Datum::TimestampTz(value)

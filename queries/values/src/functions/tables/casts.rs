@@ -1,43 +1,43 @@
-//! `pg_cast`: which conversions there are besides those through text, and where they happen by themselves.
+//! The rows of `pg_cast`: the declared casts and the contexts in which they apply. Other casts go through text.
 
 use self::Context::{Assignment, Explicit, Implicit};
 use self::Method::{Binary, Function, InOut};
 use crate::PgType::{self, *};
 
-/// Where a cast happens by itself (`castcontext`). Ordered: what happens in one context happens in later ones.
+/// The context in which a cast applies (`castcontext`). A cast also applies in all later variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Context {
-    /// Anywhere.
+    /// Implicitly, in any expression.
     Implicit,
     /// When a value is stored in a column.
     Assignment,
-    /// Only when it is written out.
+    /// Only in an explicit cast.
     Explicit,
 }
 
-/// What does it (`castmethod`).
+/// The implementation of a cast (`castmethod`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {
-    /// A function with this name.
+    /// A call to the named function.
     Function(&'static str),
-    /// Nothing: the types share a representation.
+    /// No conversion, because the types are binary-coercible.
     Binary,
-    /// The text form of the one, read as the other.
+    /// Formatting the value as text and parsing it as the target type.
     InOut,
 }
 
 /// A row of `pg_cast`.
 #[derive(Debug)]
 pub struct Cast {
-    /// Its OID.
+    /// The cast's OID.
     pub oid: u32,
-    /// From this type.
+    /// The source type.
     pub source: PgType,
-    /// To this type.
+    /// The target type.
     pub target: PgType,
-    /// Where it happens by itself.
+    /// The context in which the cast applies.
     pub context: Context,
-    /// What does it.
+    /// The implementation.
     pub method: Method,
 }
 
@@ -45,9 +45,9 @@ const fn cast(oid: u32, source: PgType, target: PgType, context: Context, method
     Cast { oid, source, target, context, method }
 }
 
-/// The argument types that a cast's function may have: the value, then perhaps the type modifier, then perhaps
-/// whether the cast is explicit. A function over `text` serves the other string types, one
-/// over `inet` serves `cidr`.
+/// Returns the possible signatures of a cast's function: the value, optionally the type modifier, and then optionally
+/// the explicit flag. A function on `text` also serves the other string types, one on `oid` the `reg*` types, and one
+/// on `inet` serves `cidr`.
 pub(crate) fn function_arguments(cast: &Cast) -> Vec<Vec<PgType>> {
     let mut firsts = vec![cast.source];
     if matches!(cast.source, Varchar | Text | Bpchar) {
@@ -63,7 +63,7 @@ pub(crate) fn function_arguments(cast: &Cast) -> Vec<Vec<PgType>> {
     with(&[]).chain(with(&[Int4])).chain(with(&[Int4, Bool])).collect()
 }
 
-/// All rows, by OID.
+/// All rows, sorted by OID.
 #[rustfmt::skip]
 pub static ROWS: &[Cast] = &[
     cast(10000, Int8, Int2, Assignment, Function("int2")),

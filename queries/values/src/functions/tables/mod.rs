@@ -1,4 +1,4 @@
-//! The rows of `pg_operator` and `pg_cast`, as PostgreSQL 15 has them, for the types that we have.
+//! PostgreSQL 15's `pg_operator` and `pg_cast` rows for the supported types.
 
 pub mod casts;
 pub mod operators;

@@ -1,21 +1,21 @@
-//! `pg_operator`: which function an operator calls.
+//! The rows of `pg_operator`, which map each operator to its function.
 
 use crate::PgType::{self, *};
 
 /// A row of `pg_operator`.
 #[derive(Debug)]
 pub struct Operator {
-    /// Its OID.
+    /// The operator's OID.
     pub oid: u32,
-    /// Its name.
+    /// The operator's symbol, such as `<=`.
     pub name: &'static str,
-    /// The left argument's type; none for a prefix operator.
+    /// The left argument's type, or `None` for a prefix operator.
     pub left: Option<PgType>,
     /// The right argument's type.
     pub right: PgType,
     /// The result's type.
     pub result: PgType,
-    /// The name of its function.
+    /// The name of the function that implements the operator.
     pub function: &'static str,
     /// The OID of its commutator, or 0.
     pub commutator: u32,
@@ -24,7 +24,7 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// The types of its arguments.
+    /// Returns the argument types, from left to right.
     pub fn arguments(&self) -> Vec<PgType> {
         self.left.into_iter().chain([self.right]).collect()
     }
@@ -44,7 +44,7 @@ const fn op(
     Operator { oid, name, left, right, result, function, commutator, negator }
 }
 
-/// All rows, by OID.
+/// All rows, sorted by OID.
 #[rustfmt::skip]
 pub static ROWS: &[Operator] = &[
     op(15, "=", Some(Int4), Int8, Bool, "int48eq", 416, 36),

@@ -1,6 +1,7 @@
-//! `to_char` of timestamps and intervals.
+//! `to_char` for timestamps and intervals.
 //!
-//! Reports write many values by the same few templates, so each is split once, and values are written where they go.
+//! Reports format many values with a few templates, so parsed templates are cached and fields are written directly to
+//! the output.
 
 use std::cell::RefCell;
 use std::fmt::Write as _;
@@ -42,24 +43,24 @@ pub(super) const DAYS: [&str; 7] =
 pub(super) const ROMAN: [&str; 12] =
     ["I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"];
 
-/// How many templates a thread keeps.
+/// The maximum number of parsed templates cached per thread.
 const TEMPLATES_MAX: usize = 16;
-/// The longest template that is kept.
+/// The maximum length of a cached template, in bytes.
 const TEMPLATE_BYTES_MAX: usize = 256;
 
 thread_local! {
     static TEMPLATES: RefCell<Vec<(String, Rc<[Part]>)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A part of a template as it is written.
+/// An element of a template that is parsed for output.
 #[derive(Debug)]
 enum Part {
-    /// Stands for itself.
+    /// Literal text.
     Text(String),
     Field(Format),
 }
 
-/// A field and how it is written.
+/// A template field and its modifiers.
 #[derive(Clone, Copy, Debug)]
 struct Format {
     field: Field,
@@ -69,7 +70,7 @@ struct Format {
     ordinal: Option<Ordinal>,
 }
 
-/// The time zone of a moment.
+/// A time zone and its offset at the UTC timestamp `moment`.
 #[derive(Clone, Copy)]
 struct Zone<'a> {
     time_zone: &'a TimeZone,
@@ -78,7 +79,7 @@ struct Zone<'a> {
     offset: i64,
 }
 
-/// The parts of a timestamp or interval.
+/// A timestamp or interval, broken down into components.
 struct MomentParts<'a> {
     year: i64,
     month: i64,
@@ -88,7 +89,7 @@ struct MomentParts<'a> {
     minute: i64,
     second: i64,
     microsecond: i64,
-    /// Days since 2000-01-01; none of an interval.
+    /// Days since 2000-01-01, or `None` for an interval.
     days: Option<i64>,
     zone: Option<Zone<'a>>,
 }
@@ -127,7 +128,7 @@ impl<'a> MomentParts<'a> {
         }
     }
 
-    /// The year as it is shown: 1 BC is 1.
+    /// Converts a year to its displayed number. Year 0 is displayed as 1 (BC).
     fn shown_year(&self, year: i64) -> i64 {
         if self.days.is_some() && year <= 0 { 1 - year } else { year }
     }
@@ -136,7 +137,7 @@ impl<'a> MomentParts<'a> {
         self.days.map_or(0, calendar::weekday)
     }
 
-    /// The days, which an interval does not have.
+    /// Returns the days since 2000-01-01, or an error for an interval, which has no calendar date.
     fn calendar_days(&self) -> Result<i64> {
         self.days.ok_or_else(|| {
             let message = "invalid format specification for an interval value";
@@ -146,7 +147,7 @@ impl<'a> MomentParts<'a> {
     }
 }
 
-/// Writes a word, which is of ASCII letters, with the letters of a key word.
+/// Writes an ASCII word in the letter case of the template keyword.
 fn word(out: &mut String, word: &str, letters: Letters) {
     match letters {
         Letters::Upper => out.extend(word.chars().map(|it| it.to_ascii_uppercase())),
@@ -155,7 +156,7 @@ fn word(out: &mut String, word: &str, letters: Letters) {
     }
 }
 
-/// The ending of an ordinal number.
+/// Returns the ordinal suffix for a number: `st`, `nd`, `rd` or `th`.
 pub(super) fn ending(number: &str, ordinal: Ordinal) -> &'static str {
     let digits: Vec<u8> = number.bytes().filter(u8::is_ascii_digit).collect();
     let teen = digits.len() > 1 && digits[digits.len() - 2] == b'1';
@@ -174,12 +175,12 @@ pub(super) fn ending(number: &str, ordinal: Ordinal) -> &'static str {
     }
 }
 
-/// Writes a number with leading zeros; a negative one has its sign beside so many digits.
+/// Writes a number, zero-padded to `width` digits in addition to any sign. `fill` (`FM`) suppresses the padding.
 fn zeros(out: &mut String, value: i64, width: usize, fill: bool) {
     plain_zeros(out, value, width + usize::from(value < 0), fill);
 }
 
-/// The same, but the sign counts among the digits.
+/// Like `zeros`, but the sign counts toward `width`.
 fn plain_zeros(out: &mut String, value: i64, width: usize, fill: bool) {
     let width = if fill { 1 } else { width };
     match u8::try_from(value) {
@@ -208,7 +209,7 @@ fn plain_zeros(out: &mut String, value: i64, width: usize, fill: bool) {
     }
 }
 
-/// Writes a name, filled up with blanks.
+/// Writes a day or month name, padded with spaces to `width` if `pad` is set.
 fn name(out: &mut String, text: &str, letters: Letters, pad: bool, width: usize) {
     word(out, text, letters);
     if pad {
@@ -384,7 +385,7 @@ fn year(out: &mut String, year: i64, digits: u32, fill: bool) {
     zeros(out, shown, usize::try_from(digits).unwrap_or(4), fill);
 }
 
-/// Whether `TH` says something behind a field.
+/// Whether the suffix `TH` has an effect on a field.
 fn takes_ordinal(field: Field) -> bool {
     !matches!(
         field,
@@ -403,7 +404,7 @@ fn takes_ordinal(field: Field) -> bool {
     )
 }
 
-/// Splits a template, or finds what it was split into before.
+/// Parses a template, or returns it from the thread's cache.
 fn split(template: &str) -> Result<Rc<[Part]>> {
     let known = TEMPLATES.with_borrow(|templates| {
         let found = templates.iter().find(|(text, _)| text == template);
@@ -453,7 +454,7 @@ fn write(parts: &MomentParts<'_>, template: &str) -> Result<String> {
     Ok(out)
 }
 
-/// A local time by a template.
+/// Formats a local timestamp with a template.
 pub(crate) fn timestamp(local: i64, template: &str) -> Result<String> {
     write(&MomentParts::of_timestamp(local, None), template)
 }

@@ -1,13 +1,13 @@
-//! Fields of a date and a time out of a text, by a template (`DCH_from_char`).
+//! Parses date and time fields from text according to a template (`DCH_from_char`).
 
 use super::date::{DAYS, MONTHS, ROMAN};
 use super::keyword::{Field, Node, is_separator, is_space};
 use crate::error::{Result, SqlError, SqlState};
 
-/// What a text says. A field that it does not name is 0, as one that it says is 0.
+/// The fields parsed from the input. An absent field is 0, which is indistinguishable from an explicit 0.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fields {
-    /// Whether days are counted by ISO 8601 weeks; none if nothing says.
+    /// Whether the template uses ISO 8601 week dates, or `None` if no field determines that.
     pub(super) iso_week: Option<bool>,
     pub(super) hour: i32,
     pub(super) minute: i32,
@@ -21,7 +21,7 @@ pub(super) struct Fields {
     pub(super) millisecond: i32,
     pub(super) microsecond: i32,
     pub(super) year: i32,
-    /// How many digits of the year the template asks for.
+    /// The number of year digits in the template.
     pub(super) year_digits: u32,
     pub(super) before_christ: i32,
     pub(super) afternoon: i32,
@@ -30,11 +30,11 @@ pub(super) struct Fields {
     pub(super) week_of_month: i32,
     pub(super) julian: i32,
     pub(super) twelve_hours: bool,
-    /// -1 or 1 if there is an offset.
+    /// The sign of the UTC offset (-1 or 1), or 0 if there is no offset.
     pub(super) zone_sign: i32,
     pub(super) zone_hour: i32,
     pub(super) zone_minute: i32,
-    /// The places of `FF1` … `FF6`.
+    /// The precision of an `FF1` to `FF6` field, or 0.
     pub(super) places: u32,
 }
 
@@ -42,7 +42,7 @@ fn format_error(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_DATETIME_FORMAT, message)
 }
 
-/// Gives a field its value, once.
+/// Sets a field, and fails if it already has a different non-zero value.
 fn set(field: &mut i32, value: i32, name: &str) -> Result<()> {
     if *field != 0 && *field != value {
         return Err(format_error(format!(
@@ -54,7 +54,7 @@ fn set(field: &mut i32, value: i32, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// A year of fewer than four digits is the one nearest to 2020.
+/// Expands a year of fewer than four digits to the matching year nearest to 2020.
 fn near_2020(year: i32) -> i32 {
     match year {
         ..70 => year + 2000,
@@ -65,7 +65,7 @@ fn near_2020(year: i32) -> i32 {
     }
 }
 
-/// The words that a field can be, each with its value, those that start with others before them.
+/// Returns the words that a field accepts, with their values. A word is listed before its prefixes.
 fn words(field: Field) -> Vec<(String, i32)> {
     let numbered = |words: &[&str], length: Option<usize>| -> Vec<(String, i32)> {
         let cut = |word: &str| word[..length.unwrap_or(word.len())].to_ascii_lowercase();
@@ -86,14 +86,14 @@ fn words(field: Field) -> Vec<(String, i32)> {
     }
 }
 
-/// Reads a text along a template.
+/// Parses input text according to a template.
 pub(super) struct Reader<'a> {
     text: &'a str,
     at: usize,
     fields: Fields,
-    /// Whether each character of the template stands for one of the text.
+    /// Whether `FX` mode is on, in which each template character consumes exactly one input character.
     exact: bool,
-    /// Blanks passed over beyond what the template says.
+    /// The number of input characters skipped in excess of the template's separators.
     skipped: i32,
 }
 
@@ -123,7 +123,7 @@ impl<'a> Reader<'a> {
         count
     }
 
-    /// Reads the whole text.
+    /// Parses the input until it or the template ends.
     pub(super) fn run(mut self, nodes: &[Node<'_>]) -> Result<Fields> {
         for (place, node) in nodes.iter().enumerate() {
             if self.rest().is_empty() {
@@ -156,20 +156,20 @@ impl<'a> Reader<'a> {
         Ok(self.fields)
     }
 
-    /// A character of the template that is no key word.
+    /// Matches a literal character of the template.
     fn character(&mut self, character: char, quoted: bool) {
         let separator = !quoted && (is_separator(character) || is_space(character));
         if self.exact {
             self.step();
         } else if separator {
-            // One in the template stands for one in the text, or for none.
+            // A template separator consumes one input separator, or nothing.
             self.skipped -= 1;
             if self.peek().is_some_and(|it| is_space(it) || is_separator(it)) {
                 self.step();
                 self.skipped += 1;
             }
         } else if self.skipped > 0 {
-            // What was passed over too much may have been meant by this one.
+            // This character may correspond to input that was already skipped.
             self.skipped -= 1;
         } else {
             self.step();
@@ -232,7 +232,7 @@ impl<'a> Reader<'a> {
                 set(&mut self.fields.weekday, value, name)?;
                 self.fields.weekday = if value >= 7 { 1 } else { value.saturating_add(1) };
             }
-            // Which day of the quarter would be meant?
+            // A quarter does not identify a day, so it is parsed and ignored.
             Field::Quarter => {
                 number(width)?;
             }
@@ -256,7 +256,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// The field that a number goes to as it is.
+    /// Returns the destination of a numeric field that needs no conversion.
     fn plain_field(&mut self, field: Field) -> Option<&mut i32> {
         let fields = &mut self.fields;
         Some(match field {
@@ -283,7 +283,7 @@ impl<'a> Reader<'a> {
             let value = self.number(2, name, open)?.0;
             return set(&mut self.fields.zone_minute, value, name);
         }
-        // A minus may have been taken for a separator already.
+        // The minus sign may already have been consumed as a separator.
         let minus = match self.peek() {
             Some(sign @ ('+' | '-' | ' ')) => {
                 self.at += 1;
@@ -296,7 +296,7 @@ impl<'a> Reader<'a> {
         set(&mut self.fields.zone_hour, value, name)
     }
 
-    /// `Y,YYY`.
+    /// Parses a `Y,YYY` field.
     fn year_with_comma(&mut self, name: &str) -> Result<()> {
         let invalid = || format_error("invalid input string for \"Y,YYY\"");
         let start = self.at;
@@ -320,8 +320,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// A number of exactly so many characters, or of any number of them if what follows is no digit; and how many
-    /// characters it takes, blanks before it included.
+    /// Parses a number of exactly `width` characters, or of any length if `open` is set. Returns the value and the
+    /// number of characters consumed, including leading spaces.
     fn number(&mut self, width: usize, name: &str, open: bool) -> Result<(i32, usize)> {
         const HINT: &str =
             "If your source string is not fixed-width, try using the \"FM\" modifier.";
@@ -335,7 +335,7 @@ impl<'a> Reader<'a> {
         let copy = &rest[..end];
         let value = if open {
             let (value, length) = integer(rest, usize::MAX);
-            // Nothing at all moves the place back to before the blanks, as C's `strtol` does.
+            // Without any digits, rewind to before the spaces, as C's `strtol` does.
             self.at = if length == 0 { start } else { self.at + length };
             value
         } else {
@@ -368,7 +368,7 @@ impl<'a> Reader<'a> {
         Ok((value.ok_or_else(|| out_of_range(name))?, self.at - start))
     }
 
-    /// One of the words of a field.
+    /// Parses a field whose value is a word, such as a month name.
     fn word(&mut self, field: Field, name: &str) -> Result<()> {
         let rest = self.rest().as_bytes();
         let starts = |word: &str| {
@@ -390,7 +390,7 @@ impl<'a> Reader<'a> {
             }
             Field::Era { .. } => set(&mut self.fields.before_christ, value, name),
             Field::Day | Field::DayShort => {
-                // Compared with what was set, which counts from 1, before it is counted so itself.
+                // The conflict check uses the 0-based weekday, although the stored weekday is 1-based.
                 set(&mut self.fields.weekday, value - 1, name)?;
                 self.fields.weekday = value;
                 Ok(())
@@ -422,13 +422,13 @@ fn out_of_range(name: &str) -> SqlError {
     ))
 }
 
-/// A fraction's digits as so many places.
+/// Scales a fraction of `length` digits to `places` digits.
 fn scaled(value: i32, length: usize, places: usize) -> i32 {
     let missing = if length == 0 { 0 } else { places.saturating_sub(length) };
     value.saturating_mul(10_i32.pow(u32::try_from(missing).unwrap_or(0)))
 }
 
-/// An integer at the start of a text, and its length; none if it is too large.
+/// Parses a leading integer of at most `width` bytes. Returns its value (`None` on overflow) and its length.
 fn integer(text: &str, width: usize) -> (Option<i64>, usize) {
     let bytes = &text.as_bytes()[..text.len().min(width)];
     let sign = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));

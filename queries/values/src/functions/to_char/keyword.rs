@@ -1,9 +1,9 @@
-//! The templates of dates: their key words, and splitting a template into nodes.
+//! The keywords of date and time templates, and the template parser.
 
 use crate::error::Result;
 use crate::functions::limit::check_template;
 
-/// A key word's meaning. Names in upper, capitalised and lower case differ in how letters are written.
+/// The field that a keyword denotes, regardless of its letter case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
     Era { dots: bool },
@@ -43,7 +43,7 @@ pub(super) enum Field {
     Year(u32),
 }
 
-/// How the letters of a key word are written.
+/// The letter case of a keyword, which selects the case of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Letters {
     Upper,
@@ -51,7 +51,7 @@ pub(super) enum Letters {
     Lower,
 }
 
-/// What follows a number: `TH` or `th`.
+/// An ordinal suffix: `TH` or `th`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ordinal {
     Upper,
@@ -63,20 +63,20 @@ pub(super) enum Ordinal {
 pub(super) enum Node<'a> {
     Field {
         field: Field,
-        /// The key word as it stands in the template.
+        /// The keyword as written in the template.
         name: &'a str,
         letters: Letters,
         /// `FM`: no padding.
         fill: bool,
-        /// `TM`: in the language of the session, which is English.
+        /// `TM`: use the session's language, which is always English.
         translate: bool,
         ordinal: Option<Ordinal>,
     },
-    /// A character that stands for itself; `quoted` if it was between double quotes.
+    /// A literal character. `quoted` is set if it was inside double quotes.
     Character { character: char, quoted: bool },
 }
 
-/// Key words, longer ones before those they start with.
+/// The keywords, each listed before its prefixes.
 const KEYWORDS: &[(&str, Field)] = &[
     ("A.D.", Field::Era { dots: true }),
     ("A.M.", Field::Meridiem { dots: true }),
@@ -134,7 +134,7 @@ const KEYWORDS: &[(&str, Field)] = &[
     ("Y", Field::Year(1)),
 ];
 
-/// The key word at the start of a text: its field, how its letters are written, and its length.
+/// Matches a keyword at the start of `text`. Returns its field, letter case and length.
 fn keyword(text: &str) -> Option<(Field, Letters, usize)> {
     let named = |field: Field| {
         matches!(field, Field::Day | Field::DayShort | Field::MonthName | Field::MonthShort)
@@ -156,7 +156,7 @@ fn keyword(text: &str) -> Option<(Field, Letters, usize)> {
     None
 }
 
-/// Splits a template (`parse_format`).
+/// Parses a template into nodes (`parse_format`).
 pub(super) fn parse(template: &str) -> Result<Vec<Node<'_>>> {
     check_template(template)?;
     let mut nodes = Vec::new();
@@ -187,7 +187,7 @@ pub(super) fn parse(template: &str) -> Result<Vec<Node<'_>>> {
     Ok(nodes)
 }
 
-/// Takes a quoted text or one character.
+/// Consumes a quoted string or one literal character, and returns the rest of the template.
 fn characters<'a>(text: &'a str, nodes: &mut Vec<Node<'a>>) -> &'a str {
     let mut rest = text.chars();
     match rest.next() {
@@ -212,7 +212,7 @@ fn characters<'a>(text: &'a str, nodes: &mut Vec<Node<'a>>) -> &'a str {
 }
 
 impl Node<'_> {
-    /// Whether it stands for digits, so that a number before it has to be of fixed width.
+    /// Whether the node matches digits, which forces a number directly before it to have a fixed width.
     pub(super) fn is_digits(&self) -> bool {
         match self {
             Self::Character { character, .. } => character.is_ascii_digit(),
@@ -235,7 +235,8 @@ impl Node<'_> {
 }
 
 impl Field {
-    /// The calendar that a field belongs to: whether it is that of ISO 8601 weeks; none for either.
+    /// Returns `Some(true)` for an ISO 8601 week date field, `Some(false)` for a Gregorian one, and `None` for a field
+    /// that works with both.
     pub(super) fn is_iso_week(self) -> Option<bool> {
         match self {
             Self::IsoDayOfYear | Self::IsoDay | Self::IsoWeek | Self::IsoYear(_) => Some(true),
@@ -255,7 +256,7 @@ impl Field {
     }
 }
 
-/// Whether a character can stand between fields: printable, but neither letter nor digit.
+/// Whether a character is a field separator: printable ASCII other than a space, letter or digit.
 pub(super) fn is_separator(character: char) -> bool {
     character.is_ascii_graphic() && !character.is_ascii_alphanumeric()
 }

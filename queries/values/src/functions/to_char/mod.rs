@@ -1,6 +1,6 @@
-//! `to_char`, `to_date`, `to_timestamp` and `to_number`: values by templates.
+//! Formatting and parsing with templates: `to_char`, `to_date`, `to_timestamp` and `to_number`.
 //!
-//! Source for the many small rules: `formatting.c`.
+//! The detailed rules follow PostgreSQL's `formatting.c`.
 
 mod date;
 mod date_read;

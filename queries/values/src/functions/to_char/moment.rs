@@ -1,4 +1,4 @@
-//! `to_date` and `to_timestamp`: what the fields of a text say together (`do_to_timestamp`).
+//! `to_date` and `to_timestamp`, which combine parsed fields into a date and time (`do_to_timestamp`).
 
 use super::date_read::{Fields, Reader};
 use super::keyword::parse;
@@ -14,17 +14,17 @@ use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// The largest hours of an offset from UTC.
+/// The maximum hours in a UTC offset.
 const ZONE_HOURS_MAX: i32 = 15;
 
-/// What a text says: a day, a time of day, and perhaps an offset.
+/// A parsed date and time of day, with an optional UTC offset.
 struct Moment {
     civil: Civil,
     /// Microseconds since midnight.
     time: i64,
     /// Seconds east of UTC.
     offset: Option<i64>,
-    /// The places that fractions of a second are rounded to.
+    /// The fractional-second precision to round to.
     places: Option<i32>,
 }
 
@@ -60,7 +60,7 @@ fn moment(fields: &Fields, text: &str) -> Result<Moment> {
     Ok(Moment { civil, time, offset, places })
 }
 
-/// Hour, minute and second.
+/// Returns the hour, minute and second on the 24-hour clock.
 fn clock(fields: &Fields) -> Result<(i32, i32, i32)> {
     let of_day = fields.second_of_day;
     let (mut hour, mut minute, mut second) = (of_day / 3600, of_day / 60 % 60, of_day % 60);
@@ -88,7 +88,7 @@ fn clock(fields: &Fields) -> Result<(i32, i32, i32)> {
     Ok((hour, minute, second))
 }
 
-/// The year, 0 being 1 BC; none if nothing says.
+/// Returns the year, where 0 is 1 BC, or `None` if the input has neither a year nor a century.
 fn year(fields: &Fields) -> Option<i64> {
     let (year, bc) = (i64::from(fields.year), fields.before_christ != 0);
     let century = i64::from(fields.century) * if bc { -1 } else { 1 };
@@ -112,7 +112,7 @@ fn year(fields: &Fields) -> Option<i64> {
     Some(if century >= 0 { (century - 1) * 100 + 1 } else { century * 100 + 1 })
 }
 
-/// The day. What is not said is that of 0000-01-01.
+/// Returns the date. Missing components default to those of 0000-01-01.
 fn day(fields: &Fields, text: &str) -> Result<Civil> {
     let iso = fields.iso_week == Some(true);
     let said = year(fields);
@@ -172,7 +172,7 @@ fn day(fields: &Fields, text: &str) -> Result<Civil> {
     if fits { Ok(civil) } else { Err(overflow(text)) }
 }
 
-/// Finds month and day by the day of the year, as far as they are not said.
+/// Derives the month and day from the day of the year, unless the input specified them.
 fn count_days(civil: &mut Civil, day_of_year: i64) {
     let (mut month, mut before) = (1, 0);
     while month <= 12 {
@@ -196,7 +196,7 @@ impl Moment {
         calendar::days(self.civil.year, self.civil.month, self.civil.day)
     }
 
-    /// The day, if it fits into a `date`.
+    /// Converts to a `date`, or fails if it is out of range.
     fn date(&self, text: &str) -> Result<Datum> {
         let days = self.days();
         let fits = DATE_RANGE.contains(&days);
@@ -207,7 +207,7 @@ impl Moment {
         Ok(Datum::Date(days))
     }
 
-    /// Microseconds since 2000-01-01 by the clock.
+    /// Returns the local time in microseconds since 2000-01-01.
     fn local(&self) -> Result<i64> {
         checked(self.days().checked_mul(DAY).and_then(|it| it.checked_add(self.time)))
     }

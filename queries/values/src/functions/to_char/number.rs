@@ -1,4 +1,4 @@
-//! `to_char` of numbers: a number is written plainly first, and its digits then go to their places in the template.
+//! `to_char` for numbers. A number is first formatted plainly, and its digits are then placed into the template.
 
 use super::date::ending;
 use super::keyword::Ordinal;
@@ -13,22 +13,22 @@ use crate::{Datum, Numeric};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// What `RN` gives for a number that has no Roman form, and the width of those that have.
+/// The width of `RN` output. A number without a Roman numeral fills it with `#`.
 const ROMAN_WIDTH: usize = 15;
 
-/// The decimal places that rounding gives at most (`NUMERIC_MAX_RESULT_SCALE`).
+/// The maximum number of decimal places to round to (`NUMERIC_MAX_RESULT_SCALE`).
 const PLACES_MAX: usize = 2000;
 
-/// A number written plainly: its digits, and what stands before them.
+/// A plainly formatted number, before it is placed into the template.
 struct Plain {
     negative: bool,
-    /// Digits and perhaps a point; `#` if the number has more digits than there are places.
+    /// The digits and decimal point, or `#` characters if the number overflows the template.
     text: Vec<u8>,
-    /// The places before the point that the number does not fill.
+    /// The number of leading digit positions that the number does not fill.
     free: usize,
 }
 
-/// `%+.{places}e` of C, with a blank for the plus.
+/// Formats like C's `%+.{places}e`, with a space instead of a leading plus sign.
 fn scientific(value: f64, places: usize) -> Vec<u8> {
     let text = format!("{value:+.places$e}");
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -38,7 +38,7 @@ fn scientific(value: f64, places: usize) -> Vec<u8> {
     format!("{mantissa}e{sign}{:02}", exponent.unsigned_abs()).into_bytes()
 }
 
-/// The same of a `numeric`: the exponent is that of the number before it is rounded.
+/// Formats a `numeric` in scientific notation. The exponent is determined before rounding.
 fn numeric_scientific(value: &Numeric, places: usize) -> Result<Vec<u8>> {
     let Numeric::Finite { coefficient, scale } = value else { return Ok(Vec::new()) };
     let digits = i64::try_from(digits_of(coefficient)).unwrap_or(i64::MAX);
@@ -56,7 +56,7 @@ fn numeric_scientific(value: &Numeric, places: usize) -> Result<Vec<u8>> {
     Ok(format!("{blank}{shown}e{sign}{:02}", exponent.unsigned_abs()).into_bytes())
 }
 
-/// What `EEEE` gives for a number that is not finite.
+/// Returns the `EEEE` output for NaN or infinity.
 fn no_exponent(picture: &Picture) -> Vec<u8> {
     let mut text = vec![b'#'; picture.whole + picture.fraction + 6];
     text[0] = b' ';
@@ -78,7 +78,7 @@ fn roman(value: i32) -> Vec<u8> {
     out.into_bytes()
 }
 
-/// Takes off the sign, and sees whether the digits before the point have places enough.
+/// Splits off the sign, and replaces the digits with `#` if the integer part overflows the template.
 fn fitted(text: &str, picture: &Picture) -> Plain {
     let negative = text.starts_with('-');
     let text = text.strip_prefix('-').unwrap_or(text);
@@ -95,14 +95,14 @@ fn plain(negative: bool, text: Vec<u8>) -> Plain {
     Plain { negative, text, free: 0 }
 }
 
-/// An integer as a plain number, with zeros behind the point.
+/// Formats an integer, with a zero for each of the template's decimal places.
 fn integer(value: i64, picture: &Picture) -> Plain {
     let zeros = "0".repeat(picture.fraction);
     let point = if zeros.is_empty() { "" } else { "." };
     fitted(&format!("{value}{point}{zeros}"), picture)
 }
 
-/// `10^shift` as C's `double`, which what is not `numeric` is multiplied by.
+/// Returns `10^shift` as a float, the multiplier that `V` applies to floats.
 fn shift_factor(picture: &Picture) -> f64 {
     10_f64.powi(i32::try_from(picture.shift).unwrap_or(i32::MAX))
 }
@@ -150,7 +150,7 @@ fn int8(value: i64, picture: &mut Picture) -> Result<Plain> {
     Ok(integer(shown, picture))
 }
 
-/// A floating-point number; `digits` are those that its type has.
+/// Formats a float whose type has `digits` significant digits.
 fn float(value: f64, digits: usize, picture: &mut Picture) -> Plain {
     if picture.roman {
         return plain(false, roman(to_int4(value.round_ties_even())));
@@ -208,17 +208,17 @@ fn numeric(value: &Numeric, picture: &mut Picture) -> Result<Plain> {
     Ok(fitted(&shown.round(places).to_string(), picture))
 }
 
-/// Puts the digits of a number to their places.
+/// Places the digits of a number into a template.
 struct Writer<'a> {
     picture: &'a Picture,
     number: Plain,
-    /// The next digit of the number.
+    /// The index of the number's next digit.
     next: usize,
-    /// The place among the digits of the template.
+    /// The current digit position in the template.
     place: usize,
-    /// How many places the template has.
+    /// The number of digit positions in the template, less one unless a leading sign needs a position.
     places: usize,
-    /// The last digit that `FM` keeps.
+    /// The index of the last digit that `FM` keeps.
     last: Option<usize>,
     sign: SignPlace,
     brackets: bool,
@@ -245,7 +245,7 @@ impl<'a> Writer<'a> {
         };
         let negative = writer.number.negative;
         if picture.plus || picture.minus {
-            // MI, PL and SG write a sign of their own.
+            // `MI`, `PL` and `SG` write their own sign.
             writer.sign_written = !picture.plus || picture.minus;
         } else {
             if !negative && picture.fill {
@@ -265,7 +265,7 @@ impl<'a> Writer<'a> {
         writer
     }
 
-    /// The last digit behind the point that is not zero, or that a `0` of the template asks for.
+    /// Returns the index of the last decimal digit that is non-zero or that a `0` in the template requires.
     fn last_relevant(&self) -> Option<usize> {
         let text = &self.number.text;
         let point = text.iter().position(|byte| *byte == b'.')?;
@@ -281,7 +281,7 @@ impl<'a> Writer<'a> {
         self.last.is_some_and(|last| self.number.text.get(last) == Some(&b'.'))
     }
 
-    /// Whether a zero alone stands before the point and may be left out.
+    /// Whether the integer part is a single zero that may be omitted, as in `.5`.
     fn zero_before_point(&self) -> bool {
         !self.picture.zero
             && self.next == 0
@@ -316,7 +316,7 @@ impl<'a> Writer<'a> {
         self.sign_written = true;
     }
 
-    /// A place of the template: `9`, `0` or the point.
+    /// Writes one digit position of the template: `9`, `0` or the decimal point.
     fn digit(&mut self, zero: bool) {
         if self.picture.roman {
             return;
@@ -351,16 +351,16 @@ impl<'a> Writer<'a> {
         self.place += 1;
     }
 
-    /// The next byte of the number.
+    /// Writes the next digit or the decimal point of the number.
     fn number_byte(&mut self, zero: bool) {
-        // Beyond the number there is the NUL that ends C's strings; it ends the result too.
+        // Past the end of the number, PostgreSQL reads the C string's NUL, which then also terminates the result.
         let byte = self.number.text.get(self.next).copied().unwrap_or(0);
         if byte == b'.' {
             if self.picture.fill || !self.last_is_point() {
                 self.out.push(b'.');
             }
         } else if !zero && self.last.is_some_and(|last| self.next > last) {
-            // FM leaves it out.
+            // `FM` omits trailing zeros.
         } else if self.zero_before_point() {
             if !self.picture.fill {
                 self.out.push(b' ');

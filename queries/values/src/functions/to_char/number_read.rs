@@ -1,4 +1,4 @@
-//! `to_number`: a number out of a text, by a template.
+//! `to_number`, which parses a number according to a template.
 
 use super::picture::{Mark, Picture, PictureElement};
 use crate::error::{Result, SqlError};
@@ -7,20 +7,20 @@ use crate::functions::numerics::fit;
 use crate::numeric::read;
 use crate::{Datum, Numeric};
 
-/// The digits of a type modifier's precision and scale.
+/// The largest precision or scale that is encoded in the result's type modifier.
 const DIGITS_MAX: usize = 0x7ff;
 
-/// A shift by more digits leaves nothing: no `numeric` shows so many places.
+/// The maximum `V` shift. Any larger shift also yields zero, so it is clamped.
 const SHIFT_MAX: usize = 10_000;
 
-/// Reads along a template.
+/// Parses input text according to a number template.
 struct Reader<'a> {
     picture: &'a Picture,
     input: &'a [u8],
     at: usize,
-    /// `+`, `-`, or a blank while there is no sign.
+    /// `+`, `-`, or a space until a sign is found.
     sign: u8,
-    /// Digits and perhaps a point.
+    /// The digits and decimal point read so far.
     digits: Vec<u8>,
     read_whole: usize,
     read_fraction: usize,
@@ -32,7 +32,7 @@ impl Reader<'_> {
         self.input.get(self.at).copied()
     }
 
-    /// Skips one character, whatever it is.
+    /// Skips one UTF-8 character.
     fn skip_character(&mut self) {
         self.at += 1;
         while self.peek().is_some_and(|byte| byte & 0xc0 == 0x80) {
@@ -40,7 +40,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Skips so many characters unless they belong to a number.
+    /// Skips up to `count` characters, stopping at one that can be part of a number.
     fn skip_other(&mut self, count: usize) {
         for _ in 0..count {
             match self.peek() {
@@ -61,7 +61,8 @@ impl Reader<'_> {
         }
     }
 
-    /// A place of the template: `9`, `0` or the point. Whoever calls steps over the byte that it stops at.
+    /// Reads one digit position of the template: `9`, `0` or the decimal point. The caller skips the byte at which this
+    /// stops.
     fn place(&mut self, digit: bool) {
         if self.peek() == Some(b' ') {
             self.at += 1;
@@ -111,7 +112,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A sign of its own place.
+    /// Reads the sign for `MI`, `PL` or `SG`.
     fn own_sign(&mut self, accepted: &[u8]) {
         match self.peek() {
             Some(byte) if accepted.contains(&byte) => {

@@ -1,9 +1,9 @@
-//! The templates of numbers: their key words, and what they say together.
+//! The keywords of number templates, and the template parser.
 
 use crate::error::{Result, SqlError, SqlState};
 use crate::functions::limit::check_template;
 
-/// A key word of a number's template.
+/// A keyword of a number template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mark {
     Comma,
@@ -12,9 +12,9 @@ pub(super) enum Mark {
     Nine,
     /// `B`.
     Blank,
-    /// `C` and `SP`, which mean nothing.
+    /// `C` and `SP`, which have no effect.
     Nothing,
-    /// `D`: the point of the locale, which is `.`.
+    /// `D`: the locale's decimal point, which is always `.`.
     LocalePoint,
     Exponent,
     /// `FM`.
@@ -30,16 +30,16 @@ pub(super) enum Mark {
         lower: bool,
     },
     PlusOrMinus,
-    /// `S`: the sign beside the number.
+    /// `S`: a sign anchored to the number.
     Sign,
     Ordinal {
         lower: bool,
     },
-    /// `V`: multiplied by a power of ten.
+    /// `V`: multiplies the number by a power of ten.
     Shift,
 }
 
-/// Key words, longer ones before those they start with.
+/// The keywords, each listed before its prefixes.
 const KEYWORDS: &[(&str, Mark)] = &[
     (",", Mark::Comma),
     (".", Mark::Point),
@@ -67,11 +67,11 @@ const KEYWORDS: &[(&str, Mark)] = &[
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PictureElement {
     Mark(Mark),
-    /// A character that stands for itself.
+    /// A literal character.
     Character(char),
 }
 
-/// Where the sign of `S` stands.
+/// The position of the `S` sign relative to the number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum SignPlace {
     #[default]
@@ -80,7 +80,7 @@ pub(super) enum SignPlace {
     After,
 }
 
-/// A template: its parts and what they say together.
+/// A parsed number template: its elements, and the digit counts and flags derived from them.
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a key word of its own")]
 pub(super) struct Picture {
@@ -91,12 +91,12 @@ pub(super) struct Picture {
     pub(super) fraction: usize,
     /// Digits after `V`.
     pub(super) shift: usize,
-    /// The place of the first `0`, from 1; 0 if there is none.
+    /// The 1-based position of the first `0`, or 0 if there is none.
     pub(super) zeros_from: usize,
-    /// The digits up to the last `0`.
+    /// The number of digit positions up to and including the last `0`.
     pub(super) zeros_to: usize,
     pub(super) sign: SignPlace,
-    /// The digits before `S`.
+    /// The number of digit positions before `S`.
     pub(super) before_sign: usize,
     pub(super) point: bool,
     pub(super) fill: bool,
@@ -114,7 +114,7 @@ fn syntax(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
 }
 
-/// The key word at the start of a text, and its length. Words are in upper or in lower case throughout.
+/// Matches an all-upper-case or all-lower-case keyword at the start of `text`. Returns it and its length.
 fn keyword(text: &str) -> Option<(Mark, usize)> {
     KEYWORDS.iter().find_map(|(word, mark)| {
         let found = text.get(..word.len())?;
@@ -132,7 +132,7 @@ fn keyword(text: &str) -> Option<(Mark, usize)> {
 }
 
 impl Picture {
-    /// Reads a template.
+    /// Parses a number template.
     pub(super) fn parse(template: &str) -> Result<Self> {
         check_template(template)?;
         let mut picture = Self::default();
@@ -168,7 +168,7 @@ impl Picture {
         rest.as_str()
     }
 
-    /// Takes in what a key word says.
+    /// Applies a keyword to the counts and flags, rejecting invalid combinations.
     fn take(&mut self, mark: Mark) -> Result<()> {
         if self.exponent && mark != Mark::Exponent {
             return Err(syntax("\"EEEE\" must be the last pattern used"));
@@ -220,7 +220,7 @@ impl Picture {
         Ok(())
     }
 
-    /// Whether there is an `S`.
+    /// Whether the template contains `S`.
     pub(super) fn has_sign(&self) -> bool {
         self.sign != SignPlace::Nowhere
     }

@@ -1,7 +1,7 @@
-//! Walking a document along a path (`jsonpath_exec.c`).
+//! Evaluates a path against a document (`jsonpath_exec.c`).
 //!
-//! In lax mode what is missing is nothing, and arrays are taken apart or made where a step needs it; in strict mode
-//! both are errors. A predicate turns errors of its operands into "unknown".
+//! In lax mode, a missing key or element yields no items, and arrays are unwrapped or wrapped as an accessor requires.
+//! In strict mode, both cases are errors. A predicate turns errors in its operands into "unknown".
 
 mod predicate;
 
@@ -15,17 +15,17 @@ use crate::json::{number, object, to_numeric};
 use crate::size::json_bytes;
 use crate::{Jsonb, Numeric};
 
-/// What went wrong.
+/// An error during path evaluation.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// An error of the path's own, which a predicate or `silent` hides.
+    /// A structural or arithmetic error, which a predicate or `silent` suppresses.
     Soft(SqlError),
-    /// Any other.
+    /// An error that is never suppressed, such as a cancellation.
     Hard(SqlError),
 }
 
 impl Failure {
-    /// The error.
+    /// Returns the underlying error.
     pub(crate) fn into_error(self) -> SqlError {
         match self {
             Self::Soft(error) | Self::Hard(error) => error,
@@ -35,13 +35,13 @@ impl Failure {
 
 type Outcome<T> = Result<T, Failure>;
 
-/// A value of the document or one that was computed.
+/// An item: borrowed from the document, or owned if it was computed.
 type Item<'a> = Cow<'a, Jsonb>;
 
-/// What a walk has found.
+/// The items that evaluation has produced so far.
 struct Found<'a> {
     items: Vec<Item<'a>>,
-    /// Whether one is enough.
+    /// Whether evaluation may stop after the first item.
     first_only: bool,
 }
 
@@ -59,7 +59,7 @@ fn soft(state: &'static str, message: impl Into<String>) -> Failure {
     Failure::Soft(SqlError::new(SqlState(state), message))
 }
 
-/// What surrounds a step: the document, the variables, and the values that `@` and `last` stand for.
+/// The evaluation environment: the document, the variables, and the values of `@` and `last`.
 #[derive(Clone, Copy)]
 struct Scope<'a> {
     context: &'a EvalContext,
@@ -69,12 +69,12 @@ struct Scope<'a> {
     current: &'a Jsonb,
     /// The length of the innermost array that is subscripted.
     length: usize,
-    /// Whether what is missing is nothing.
+    /// Whether structural errors are ignored, as in lax mode and after `.**`.
     lenient: bool,
 }
 
-/// The items that a path gives; in lax mode only the first if that is enough. What was found before an error comes
-/// with it.
+/// Evaluates a path. Returns the items found and the error, if any, that ended the evaluation. `first_only` stops after
+/// the first item, but only in lax mode.
 pub(crate) fn query(
     context: &EvalContext,
     path: &Path,
@@ -93,7 +93,7 @@ pub(crate) fn query(
     };
     let mut found = Found { items: Vec::new(), first_only: first_only && !path.strict };
     let result = scope.node(&path.root, target, &mut found);
-    // Values may be parts of each other, so that all of them together are far more than the document.
+    // Items can contain each other, so their copies can be far larger than the document.
     let mut room = VALUE_BYTES_MAX;
     let mut items = Vec::with_capacity(found.items.len());
     for item in found.items {
@@ -109,7 +109,7 @@ pub(crate) fn query(
 }
 
 impl<'a> Scope<'a> {
-    /// The items of an expression; `item` is what steps without a start of their own begin at.
+    /// Evaluates an expression in the context of `item` and appends its items to `found`.
     fn node(&self, node: &Node, item: &'a Jsonb, found: &mut Found<'a>) -> Outcome<()> {
         self.context.cancel.check().map_err(Failure::Hard)?;
         let value: Item<'a> = match node {
@@ -153,7 +153,7 @@ impl<'a> Scope<'a> {
         })
     }
 
-    /// The items of an operand, arrays taken apart in lax mode.
+    /// Evaluates an operand, unwrapping arrays in lax mode.
     fn operand(&self, node: &Node, item: &'a Jsonb) -> Outcome<Vec<Item<'a>>> {
         let mut found = Found::all();
         self.node(node, item, &mut found)?;
@@ -205,7 +205,7 @@ impl<'a> Scope<'a> {
     ) -> Outcome<()> {
         for operand in self.operand(inner, item)? {
             let Jsonb::Number(it) = &*operand else {
-                // Whoever only asks whether there is something does not mind what has no sign.
+                // An existence check skips non-numeric items instead of failing.
                 if found.first_only {
                     continue;
                 }
@@ -223,7 +223,7 @@ impl<'a> Scope<'a> {
         Ok(())
     }
 
-    /// Goes on from an item along steps. `unwrap` says whether an array may be taken apart for the first of them.
+    /// Applies a chain of accessors to an item. `unwrap` allows the first accessor to unwrap an array.
     fn steps(
         &self,
         steps: &[Step],
@@ -270,7 +270,7 @@ impl<'a> Scope<'a> {
             Step::AnyElement if item.is_array() => {
                 children(item).into_iter().try_for_each(|value| next(value, found))
             }
-            // Not an array: in lax mode it counts as one of itself.
+            // Lax mode treats a non-array as a one-element array.
             Step::AnyElement if !self.strict => next(item, found),
             Step::AnyElement if self.lenient => Ok(()),
             Step::AnyElement => Err(soft(
@@ -296,7 +296,7 @@ impl<'a> Scope<'a> {
         }
     }
 
-    /// A field of an object; none if it is missing and that is no error.
+    /// Looks up an object's field. If it is missing, returns `None` when lenient and an error otherwise.
     fn member(&self, item: &Item<'a>, key: &str) -> Outcome<Option<Item<'a>>> {
         let found = child(item, key);
         if found.is_some() || self.lenient {
@@ -328,7 +328,7 @@ impl<'a> Scope<'a> {
         }
         for value in children(item) {
             let leaf = !value.is_array() && !value.is_object();
-            // `last` alone is where nothing is below.
+            // `**{last}` selects only the leaves.
             let wanted = match first {
                 Some(first) => level >= first,
                 None => leaf,
@@ -440,7 +440,8 @@ impl<'a> Scope<'a> {
         self.steps(rest, Cow::Owned(value), found, !self.strict)
     }
 
-    /// `.keyvalue()`: an object for each field. Its `id` tells objects of one document apart.
+    /// Implements `.keyvalue()`, which yields one object per field. Its `id` identifies the source object within the
+    /// document.
     fn key_values(&self, rest: &[Step], item: &Item<'a>, found: &mut Found<'a>) -> Outcome<()> {
         let Jsonb::Object(fields) = &**item else {
             let message = "jsonpath item method .keyvalue() can only be applied to an object";
@@ -485,7 +486,7 @@ fn child<'a>(item: &Item<'a>, key: &str) -> Option<Item<'a>> {
     }
 }
 
-/// The elements of an array, the values of an object.
+/// Returns the elements of an array or the values of an object.
 fn children(item: Item<'_>) -> Vec<Item<'_>> {
     match item {
         Cow::Borrowed(Jsonb::Array(elements)) => elements.iter().map(Cow::Borrowed).collect(),
@@ -498,7 +499,7 @@ fn children(item: Item<'_>) -> Vec<Item<'_>> {
     }
 }
 
-/// The elements of an array, or what is none.
+/// Appends the elements of an array, or the item itself if it is not an array.
 fn unwrap_into<'a>(item: Item<'a>, out: &mut Vec<Item<'a>>) {
     if item.is_array() {
         out.extend(children(item));
@@ -507,7 +508,7 @@ fn unwrap_into<'a>(item: Item<'a>, out: &mut Vec<Item<'a>>) {
     }
 }
 
-/// The how manieth container of a document an object is; the document itself is 0.
+/// Returns the pre-order index of `object` among the document's values. The root has index 0.
 fn number_of_object(root: &Jsonb, object: &Jsonb, count: &mut usize) -> Option<usize> {
     if std::ptr::eq(root, object) {
         return Some(*count);

@@ -1,4 +1,5 @@
-//! Predicates: whether something holds for any of the items that a path gives. Errors of operands make it unknown.
+//! Evaluates path predicates in three-valued logic. A predicate is true if any item satisfies it, and an error in an
+//! operand makes it unknown.
 
 use super::{Failure, Found, Item, Outcome, Scope};
 use crate::json::to_numeric;
@@ -6,7 +7,7 @@ use crate::jsonpath::{Binary, Node};
 use crate::{Jsonb, numeric, regex};
 
 impl<'a> Scope<'a> {
-    /// A predicate: true, false or unknown.
+    /// Evaluates a predicate. `None` means unknown.
     pub(super) fn test(&self, node: &Node, item: &'a Jsonb) -> Outcome<Option<bool>> {
         Ok(match node {
             Node::Binary(Binary::And, left, right) => match self.test(left, item)? {
@@ -59,7 +60,8 @@ impl<'a> Scope<'a> {
         })
     }
 
-    /// Whether a test holds for any pair of items of two operands.
+    /// Whether `test` holds for any pair of items from the two operands. In strict mode, one unknown pair makes the
+    /// result unknown.
     fn pairs(
         &self,
         left: &Node,
@@ -113,7 +115,7 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// Compares two items; unknown if they do not compare.
+/// Compares two items. Returns `None` (unknown) if they are not comparable.
 fn compare(op: Binary, left: &Jsonb, right: &Jsonb) -> Option<bool> {
     let order = match (left, right) {
         (Jsonb::Null, Jsonb::Null) => std::cmp::Ordering::Equal,
