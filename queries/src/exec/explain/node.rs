@@ -4,7 +4,7 @@ use super::expression::{expression, set_call, sort_keys};
 use super::names::{NameContext, Names};
 use crate::catalog::names::{qualified, quote};
 use crate::exec::operators::join::JoinCondition;
-use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetOperationKind, walk};
+use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetCall, SetOperationKind, walk};
 use crate::relation::{Relation, RelationSchema};
 
 /// A named property of a node, such as `Filter` or `Sort Key`.
@@ -137,20 +137,21 @@ pub(super) fn node(plan: &Plan, around: NameContext<'_>) -> NodeDescription {
         PlanNode::RecursiveUnion { .. } => {
             NodeDescription { appends: true, ..NodeDescription::plain("Recursive Union") }
         }
-        PlanNode::FunctionScan { calls, .. } => {
-            let names: Vec<&str> = calls.iter().map(|call| call.function.name).collect();
-            let names = names.join(", ");
-            let shape =
-                NodeDescription::titled(format!("Function Scan on {names}"), "Function Scan");
-            let shape = shape.with("Function Name", &names);
-            if !around.aliases.verbose {
-                return shape;
-            }
-            let none = Names::none(around);
-            let calls: Vec<String> = calls.iter().map(|call| set_call(call, &none)).collect();
-            shape.with_property("Function Call", calls.join(", "))
-        }
+        PlanNode::FunctionScan { calls, .. } => function_scan(calls, around),
     }
+}
+
+fn function_scan(calls: &[SetCall], around: NameContext<'_>) -> NodeDescription {
+    let names: Vec<&str> = calls.iter().map(|call| call.function.name).collect();
+    let names = names.join(", ");
+    let shape = NodeDescription::titled(format!("Function Scan on {names}"), "Function Scan");
+    let shape = shape.with("Function Name", &names);
+    if !around.aliases.verbose {
+        return shape;
+    }
+    let none = Names::none(around);
+    let calls: Vec<String> = calls.iter().map(|call| set_call(call, &none)).collect();
+    shape.with_property("Function Call", calls.join(", "))
 }
 
 fn hashed(keys: &[String]) -> NodeDescription {
