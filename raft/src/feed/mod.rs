@@ -1,8 +1,7 @@
-//! The feed of a node: what its shards have committed and applied, for whoever follows.
+//! A node's feed: the committed and applied entries of its shards, read by projections and subscribers.
 //!
-//! The newest entries of each shard stay in memory, bounded in bytes and shared with everyone who reads them; older
-//! ones are read from the log. Publishing only moves a number and wakes those who wait, so that no reader ever
-//! holds up a shard.
+//! Each shard's newest entries stay in a size-limited cache that all readers share. Older entries are read from the
+//! log. Publishing only advances a counter and wakes the readers, so a reader never blocks a shard.
 
 pub mod row_subscription;
 pub mod subscription;
@@ -29,7 +28,7 @@ use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, read_row, resolve, 
 pub struct NodeFeed {
     log: Arc<dyn ShardLog>,
     shards: Vec<Mutex<ShardFeed>>,
-    /// The bytes that the newest entries of one shard may take.
+    /// The size limit of each shard's cache of recent entries.
     shard_bytes_max: usize,
     generation: Mutex<u64>,
     grown: Condvar,
@@ -44,11 +43,11 @@ struct ShardFeed {
     recent_after: LogIndex,
     entries: VecDeque<Published>,
     bytes: usize,
-    /// Entries that are in the log and have not happened.
+    /// The void entries, which are in the log but have no effect.
     voids: BTreeSet<LogIndex>,
 }
 
-/// An entry and the bytes it takes.
+/// A cached entry and its memory usage.
 #[derive(Clone, Debug)]
 pub(crate) struct Published {
     pub(crate) entry: CommittedEntry,
@@ -56,21 +55,21 @@ pub(crate) struct Published {
 }
 
 impl Published {
-    /// An entry whose row takes so many bytes.
+    /// Wraps an entry whose encoded size in the log is `row_bytes`.
     pub(crate) fn new(entry: CommittedEntry, row_bytes: usize) -> Self {
         let bytes = row_bytes.max(events_bytes(&entry.entry));
         Self { entry, bytes }
     }
 }
 
-/// The memory that an entry's events take, roughly.
+/// Returns the approximate memory usage of an entry's events.
 fn events_bytes(entry: &Entry) -> usize {
     const EVENT_OVERHEAD_BYTES: usize = 64;
     entry.events.iter().map(|event| event.payload.len() + EVENT_OVERHEAD_BYTES).sum()
 }
 
 impl NodeFeed {
-    /// The feed of what `log` holds, with at most `bytes_max` of newest entries in memory.
+    /// Opens the feed of `log`, caching up to `bytes_max` bytes of recent entries.
     pub(crate) fn open(log: Arc<dyn ShardLog>, bytes_max: usize) -> Result<Arc<Self>, StoreError> {
         let shards =
             (0..log.shards()).map(|shard| ShardFeed::open(&*log, ShardId(shard)).map(Mutex::new));
@@ -80,7 +79,7 @@ impl NodeFeed {
         Ok(Arc::new(Self { log, shards, shard_bytes_max, generation, grown, watch }))
     }
 
-    /// Publishes what a shard has applied: all rows up to `committed`.
+    /// Publishes a shard's newly applied entries, up to the index `committed`, and wakes the readers.
     pub(crate) fn publish(
         &self,
         shard: ShardId,
@@ -98,19 +97,19 @@ impl NodeFeed {
         self.watch.send_replace(generation);
     }
 
-    /// Follows from `positions` on without blocking a thread.
+    /// Creates an asynchronous subscription to the events after `positions`.
     pub(crate) fn subscribe(self: Arc<Self>, positions: &Positions) -> Subscription {
         let published = self.watch.subscribe();
         Subscription::new(self, published, positions)
     }
 
-    /// Follows the logs' rows from `positions` on.
+    /// Creates an asynchronous subscription to the raw log entries after `positions`.
     pub(crate) fn subscribe_rows(self: Arc<Self>, positions: &Positions) -> RowSubscription {
         let published = self.watch.subscribe();
         RowSubscription::new(self, published, positions)
     }
 
-    /// Committed rows from the index `from` on, [`FEED_READ_BYTES_MAX`] at a time.
+    /// Reads about [`FEED_READ_BYTES_MAX`] bytes of committed raw log entries, starting at `from`.
     pub(crate) fn rows(&self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
         let end = LogIndex(self.shard(shard).lock().committed.0 + 1);
         if from >= end {
@@ -119,12 +118,13 @@ impl NodeFeed {
         self.log.read(shard, from..end, FEED_READ_BYTES_MAX)
     }
 
-    /// Whether reading rows from this index on needs no disk.
+    /// Returns whether the raw entries starting at `from` can be read without disk I/O.
     pub(crate) fn rows_in_memory(&self, shard: ShardId, from: LogIndex) -> bool {
         from > self.shard(shard).lock().committed || from >= self.log.in_memory_from(shard)
     }
 
-    /// The bytes of the newest entries of the shard that has most, and how many it may have. One entry may be longer.
+    /// Returns the size of the largest shard cache, and the limit. A cache with one entry may exceed the limit and is
+    /// ignored.
     pub(crate) fn recent_bytes(&self) -> (usize, usize) {
         let of_shard = |shard: &Mutex<ShardFeed>| {
             let feed = shard.lock();
@@ -138,7 +138,7 @@ impl NodeFeed {
         self.shards.get(usize::from(shard.0)).expect("a shard of this node")
     }
 
-    /// Whether reading after this index needs no disk.
+    /// Returns whether the entries after `after` can be read without disk I/O.
     pub(crate) fn is_recent(&self, shard: ShardId, after: LogIndex) -> bool {
         let feed = self.shard(shard).lock();
         after >= feed.recent_after || after >= feed.committed
@@ -178,7 +178,7 @@ impl Feed for NodeFeed {
         let mut looked_at = after;
         let mut bytes = 0;
         for together in rows.chunks(RESOLVED_TOGETHER) {
-            // The row of an outcome is short, and what happens with it is long.
+            // Limit the resolved size too: a small outcome entry expands to all of its prepare's events.
             if bytes >= FEED_READ_BYTES_MAX {
                 break;
             }
@@ -216,14 +216,14 @@ impl Feed for NodeFeed {
 
     fn wait(&self, seen: u64, timeout: Duration) -> u64 {
         let mut generation = self.generation.lock();
-        // A timeout is no error: the caller looks at the generation.
+        // A timeout is not an error. The caller compares the generation.
         let _ =
             self.grown.wait_while_for(&mut generation, |generation| *generation == seen, timeout);
         *generation
     }
 }
 
-/// What happened with a row that is not void; none if that were no events.
+/// Converts a non-void log entry to a feed entry. Returns `None` if no events take effect with it.
 fn happened(shard: ShardId, row: &LogRow, resolved: Option<Resolved>) -> Option<CommittedEntry> {
     let resolved = resolved.filter(Resolved::happens)?;
     Some(CommittedEntry { shard, index: row.index, entry: resolved.entry })

@@ -1,7 +1,7 @@
-//! Following the logs themselves, row by row: for a machine that keeps a copy of them.
+//! An asynchronous subscription to the raw log entries, for read replicas.
 //!
-//! Rows are given once they are committed, those of a shard in order and without gaps, rows without events
-//! included: a log that is made of them has the same rows at the same indexes.
+//! It returns each shard's committed entries in order and without gaps, including entries without events. A log built
+//! from them has the same entries at the same indexes.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ use tokio::sync::watch;
 
 use crate::feed::NodeFeed;
 
-/// Committed rows from a position on: first what is stored, then what comes.
+/// A stream of committed raw log entries after a position: first the stored ones, then new ones.
 #[derive(Debug)]
 pub struct RowSubscription {
     feed: Arc<NodeFeed>,
-    /// By shard: the row that comes next.
+    /// The next index to read, per shard.
     next: Vec<LogIndex>,
-    /// Which shard is read next.
+    /// The shard to read next, in round-robin order.
     turn: usize,
     published: watch::Receiver<u64>,
 }
@@ -39,8 +39,8 @@ impl RowSubscription {
         Self { next: next.collect(), turn: 0, published, feed }
     }
 
-    /// The next rows that are there already, all of one shard; none if there are none. Dropping the future loses
-    /// nothing.
+    /// Returns the next available entries of one shard without waiting. The list is empty if there are none. This
+    /// method is cancel safe.
     pub async fn read(&mut self) -> Result<(ShardId, Vec<LogRow>), StoreError> {
         // Marked as seen before reading, so that nothing published meanwhile is missed.
         self.published.borrow_and_update();
@@ -57,13 +57,13 @@ impl RowSubscription {
         Ok((ShardId(0), Vec::new()))
     }
 
-    /// Waits until there may be more than the last [`RowSubscription::read`] has seen.
+    /// Waits until entries may have been published since the last [`RowSubscription::read`].
     pub async fn changed(&mut self) -> Result<(), StoreError> {
         let closed = |_| StoreError::Io("the node is closed".to_owned());
         self.published.changed().await.map_err(closed)
     }
 
-    /// The watermarks of what was given.
+    /// Returns the position of the last returned entry in each shard.
     pub fn positions(&self) -> Positions {
         let mut positions = Positions::default();
         for (shard, next) in (0..).map(ShardId).zip(&self.next) {
@@ -75,7 +75,7 @@ impl RowSubscription {
     }
 }
 
-/// Reads committed rows; elsewhere if the disk is needed.
+/// Reads committed raw entries, on a blocking thread if that needs disk I/O.
 async fn read(
     feed: &Arc<NodeFeed>,
     shard: ShardId,

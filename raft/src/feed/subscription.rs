@@ -1,7 +1,7 @@
-//! Following the feed without blocking a thread: for users, and for whatever else is not a thread of its own.
+//! An asynchronous subscription to the feed, for clients and other readers without a dedicated thread.
 //!
-//! A subscription holds what one read of one shard gave and nothing else: it reads on when it is asked, so a slow
-//! subscriber costs what it holds, and no writer waits for it.
+//! A subscription reads only on demand, one batch of one shard at a time. A slow subscriber therefore costs at most one
+//! batch of memory and never delays a writer.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ use tokio::sync::watch;
 
 use crate::feed::NodeFeed;
 
-/// Committed entries from a position on: first what is stored, then what comes.
+/// A stream of committed entries after a position: first the stored ones, then new ones.
 #[derive(Debug)]
 pub struct Subscription {
     feed: Arc<NodeFeed>,
-    /// By shard: how far has been looked.
+    /// The last index read, per shard.
     after: Vec<LogIndex>,
-    /// By shard: the position that the subscriber named, where that stands within an entry.
+    /// The starting position, for shards in which it lies inside an entry.
     within: Positions,
     /// Which shard is read next, so that a busy one does not starve the others.
     next: usize,
@@ -48,9 +48,8 @@ impl Subscription {
         Self { after: after.collect(), within, next: 0, published, feed }
     }
 
-    /// Waits for the next entries; those of one shard come in order, and each entry comes whole: the first one of
-    /// a shard may hold events that the position covers, where that stands within the entry. Dropping the future
-    /// loses nothing.
+    /// Waits for the next entries, which are in order within each shard. Entries are returned whole, so if the starting
+    /// position lies inside an entry, the result includes events before it. This method is cancel safe.
     pub async fn next(&mut self) -> Result<Vec<CommittedEntry>, StoreError> {
         loop {
             let entries = self.read().await?;
@@ -61,8 +60,8 @@ impl Subscription {
         }
     }
 
-    /// The next entries that are there already, all of one shard; none if there are none. Dropping the future loses
-    /// nothing.
+    /// Returns the next available entries of one shard without waiting. The list is empty if there are none. This
+    /// method is cancel safe.
     pub async fn read(&mut self) -> Result<Vec<CommittedEntry>, StoreError> {
         // Marked as seen before reading, so that nothing published meanwhile is missed.
         self.published.borrow_and_update();
@@ -87,13 +86,13 @@ impl Subscription {
         Ok(Vec::new())
     }
 
-    /// Waits until there may be more than the last [`Subscription::read`] has seen.
+    /// Waits until entries may have been published since the last [`Subscription::read`].
     pub async fn changed(&mut self) -> Result<(), StoreError> {
         let closed = |_| StoreError::Io("the node is closed".to_owned());
         self.published.changed().await.map_err(closed)
     }
 
-    /// How far has been looked: a subscription from here on gives what this one has not given.
+    /// Returns the positions from which a new subscription would resume this one.
     pub fn positions(&self) -> Positions {
         let mut positions = self.within.clone();
         for (shard, after) in (0..).map(ShardId).zip(&self.after) {
@@ -105,7 +104,7 @@ impl Subscription {
     }
 }
 
-/// Reads the feed; elsewhere if the disk is needed.
+/// Reads the feed, on a blocking thread if that needs disk I/O.
 async fn read(
     feed: &Arc<NodeFeed>,
     shard: ShardId,

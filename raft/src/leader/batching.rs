@@ -1,13 +1,13 @@
-//! When the batches of a node's shards go out: together.
+//! Coordinates the leaders of a node's shards so that they propose their batches together.
 //!
-//! An entry costs the same whatever it carries, and one that goes out alone is written and synced alone. So while the
-//! node's statements are under way, those that come gather, and go out as one batch: once all that are under way have
-//! ended, or once as many have gathered, so that one batch is decided while the other is on disk. A statement that comes
-//! while none is under way goes out at once.
+//! An entry has a fixed cost, and an entry proposed alone needs its own write and sync. New statements therefore
+//! accumulate while others are in flight. They are released when none is in flight, or when as many have accumulated as
+//! are in flight, so that one batch is decided while the other is being written. On an idle node, a statement is
+//! proposed immediately.
 //!
-//! This is for shards whose only replica is here, whose entries all wait for the one log writer of the node. The
-//! entries of other shards wait for other machines, each for its own, and need not wait for each other. Nor does any
-//! shard wait for the entries of a long statement, of which some are under way as long as it takes.
+//! This applies only to shards with a single replica, because they all wait for the node's one log writer. Replicated
+//! shards wait for their followers independently. No shard waits for a large statement, which has entries in flight for
+//! its whole duration.
 
 use std::sync::Arc;
 
@@ -15,36 +15,35 @@ use parking_lot::Mutex;
 use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
 
-/// Says the shards of a node when their batches may go out.
+/// Decides when the leaders of a node's shards may propose their batches.
 #[derive(Debug)]
 pub(crate) struct Batching {
-    /// What wakes the leader tasks, in the order of their shards.
+    /// The wakeup signal of each leader task, indexed by shard.
     wakes: Vec<Arc<Notify>>,
     counts: Mutex<Counts>,
 }
 
 #[derive(Debug)]
 struct Counts {
-    /// The statements that were proposed and have not ended.
+    /// The number of statements in flight.
     under_way: usize,
-    /// The statements of all shards that wait.
+    /// The number of statements waiting to be proposed, across all shards.
     gathered: usize,
     shards: Vec<BatchState>,
 }
 
-/// What a shard's leader was told last.
+/// The state of a shard's next batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BatchState {
-    /// Nothing: it has not asked since its last batch.
+    /// The leader has not asked to propose since its last batch.
     None,
-    /// To wait with so many statements.
+    /// The leader is waiting with this number of statements.
     Waiting(usize),
-    /// To propose them.
+    /// The leader may propose.
     Released,
 }
 
 impl Batching {
-    /// For a node with so many shards.
     pub(crate) fn new(shards: u16) -> Self {
         let wakes = (0..shards).map(|_| Arc::default()).collect();
         let shards = vec![BatchState::None; usize::from(shards)];
@@ -52,12 +51,12 @@ impl Batching {
         Self { wakes, counts }
     }
 
-    /// What wakes the leader task of a shard.
+    /// Returns the signal that wakes a shard's leader task.
     pub(crate) fn wake(&self, shard: ShardId) -> &Arc<Notify> {
         &self.wakes[usize::from(shard.0)]
     }
 
-    /// Whether a shard's leader may propose so many statements. If not, it is woken when it may.
+    /// Returns whether a shard's leader may propose a batch of this size now. If not, the leader is woken when it may.
     pub(crate) fn may_propose(&self, shard: ShardId, statements: usize) -> bool {
         let mut counts = self.counts.lock();
         if counts.take(shard) == BatchState::Released {
@@ -72,12 +71,12 @@ impl Batching {
         true
     }
 
-    /// So many statements were proposed.
+    /// Counts statements as in flight.
     pub(crate) fn proposed(&self, statements: usize) {
         self.counts.lock().under_way += statements;
     }
 
-    /// So many have ended, however that was.
+    /// Counts statements as no longer in flight, whatever their outcome.
     pub(crate) fn ended(&self, statements: usize) {
         let mut counts = self.counts.lock();
         assert!(statements <= counts.under_way, "a statement ends once");
@@ -87,12 +86,12 @@ impl Batching {
         }
     }
 
-    /// A shard's leader proposes no more by these rules.
+    /// Withdraws a shard's waiting batch, because its leader no longer takes part in batching.
     pub(crate) fn leave(&self, shard: ShardId) {
         self.counts.lock().take(shard);
     }
 
-    /// Lets all propose that wait.
+    /// Wakes all waiting leaders and allows them to propose.
     fn release(&self, counts: &mut Counts) {
         for (state, wake) in counts.shards.iter_mut().zip(&self.wakes) {
             if let BatchState::Waiting(_) = state {
@@ -105,7 +104,7 @@ impl Batching {
 }
 
 impl Counts {
-    /// What a shard's leader was told, which then holds no more.
+    /// Returns a shard's batch state and resets it.
     fn take(&mut self, shard: ShardId) -> BatchState {
         let state = std::mem::replace(&mut self.shards[usize::from(shard.0)], BatchState::None);
         if let BatchState::Waiting(statements) = state {
@@ -126,13 +125,13 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_alone_goes_out_at_once() {
+    fn idle_node_proposes_immediately() {
         let batching = Batching::new(2);
         assert!(batching.may_propose(ShardId(0), 1));
     }
 
     #[test]
-    fn what_comes_while_others_are_under_way_goes_out_when_they_have_ended() {
+    fn waiting_batches_are_released_when_nothing_is_in_flight() {
         let batching = Batching::new(3);
         batching.proposed(3);
         assert!(!batching.may_propose(ShardId(0), 1));
@@ -148,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_goes_out_once_it_is_as_large_as_what_is_under_way() {
+    fn batches_are_released_when_they_match_the_in_flight_count() {
         let batching = Batching::new(3);
         batching.proposed(4);
         assert!(!batching.may_propose(ShardId(0), 2));
@@ -160,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_leader_leaves_behind_does_not_count() {
+    fn withdrawn_batch_is_not_counted() {
         let batching = Batching::new(2);
         batching.proposed(2);
         assert!(!batching.may_propose(ShardId(0), 1));

@@ -1,4 +1,4 @@
-//! When a leader task leads.
+//! The leadership life cycle of a leader task.
 //!
 //! ```text
 //! following ──this replica was elected──▶ catching up ──all earlier entries applied──▶ leading
@@ -6,9 +6,9 @@
 //!     └──another leads, or the replica ended───┴────── draining ◀── a proposal was refused ┘
 //! ```
 //!
-//! A proposal that is refused ends the leadership as far as the task is concerned: what was decided after it rests on
-//! something that did not happen. The task waits until all proposals have ended, drops what it assumed, and begins
-//! again from what is applied.
+//! The task treats a rejected proposal as the end of its leadership, because later decisions depend on events that were
+//! not stored. It waits for all proposals to finish, discards the speculative state and restarts from the applied
+//! state.
 //!
 //! A sole voter leads from the moment it is opened until it is closed.
 
@@ -39,16 +39,16 @@ use crate::replica::type_config::{LeaderId, TypeConfig};
 use crate::shard::{Group, Shard};
 use crate::transport::Replica;
 
-/// How long to wait before asking a new leader's followers again whether it leads.
+/// The delay before a new leader retries confirming its leadership.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(10);
 
-/// How long one attempt to learn what was committed may take.
+/// The timeout of one attempt to learn the commit index.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long to wait before looking again whether this machine's clock is right.
+/// The interval at which a replica that declines to lead checks whether it can lead again.
 const YIELD_RETRY: Duration = Duration::from_millis(50);
 
-/// What openraft tells of the replica; nothing for a sole voter.
+/// A watch on the replica's openraft server metrics. Holds `None` for a sole voter.
 pub(super) struct Metrics(Option<WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>>);
 
 impl Metrics {
@@ -56,7 +56,7 @@ impl Metrics {
         Self(shard.group.raft().map(Replica::server_metrics))
     }
 
-    /// Waits for news. Whether there will be any more.
+    /// Waits for the metrics to change. Returns `false` if the replica has shut down.
     pub(super) async fn changed(&mut self) -> bool {
         match &mut self.0 {
             Some(metrics) => metrics.changed().await.is_ok(),
@@ -65,17 +65,17 @@ impl Metrics {
     }
 }
 
-/// What came of catching up.
+/// The result of catching up after an election.
 enum Readiness {
-    /// This replica leads, as this leader, and has applied all that was committed before.
+    /// This replica leads under the given id and has applied all previously committed entries.
     Ready(LeaderId),
-    /// It does not lead after all.
+    /// The replica lost its leadership before it caught up.
     NotLeader,
-    /// It has ended.
+    /// The replica has shut down.
     Closed,
 }
 
-/// What a task that does not lead has to do next.
+/// The next action of a task that was following.
 enum Next {
     Lead,
     Stop,
@@ -122,8 +122,8 @@ impl<D: Domain> LeaderTask<D> {
                     self.shard.leading.store(false, Ordering::Release);
                     self.drain().await;
                 }
-                // What is told of this replica and what it is may differ for a while, and this task must not keep the
-                // thread from what would change that.
+                // The metrics can lag behind the replica's state. Sleep, so that this task does not starve the task
+                // that updates them.
                 Readiness::NotLeader => tokio::time::sleep(CATCH_UP_RETRY).await,
                 Readiness::Closed => break,
             }
@@ -131,10 +131,10 @@ impl<D: Domain> LeaderTask<D> {
         self.close();
     }
 
-    /// Waits until this replica is elected, and refuses what another leader should have been asked.
+    /// Waits until this replica is elected. Meanwhile, rejects jobs that belong to another leader.
     async fn follow(&mut self) -> Next {
         loop {
-            // Nothing wakes this task when its replica ends, but whatever it is then asked does.
+            // A replica's shutdown does not wake this task, but the next request does.
             if self.shard.group.has_ended() || self.shard.stopping.load(Ordering::Acquire) {
                 return Next::Stop;
             }
@@ -167,19 +167,19 @@ impl<D: Domain> LeaderTask<D> {
         self.metrics.0.as_ref().is_none_or(|it| it.borrow_watched().current_leader == here)
     }
 
-    /// Waits until this replica knows all that was committed before it was elected, and has applied it.
+    /// Waits until this replica has applied all entries committed before its election.
     async fn catch_up(&mut self) -> Readiness {
         let shard = Arc::clone(&self.shard);
         let replica = match &shard.group {
             Group::Raft(replica) => replica,
-            // It has applied everything when it was opened.
+            // A sole voter applies its whole log when it is opened.
             Group::SoleVoter(status) => return self.take_over(status.leader).await,
         };
         loop {
             self.refuse_part_orders();
             let Ok(leader) = replica.as_leader() else { return Readiness::NotLeader };
             let leader = leader.to_committed_leader_id();
-            // Not without end: the replica may be deposed while it waits, or closed.
+            // The timeout is needed because the replica may be deposed or closed during the read.
             let read = replica.ensure_linearizable(ReadPolicy::ReadIndex);
             match tokio::time::timeout(CATCH_UP_TIMEOUT, read).await {
                 Ok(Ok(_))
@@ -209,7 +209,8 @@ impl<D: Domain> LeaderTask<D> {
         Readiness::Ready(leader)
     }
 
-    /// Closes the replica of a leader that cannot read its log: it would go on leading, and nobody could ask it anything.
+    /// Closes the replica of a leader that cannot read its log. It would otherwise stay leader without serving
+    /// requests.
     pub(super) async fn let_others_lead(&mut self) {
         self.shard.group.close(self.shard.id).await;
     }
@@ -229,8 +230,8 @@ impl<D: Domain> LeaderTask<D> {
         tracing::debug!(shard = self.shard.id.0, term = leader.term, sequence, "leading");
     }
 
-    /// Lets openraft's clock run where the replica has peers. One alone has nobody to send heartbeats to, and nobody whose
-    /// heartbeats could fail.
+    /// Enables openraft's ticks only if the replica has peers. A single replica needs neither heartbeats nor election
+    /// timeouts.
     pub(super) fn tick_among_others(&mut self) {
         self.alone = !self.shard.has_others();
         if !self.alone {
@@ -241,7 +242,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Whether this leadership is over, or is to end.
+    /// Returns whether the task must stop leading.
     pub(super) fn has_to_stop(&self) -> bool {
         self.sole.as_ref().is_some_and(|sole| sole.status().has_ended())
             || self.pipeline.is_broken()
@@ -257,8 +258,8 @@ impl<D: Domain> LeaderTask<D> {
         })
     }
 
-    /// Releases speculative states whose entries are applied: after a load these are many, and the next command may be
-    /// long in coming.
+    /// Releases the speculative states of applied entries. A bulk load leaves many, and the next command may not arrive
+    /// soon.
     pub(super) fn settle_speculation(&mut self) {
         if self.speculation.is_ahead() {
             let applied = self.shard.applied.lock().entries;
@@ -270,15 +271,15 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Waits until all proposals have ended, and drops what was assumed.
+    /// Discards all unproposed work and waits for the in-flight proposals to finish.
     async fn drain(&mut self) {
-        // What was decided and not proposed is on top of what was assumed.
+        // Unproposed decisions depend on the speculative state, which is no longer valid.
         self.entry = EntryBuilder::new();
         self.parts.clear();
         self.attempts.end_leadership();
         self.shard.reservations.refuse_waiting();
         self.shard.row_locks.refuse_waiting();
-        // The next leader finds them in the log.
+        // The next leader recovers orphaned prepares from the log.
         self.shard.orphans.lock().clear();
         self.newest = None;
         for answer in std::mem::take(&mut self.answers) {
@@ -294,13 +295,13 @@ impl<D: Domain> LeaderTask<D> {
             self.refuse_if_led_elsewhere();
             tokio::select! { biased;
                 () = self.shard.wake.notified() => {}
-                // The replica has ended, and with it all proposals.
+                // The replica has shut down, which ends all proposals.
                 more = self.metrics.changed() => if !more { break },
             }
         }
     }
 
-    /// Refuses all jobs if another machine leads the shard.
+    /// Rejects all jobs if another node leads the shard.
     fn refuse_if_led_elsewhere(&mut self) {
         if let Some(leader) = self.shard.leader_elsewhere() {
             let shard = self.shard.id;

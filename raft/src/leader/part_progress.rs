@@ -1,4 +1,4 @@
-//! How far the entries have come that hold one shard's part of a statement over several.
+//! Tracks the log entries that hold one shard's part of a multi-shard statement.
 
 use std::sync::Arc;
 
@@ -9,27 +9,28 @@ use tokio::sync::oneshot;
 use super::proposal::Ending;
 use crate::transactions::orders::PartOutcome;
 
-/// Waits for the entries of a part, and answers when all have ended.
+/// Collects the results of a part's entries, and replies when all have finished.
 #[derive(Debug)]
 pub(crate) struct PartProgress(Mutex<PartState>);
 
 #[derive(Debug)]
 struct PartState {
-    /// Entries, or reads, that have not ended.
+    /// The number of entries or leadership confirmations still in flight.
     unfinished: usize,
     outcome: PartOutcome,
-    /// The log entries that are committed, in order.
+    /// The indexes of the committed entries, in ascending order.
     indexes: Vec<LogIndex>,
     reply: Option<oneshot::Sender<PartOutcome>>,
 }
 
 impl PartProgress {
-    /// Waits for so many entries.
+    /// Creates a tracker for a known number of entries.
     pub(crate) fn new(entries: usize, reply: oneshot::Sender<PartOutcome>) -> Arc<Self> {
         Self::waiting_for(entries, Some(reply))
     }
 
-    /// Waits for entries that [`PartProgress::expect`] tells of, until [`PartProgress::finish`].
+    /// Creates a tracker for an unknown number of entries. Call [`PartProgress::expect`] for each, then
+    /// [`PartProgress::finish`].
     pub(crate) fn open() -> Arc<Self> {
         Self::waiting_for(0, None)
     }
@@ -39,12 +40,12 @@ impl PartProgress {
         Arc::new(Self(Mutex::new(PartState { unfinished, outcome, indexes, reply })))
     }
 
-    /// There is one more entry to wait for.
+    /// Registers one more entry to wait for.
     pub(crate) fn expect(&self) {
         self.0.lock().unfinished += 1;
     }
 
-    /// No more entries come: `reply` is answered when all have ended.
+    /// Marks the set of entries as complete. `reply` receives the outcome when all have finished.
     pub(crate) fn finish(&self, reply: oneshot::Sender<PartOutcome>) {
         let mut state = self.0.lock();
         if state.unfinished == 0 {
@@ -55,12 +56,12 @@ impl PartProgress {
         }
     }
 
-    /// Whether all entries that it was told of have ended.
+    /// Returns whether all registered entries have finished.
     pub(crate) fn is_quiet(&self) -> bool {
         self.0.lock().unfinished == 0
     }
 
-    /// The log entries that are committed, in order.
+    /// Returns the indexes of the committed entries, in ascending order.
     pub(crate) fn indexes(&self) -> Vec<LogIndex> {
         self.0.lock().indexes.clone()
     }
@@ -91,7 +92,7 @@ impl PartProgress {
         if state.unfinished == 0
             && let Some(reply) = state.reply.take()
         {
-            // The client may be gone; the statement ended all the same.
+            // The client may have disconnected, which does not affect the outcome.
             let _ = reply.send(state.outcome.clone());
         }
     }

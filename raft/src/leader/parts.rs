@@ -1,6 +1,7 @@
-//! Parts of statements over several shards, as one shard's leader task holds them: decided when they are asked for,
-//! stored or prepared when the statement's order says that all shards have decided, dropped when it is aborted or when
-//! the leadership is lost under which they were decided.
+//! A leader task's handling of its shard's part of a multi-shard statement.
+//!
+//! The leader decides a part on request and keeps the result in memory. Once all shards have decided, the coordinator
+//! orders it to store or prepare the part. An abort or a loss of leadership discards the part.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,29 +26,29 @@ use crate::transactions::orders::{
 };
 use crate::transactions::reservation::WriteId;
 
-/// What a shard holds of a statement.
+/// The decided but uncommitted states and events of a statement in one shard.
 #[derive(Debug)]
 pub(super) struct StatementPart<D: Domain> {
     pub(super) draft: Draft<D>,
     pub(super) entries: PartitionedEntries,
-    /// What of it is prepared already, since it is long.
+    /// The entries that are already prepared, if the statement is large.
     pub(super) early: Option<EarlyPrepares>,
-    /// What its events have to be later than.
+    /// The exclusive lower bound for the timestamp of the part's events.
     pub(super) after: Timestamp,
 }
 
-/// Entries of a long statement that are prepared while the rest is being decided.
+/// The entries of a large statement that were prepared while its remaining commands were still being decided.
 #[derive(Debug)]
 pub(super) struct EarlyPrepares {
     pub(super) attempt: Attempt,
     pub(super) deciding: ShardId,
     pub(super) progress: Arc<PartProgress>,
-    /// How many events each of them holds.
+    /// The number of events in each entry.
     pub(super) events: Vec<usize>,
 }
 
-/// The aggregates that a job asks for, without those that its statement has changed before: it goes on from there, and
-/// what is stored of them is of no use to it.
+/// Returns the aggregates that a job needs, except those already in its statement's draft, which supersedes their
+/// stored state.
 pub(super) fn undrafted<'j, D: Domain>(
     parts: &'j BTreeMap<WriteId, StatementPart<D>>,
     job: &'j Job<D>,
@@ -82,7 +83,7 @@ impl<D: Domain> LeaderTask<D> {
         let mut part = match taken {
             Ok(part) => part,
             Err(error) => {
-                // Whoever asked may have gone.
+                // The requester may have gone.
                 let _ = reply.send(Err(PartFailure::Other(error)));
                 return;
             }
@@ -114,14 +115,15 @@ impl<D: Domain> LeaderTask<D> {
             }
             Err(undecided) => Err(PartFailure::Other(self.explain(undecided))),
         };
-        // It is kept even if it was refused or nobody heard: whoever asked aborts it, and what is prepared of it must be
-        // ended.
+        // Keep the part even after a refusal or a lost reply. The coordinator will abort it, and its prepared entries
+        // then need an outcome.
         self.parts.insert(write, part);
-        // Whoever asked may have gone.
+        // The requester may have gone.
         let _ = reply.send(answer);
     }
 
-    /// The part to go on from.
+    /// Removes and returns the part that a job continues, or starts a new part. Fails if its reservations or earlier
+    /// decisions were lost.
     fn take_part(
         &mut self,
         write: WriteId,
@@ -135,7 +137,7 @@ impl<D: Domain> LeaderTask<D> {
         }
         match (self.parts.remove(&write), continues) {
             (Some(part), true) => Ok(part),
-            // Whoever has given up, or was given up, holds nothing any more.
+            // A write that was cancelled or aborted no longer holds its reservations.
             (None, false)
                 if !self
                     .shard
@@ -151,14 +153,14 @@ impl<D: Domain> LeaderTask<D> {
                 after: Timestamp::default(),
             }),
             (part, _) => {
-                // What was decided before was dropped with the leadership it was decided under.
+                // The earlier decisions were discarded in a leader change.
                 self.parts.extend(part.map(|part| (write, part)));
                 Err(WriteError::Unavailable { shard: self.shard.id })
             }
         }
     }
 
-    /// Prepares what a long statement has filled, so that it does not have to be kept in memory.
+    /// Prepares the full entries of a large statement, so that they need not stay in memory.
     async fn prepare_early(
         &mut self,
         leader: LeaderId,
@@ -170,7 +172,7 @@ impl<D: Domain> LeaderTask<D> {
         if full.is_empty() {
             return;
         }
-        // What was decided before it in this batch comes before it in the log.
+        // Statements decided earlier in this batch must come first in the log.
         self.propose(leader, timestamp).await;
         let early = part.early.get_or_insert_with(|| EarlyPrepares {
             attempt,
@@ -184,15 +186,15 @@ impl<D: Domain> LeaderTask<D> {
         self.propose_prepares(leader, (attempt, deciding), (full, after), &progress).await;
     }
 
-    /// Drops the parts of statements that were aborted, and lets their aggregates go; what was prepared of them is
-    /// ended in the log first.
+    /// Discards the parts of aborted statements and releases their aggregates. Prepared entries first get an outcome in
+    /// the log.
     pub(super) fn drop_parts(&mut self, aborted: Vec<WriteId>) {
         for write in aborted {
             match self.parts.remove(&write) {
                 Some(StatementPart { draft, early: Some(early), .. }) => {
                     self.attempts.end_later(write, draft, early);
                 }
-                // What is prepared is held until it is known what was decided.
+                // A prepared part keeps its reservations until the decision is known.
                 None if self.attempts.abandon(write) => {}
                 _ => self.shard.reservations.release(write),
             }
@@ -200,7 +202,7 @@ impl<D: Domain> LeaderTask<D> {
         self.orphan_abandoned();
     }
 
-    /// Proposes what is one entry in all, or confirms what emitted nothing, and lets its aggregates go.
+    /// Proposes a statement's only entry, or confirms leadership if it emitted no events. Then releases its aggregates.
     pub(super) async fn store_part(
         &mut self,
         leader: LeaderId,
@@ -235,11 +237,11 @@ impl<D: Domain> LeaderTask<D> {
             leader: self.shard.leader_elsewhere(),
             ..PartOutcome::default()
         };
-        // The client may be gone; nothing is stored here.
+        // The client may have disconnected. This shard stored nothing.
         let _ = reply.send(outcome);
     }
 
-    /// Does what statements over several shards have asked for. Whether there was anything.
+    /// Processes the queued aborts and orders from the coordinators of multi-shard statements.
     pub(super) async fn follow_part_orders(&mut self, leader: LeaderId) {
         loop {
             let (aborted, order) = {
@@ -274,7 +276,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Refuses what statements over several shards ask of a shard that is not led here.
+    /// Rejects the queued orders of coordinators, because this node does not lead the shard.
     pub(super) fn refuse_part_orders(&mut self) {
         let (aborted, orders) = {
             let mut part_orders = self.shard.part_orders.lock();
@@ -291,7 +293,7 @@ impl<D: Domain> LeaderTask<D> {
                     self.refuse_part(write, reply);
                 }
                 Order::Decide { reply, .. } => {
-                    // Whoever asked may have gone.
+                    // The requester may have gone.
                     let _ = reply.send(DecisionAnswer::Refused(self.shard.leader_elsewhere()));
                 }
                 Order::Conclude { attempt, write, reply, .. } => {

@@ -1,9 +1,14 @@
-//! Proposals that have not ended, and the answers that wait for them.
+//! In-flight proposals and the responses that wait for them.
 //!
-//! A proposal is a log entry that a leader task has sent to its replica. It ends in one of three ways, and the
-//! difference is what a client may be told: the entry is committed; it was refused before it reached the log, or is void
-//! there; or the leader was lost with it and its end is unknown. A refused proposal makes all later ones of the same
-//! leadership void, because they were decided on it.
+//! A proposal is a log entry that a leader task has submitted to its replica. It has one of three results, which
+//! determines the client's response:
+//!
+//! - The entry is committed.
+//! - The entry was rejected before it reached the log, or is in the log but void (it has no effect).
+//! - Leadership was lost, and the outcome is unknown.
+//!
+//! A rejected proposal voids all later proposals of the same leadership, because they were decided on top of its
+//! events.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -27,48 +32,48 @@ use crate::replica::type_config::{LogId, Machine, ProposalResult, ProposalWatche
 use crate::request::{Decided, Outcome};
 use crate::transactions::orders::{DecisionAnswer, Verdict};
 
-/// An answer that waits until what it rests on is committed.
+/// A response that is held back until the entries that it depends on are committed.
 #[derive(Debug)]
 pub(crate) enum Answer<D: Domain> {
-    /// To a statement in this shard alone.
+    /// The response to a single-shard statement.
     Statement { reply: ReplySender<ShardAnswer<D>>, verdict: Result<Accepted, WriteError<D>> },
-    /// To a statement of which this is a part.
+    /// The result of one entry of a multi-shard statement.
     Part(Arc<PartProgress>),
-    /// To who asked what was decided of an attempt.
+    /// The response to a request for a transaction's commit decision.
     Decision { verdict: Verdict, reply: oneshot::Sender<DecisionAnswer> },
 }
 
-/// A statement that was decided.
+/// A statement whose commands were all accepted.
 #[derive(Debug)]
 pub(crate) struct Accepted {
     pub(crate) decided: Decided,
     pub(crate) transaction: Uuid,
-    /// The ordinal of its last event in the entry; none if it emitted none.
+    /// The ordinal of the statement's last event in the entry, or `None` if it emitted no events.
     pub(crate) last_ordinal: Option<usize>,
 }
 
-/// How a proposal ended.
+/// The result of a proposal.
 #[derive(Clone, Debug)]
 pub(crate) enum Ending {
-    /// A majority has it, as the log entry at this index with so many events.
+    /// A quorum has stored the entry at `index`.
     Committed { index: LogIndex, events: usize, timestamp: Timestamp },
-    /// What was read is settled up to this index; there was nothing to propose.
+    /// There was nothing to propose, and the state that was read is confirmed up to `index`.
     Read { index: LogIndex, timestamp: Timestamp },
-    /// It is not in the log, or void there.
+    /// The entry is not in the log, or is void. Carries the current leader, if known.
     Refused(Option<Machine>),
-    /// Nobody knows.
+    /// The entry may or may not commit.
     Unknown,
 }
 
 impl<D: Domain> Answer<D> {
-    /// What it rests on is with the log's writer.
+    /// Signals that the statement's entry has reached the log writer.
     pub(crate) fn hand_over(&self) {
         if let Self::Statement { reply, .. } = self {
             reply.hand_over();
         }
     }
 
-    /// Answers that nothing was stored.
+    /// Responds that nothing was stored.
     pub(crate) fn refuse(self, shard: ShardId) {
         self.give(shard, &Ending::Refused(None));
     }
@@ -77,7 +82,7 @@ impl<D: Domain> Answer<D> {
         match self {
             Self::Part(progress) => progress.entry_ended(ending),
             Self::Decision { verdict, reply } => {
-                // Whoever asked may have gone; it is decided all the same.
+                // The requester may have gone, which does not affect the decision.
                 let _ = reply.send(decision_answer(verdict, ending));
             }
             Self::Statement { reply, verdict } => {
@@ -97,7 +102,7 @@ impl<D: Domain> Answer<D> {
             }
             Ending::Read { index, timestamp } => (Position::end_of(*index), *timestamp),
             Ending::Refused(leader) => return Err(WriteError::not_led(shard, leader.clone())),
-            // What emitted nothing has stored nothing, whatever became of what it was decided on.
+            // A statement without events stored nothing, so its outcome is never unknown.
             Ending::Unknown => {
                 let emitted = verdict.is_ok_and(|accepted| accepted.last_ordinal.is_some());
                 return Err(if emitted && !planted::has(Bug::UnknownSaidRefused) {
@@ -130,16 +135,16 @@ fn decision_answer(verdict: Verdict, ending: &Ending) -> DecisionAnswer {
     }
 }
 
-/// The proposals of one leadership.
+/// Tracks the in-flight proposals of one leadership.
 #[derive(Debug)]
 pub(crate) struct Pipeline {
     shard: ShardId,
     unfinished: AtomicUsize,
-    /// The statements that they were begun with.
+    /// The number of statements that the in-flight proposals started with.
     statements: AtomicUsize,
-    /// Entries of this sequence and later are not in the log, or void there.
+    /// The lowest rejected sequence number, or `u64::MAX`. Entries from this one on are absent from the log or void.
     refused_from: AtomicU64,
-    /// How some entry has ended is unknown.
+    /// Whether the outcome of any entry is unknown.
     lost: AtomicBool,
     batching: Arc<Batching>,
     clock: Arc<HybridClock>,
@@ -147,7 +152,7 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// An empty pipeline that wakes the shard's leader when a proposal has ended.
+    /// Creates an empty pipeline, which wakes the shard's leader whenever a proposal finishes.
     pub(crate) fn new(
         shard: ShardId,
         batching: Arc<Batching>,
@@ -168,23 +173,23 @@ impl Pipeline {
         })
     }
 
-    /// How many proposals have not ended.
+    /// Returns the number of in-flight proposals.
     pub(crate) fn unfinished(&self) -> usize {
         self.unfinished.load(Ordering::Acquire)
     }
 
-    /// With how many statements these were begun.
+    /// Returns the number of statements that the in-flight proposals started with.
     pub(crate) fn statements(&self) -> usize {
         self.statements.load(Ordering::Acquire)
     }
 
-    /// Whether a proposal was refused or lost: nothing more may be decided on what was assumed.
+    /// Returns whether a proposal was rejected or lost, which invalidates the speculative state.
     pub(crate) fn is_broken(&self) -> bool {
         self.refused_from.load(Ordering::Acquire) != u64::MAX || self.lost.load(Ordering::Acquire)
     }
 
-    /// Begins a proposal. If it is `paced`, the statements of other shards gather while it is under way; they do not
-    /// for a part of a long statement, which has entries under way as long as it takes.
+    /// Starts tracking a proposal. If `paced` is set, other shards accumulate statements while it is in flight. Parts
+    /// of large statements are never paced, because they have entries in flight continuously.
     pub(crate) fn begin<D: Domain>(
         self: &Arc<Self>,
         content: ProposalContent<D>,
@@ -212,28 +217,28 @@ impl Pipeline {
     }
 }
 
-/// What a proposal is about.
+/// The description of a new proposal.
 #[derive(Debug)]
 pub(crate) struct ProposalContent<D: Domain> {
-    /// The sequence of the entry; none for a read, which breaks nothing when it fails.
+    /// The entry's sequence number, or `None` for a read, whose failure does not break the pipeline.
     pub(crate) sequence: Option<u64>,
     pub(crate) events: usize,
     pub(crate) timestamp: Timestamp,
     pub(crate) answers: Vec<Answer<D>>,
 }
 
-/// The answers that wait for a proposal; none once it has ended.
+/// The responses that wait for a proposal. Holds `None` once the proposal has finished.
 #[derive(Debug)]
 pub(crate) struct WaitingAnswers<D: Domain>(Mutex<Option<Vec<Answer<D>>>>);
 
 impl<D: Domain> WaitingAnswers<D> {
-    /// The proposal is with the log's writer.
+    /// Signals to the waiting statements that the proposal has reached the log writer.
     pub(crate) fn hand_over(&self) {
-        // Of one that has ended everybody has heard.
+        // If the proposal has finished, all responses were already sent.
         self.0.lock().iter().flatten().for_each(Answer::hand_over);
     }
 
-    /// Lets further answers wait for the same proposal; gives them back if it has ended.
+    /// Adds responses to this proposal. Returns them if the proposal has already finished.
     pub(crate) fn join(&self, answers: Vec<Answer<D>>) -> Option<Vec<Answer<D>>> {
         match &mut *self.0.lock() {
             Some(waiting) => {
@@ -245,14 +250,14 @@ impl<D: Domain> WaitingAnswers<D> {
     }
 }
 
-/// A proposal that has not ended. If it is dropped, its end is unknown.
+/// An in-flight proposal. Dropping it reports an unknown outcome.
 #[derive(Debug)]
 pub(crate) struct Proposal<D: Domain> {
     pipeline: Arc<Pipeline>,
     waiting: Arc<WaitingAnswers<D>>,
-    /// How many it was begun with.
+    /// The number of statements that the proposal started with.
     statements: usize,
-    /// Whether those of other shards wait for it.
+    /// Whether the statements of other shards wait for this proposal.
     paced: bool,
     sequence: Option<u64>,
     events: usize,
@@ -262,7 +267,7 @@ pub(crate) struct Proposal<D: Domain> {
 }
 
 impl<D: Domain> Proposal<D> {
-    /// Ends a read.
+    /// Finishes a read with its read index, or rejects it with the current leader, if known.
     pub(crate) fn end_read(mut self, ending: Result<LogIndex, Option<Machine>>) {
         let timestamp = self.timestamp;
         self.end(&ending.map_or_else(Ending::Refused, |index| Ending::Read { index, timestamp }));
@@ -280,7 +285,7 @@ impl<D: Domain> Proposal<D> {
             }
             (Ending::Refused(_), Some(sequence)) => {
                 add(&metrics.lost_entries, 1);
-                // Before anyone hears of it: an entry that commits later must know that it is void.
+                // Record this before responding, so that an entry that commits later is recognised as void.
                 self.pipeline.refused_from.fetch_min(sequence, Ordering::AcqRel);
             }
             (Ending::Unknown, Some(_)) => {
@@ -321,7 +326,7 @@ impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
 
     fn completed(mut self: Box<Self>, result: ProposalResult) {
         let ending = match result {
-            // On commit it was answered.
+            // `committed` has already responded.
             Ok(_) => return,
             Err(ClientWriteError::ForwardToLeader(forward)) => Ending::Refused(forward.leader_node),
             Err(_) => Ending::Unknown,
@@ -390,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn what_commits_behind_a_refused_proposal_is_not_stored() {
+    fn entry_committed_after_a_rejected_proposal_is_void() {
         let pipeline = pipeline();
         let (mut first, first_reply) = begin(&pipeline, 0);
         let (second, second_reply) = begin(&pipeline, 1);
@@ -408,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn statements_are_under_way_until_their_proposal_has_ended_however_it_ends() {
+    fn every_proposal_result_decrements_the_in_flight_count_once() {
         let pipeline = pipeline();
         let (mut committed, _reply) = begin(&pipeline, 0);
         let (refused, _reply) = begin(&pipeline, 1);
@@ -423,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn other_shards_wait_for_statements_and_not_for_parts_of_a_long_one() {
+    fn parts_of_a_large_statement_do_not_delay_other_shards() {
         let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
         let batching = Arc::new(Batching::new(2));
         let pipeline = Pipeline::new(ShardId(0), Arc::clone(&batching), clock, Arc::default());
@@ -441,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_discarded_or_dropped_is_unknown() {
+    fn discarded_or_dropped_proposal_has_an_unknown_outcome() {
         let pipeline = pipeline();
         let (discarded, discarded_reply) = begin(&pipeline, 0);
         let (dropped, dropped_reply) = begin(&pipeline, 1);

@@ -1,10 +1,10 @@
-//! Asking the leader task of a shard: statements wait in its queue, and who sent them waits for their replies.
+//! The job queue of a shard's leader task, and the channel on which the task replies.
 //!
-//! A [`Reply`] knows whether its statement was taken up. A client whose deadline passes can hear "nothing was stored"
-//! only if it was not: [`Reply::withdraw`] then takes the statement back.
+//! A [`Reply`] tracks whether the leader has started on its statement. After a timeout, the client can be sure that
+//! nothing was stored only if the leader had not. [`Reply::withdraw`] then cancels the statement.
 //!
-//! A client that has sent further statements without waiting may need to know that this one cannot be stored after
-//! them ([`Reply::handed_over`]): the log's writer keeps the order in which it gets entries.
+//! A client that pipelines statements waits for [`Reply::handed_over`] before it submits the next one. The log writer
+//! preserves the order of entries, so the statements are stored in order.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -23,36 +23,36 @@ use crate::request::{Outcome, Request};
 use crate::transactions::orders::{PartFailure, PartJob};
 use crate::transactions::reservation::{PendingReservation, WriteId};
 
-/// The jobs that may wait for a shard's leader task.
+/// The maximum number of jobs in a leader task's queue.
 pub(crate) const QUEUE_JOBS_MAX: usize = 8192;
 
-/// The commands in these.
+/// The maximum total number of commands in the queued jobs.
 pub(crate) const QUEUE_COMMANDS_MAX: usize = 65_536;
 
-/// What a leader task is asked.
+/// A unit of work for a leader task.
 #[derive(Debug)]
 #[expect(
     clippy::large_enum_variant,
     reason = "most jobs are statements: none is to cost an allocation"
 )]
 pub(crate) enum Job<D: Domain> {
-    /// Decide a statement whose aggregates are all in this shard, and store it.
+    /// Decide and store a statement whose aggregates are all in this shard.
     Statement(Statement<D>),
-    /// Decide a part of a statement over several shards, and keep it until an order says what becomes of it.
+    /// Decide part of a multi-shard statement, and keep the result until the coordinator's next order.
     Part(PartJob<D>),
 }
 
-/// A statement for one shard.
+/// A single-shard statement.
 #[derive(Debug)]
 pub(crate) struct Statement<D: Domain> {
     pub(crate) requests: Vec<Request<D>>,
     pub(crate) metadata: Metadata,
     pub(crate) transaction: Uuid,
-    /// The series that it belongs to: none of its statements is decided before those that were sent earlier.
+    /// The id shared by pipelined statements, which are decided in submission order.
     pub(crate) series: Option<WriteId>,
-    /// Whether it is refused, and does not wait, while other statements hold its aggregates.
+    /// Whether to fail instead of waiting when other statements hold its aggregates.
     pub(crate) nowait: bool,
-    /// Its place among the statements that wait for its aggregates, if it has to wait.
+    /// The statement's queued reservation, while it waits for its aggregates.
     pub(crate) pending: Option<PendingReservation<D>>,
     pub(crate) reply: ReplySender<ShardAnswer<D>>,
 }
@@ -60,14 +60,14 @@ pub(crate) struct Statement<D: Domain> {
 /// The reply to a [`Statement`].
 #[derive(Debug)]
 pub(crate) enum ShardAnswer<D: Domain> {
-    /// How it ended.
+    /// The statement's result.
     Done(Result<Outcome, WriteError<D>>),
-    /// Its events do not fit one log entry: it has to be sent in pieces.
+    /// The events do not fit in one log entry, so the statement must be resubmitted in pieces.
     TooLong(Vec<Request<D>>, Metadata),
 }
 
 impl<D: Domain> Job<D> {
-    /// How many commands it has.
+    /// Returns the number of commands.
     pub(crate) fn commands(&self) -> usize {
         self.requests().len()
     }
@@ -79,12 +79,12 @@ impl<D: Domain> Job<D> {
         }
     }
 
-    /// Whether other statements wait until it was handed to the log's writer.
+    /// Returns whether later pipelined statements wait for this job to reach the log writer.
     pub(crate) fn has_followers(&self) -> bool {
         matches!(self, Self::Statement(statement) if statement.reply.has_followers())
     }
 
-    /// The series that it belongs to.
+    /// Returns the id of the pipelined statements that this job belongs to.
     pub(crate) fn series(&self) -> Option<WriteId> {
         match self {
             Self::Statement(statement) => statement.series,
@@ -92,7 +92,7 @@ impl<D: Domain> Job<D> {
         }
     }
 
-    /// Whether nobody waits for its reply any more, and nothing has been done for it.
+    /// Returns whether the requester cancelled the job before the leader started on it.
     pub(crate) fn is_given_up(&self) -> bool {
         match self {
             Self::Statement(statement) => statement.reply.is_withdrawn(),
@@ -105,14 +105,14 @@ impl<D: Domain> Job<D> {
         match self {
             Self::Statement(statement) => statement.reply.send(ShardAnswer::Done(Err(error))),
             Self::Part(part) => {
-                // The statement may have ended.
+                // The coordinator may have stopped waiting.
                 let _ = part.reply.send(Err(PartFailure::Other(error)));
             }
         }
     }
 }
 
-/// The way into the queue of a leader task. Jobs and their commands are counted until they are decided.
+/// The sending side of a leader task's queue. Commands count against its limit until they are decided.
 #[derive(Debug)]
 pub(crate) struct JobQueue<D: Domain> {
     jobs: mpsc::Sender<Job<D>>,
@@ -123,22 +123,22 @@ pub(crate) struct JobQueue<D: Domain> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotQueued {
     Full,
-    /// The leader task has ended.
+    /// The leader task has exited.
     Closed,
 }
 
 impl<D: Domain> JobQueue<D> {
-    /// A queue, and the leader task's end of it.
+    /// Creates a queue and the receiver for the leader task.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Job<D>>) {
         let (jobs, receiver) = mpsc::channel(QUEUE_JOBS_MAX);
         (Self { jobs, commands: AtomicUsize::new(0) }, receiver)
     }
 
-    /// Queues a job. One that cannot be queued comes back.
+    /// Queues a job. On failure, returns the job and the reason.
     pub(crate) fn put(&self, job: Job<D>) -> Option<(Job<D>, NotQueued)> {
         let commands = job.commands();
         let before = self.commands.fetch_add(commands, Ordering::AcqRel);
-        // A job that is alone in the queue always has room, however long it is.
+        // An empty queue accepts a job of any size.
         let full = before > 0 && before + commands > QUEUE_COMMANDS_MAX;
         let refused = if full { Some((job, NotQueued::Full)) } else { self.send(job) };
         if refused.is_some() {
@@ -155,24 +155,24 @@ impl<D: Domain> JobQueue<D> {
         }
     }
 
-    /// So many commands wait no longer.
+    /// Subtracts commands that have left the queue from the count.
     pub(crate) fn count_down(&self, commands: usize) {
         let before = self.commands.fetch_sub(commands, Ordering::AcqRel);
         assert!(before >= commands, "each command is counted once");
     }
 
-    /// How many commands wait.
+    /// Returns the number of commands waiting to be decided.
     pub(crate) fn commands(&self) -> usize {
         self.commands.load(Ordering::Acquire)
     }
 
-    /// How many jobs wait that the leader task has not taken yet.
+    /// Returns the number of jobs that the leader task has not yet received.
     pub(crate) fn jobs(&self) -> usize {
         self.jobs.max_capacity() - self.jobs.capacity()
     }
 }
 
-/// The client's end of a reply: a future of the answer; none if the leader task has ended without one.
+/// The client's side of a reply channel. Resolves to the response, or to `None` if the leader task dropped its side.
 #[derive(Debug)]
 pub(crate) struct Reply<T>(Arc<Mutex<ReplySlot<T>>>);
 
@@ -187,7 +187,7 @@ pub(crate) struct ReplySender<T> {
 struct ReplySlot<T> {
     stage: StatementStage,
     answer: Option<T>,
-    /// Whether all that will be stored of the statement is with the log's writer.
+    /// Whether all of the statement's events have reached the log writer.
     handed_over: bool,
     waker: Option<Waker>,
     /// The sender was dropped.
@@ -201,7 +201,7 @@ enum StatementStage {
     Withdrawn,
 }
 
-/// Makes both ends of a reply. `has_followers` says that other statements wait until this one was handed over.
+/// Creates a reply channel. Set `has_followers` if later statements wait for this one to reach the log writer.
 pub(crate) fn reply_channel<T>(has_followers: bool) -> (ReplySender<T>, Reply<T>) {
     let slot = Arc::new(Mutex::new(ReplySlot {
         stage: StatementStage::Queued,
@@ -213,24 +213,24 @@ pub(crate) fn reply_channel<T>(has_followers: bool) -> (ReplySender<T>, Reply<T>
     (ReplySender { slot: Arc::clone(&slot), has_followers }, Reply(slot))
 }
 
-/// What came of [`Reply::withdraw`].
+/// The result of [`Reply::withdraw`].
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Withdrawal<T> {
-    /// The statement was still in the queue, and will not be taken up.
+    /// The statement was still queued and will not run.
     InTime,
-    /// It was taken up: its outcome is open.
+    /// The leader has started on the statement, and its outcome is not yet known.
     TooLate,
-    /// It has been answered.
+    /// The response had already arrived.
     Answered(T),
 }
 
 impl<T> Reply<T> {
-    /// Whether the statement still waits to be taken up.
+    /// Returns whether the leader has yet to start on the statement.
     pub(crate) fn is_queued(&self) -> bool {
         self.0.lock().stage == StatementStage::Queued
     }
 
-    /// Waits until the statement was handed to the log's writer, or was answered, or never will be.
+    /// Waits until the statement reaches the log writer, the response arrives or the sender is dropped.
     pub(crate) fn handed_over(&mut self) -> impl Future<Output = ()> + Send
     where
         T: Send,
@@ -245,7 +245,7 @@ impl<T> Reply<T> {
         })
     }
 
-    /// Takes the statement back, if it was not taken up.
+    /// Cancels the statement, unless the leader has started on it.
     pub(crate) fn withdraw(self) -> Withdrawal<T> {
         let mut slot = self.0.lock();
         if let Some(answer) = slot.answer.take() {
@@ -285,7 +285,8 @@ impl<T> ReplySlot<T> {
 }
 
 impl<T> ReplySender<T> {
-    /// Takes the statement up; false if it was withdrawn. Taking it up twice is allowed.
+    /// Marks the statement as started, which prevents withdrawal. Returns `false` if it was already withdrawn. May be
+    /// called repeatedly.
     pub(crate) fn take_up(&self) -> bool {
         let mut slot = self.slot.lock();
         if slot.stage == StatementStage::Withdrawn {
@@ -300,19 +301,19 @@ impl<T> ReplySender<T> {
         self.slot.lock().stage == StatementStage::Withdrawn
     }
 
-    /// Whether other statements wait until this one was handed over.
+    /// Returns whether later statements wait for this one to reach the log writer.
     pub(crate) fn has_followers(&self) -> bool {
         self.has_followers
     }
 
-    /// All that will be stored of the statement is with the log's writer.
+    /// Signals that all of the statement's events have reached the log writer.
     pub(crate) fn hand_over(&self) {
         if self.has_followers {
             self.change(|slot| slot.handed_over = true);
         }
     }
 
-    /// Answers.
+    /// Sends the response and wakes the client.
     pub(crate) fn send(self, answer: T) {
         self.change(|slot| slot.answer = Some(answer));
     }
@@ -341,7 +342,7 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn a_statement_is_withdrawn_only_before_it_is_taken_up() {
+    fn statement_can_be_withdrawn_only_before_it_starts() {
         let (sender, reply) = reply_channel::<u8>(false);
         assert_eq!(reply.withdraw(), Withdrawal::InTime);
         assert!(!sender.take_up() && sender.is_withdrawn());
@@ -357,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn who_follows_is_told_once_a_statement_is_handed_over_or_answered() {
+    fn handed_over_resolves_on_submission_or_response() {
         let (sender, mut reply) = reply_channel::<u8>(true);
         assert!(reply.handed_over().now_or_never().is_none());
         sender.hand_over();
@@ -370,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_arrives_and_a_dropped_sender_is_noticed() {
+    fn reply_resolves_on_response_or_dropped_sender() {
         let (sender, reply) = reply_channel::<u8>(false);
         sender.send(3);
         assert_eq!(reply.now_or_never(), Some(Some(3)));

@@ -1,10 +1,10 @@
-//! The times of what a leader decides, where its log holds some that lie ahead of the clock.
+//! Assigns timestamps when a shard's log contains timestamps ahead of the clock.
 //!
-//! A clock that was wrong has left them, or is wrong now. The times of one aggregate's events ascend all the same, so what
-//! happens to an aggregate with such a time gets a later one, in an entry of its own. Everything else gets the time that it
-//! is, so that an entry may be older than those before it.
+//! This happens if a clock was or is wrong. The timestamps of one aggregate's events must still ascend. A statement on
+//! an aggregate with a future timestamp therefore gets an even later one, in a separate entry. All other statements get
+//! the current time, so an entry may be older than its predecessors.
 //!
-//! In a log without such times, that is nearly always, one comparison for each batch says so, and nothing is looked up.
+//! Nearly all logs have no future timestamps. The check then costs one comparison per batch and no lookup.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,56 +21,56 @@ use super::LeaderTask;
 use crate::request::Request;
 use crate::storage::shard_log::{ShardLog, read_row};
 
-/// The bytes of rows that are read at a time to find what became of a prepare.
+/// The read size when scanning the log for a prepare's outcome.
 const READ_BYTES: usize = 1 << 20;
 
-/// How long to wait before looking again whether all is applied.
+/// The polling interval while waiting for proposed entries to be applied.
 const APPLIED_RETRY: Duration = Duration::from_millis(1);
 
-/// The aggregates that are remembered before those are let go whose events are in the index.
+/// The number of tracked aggregates at which those with already indexed events are evicted.
 const REMEMBERED_MAX: usize = 1024;
 
-/// What a leader knows of the times in its log.
+/// A leader's view of the timestamps in its log.
 #[derive(Debug)]
 pub(super) struct Times<D: Domain> {
-    /// The latest time of an entry, those on their way included.
+    /// The latest timestamp of any entry, including in-flight entries.
     newest: Timestamp,
-    /// The time that was given last to what nothing ahead of the clock has to come before.
+    /// The clock reading used for the last batch.
     given: Timestamp,
-    /// Aggregates with events on their way that lie ahead of the clock: the sequence of the entry, and its time.
+    /// The aggregates with in-flight events ahead of the clock, with the entry's sequence number and timestamp.
     ahead: FxHashMap<D::Id, (u64, Timestamp)>,
 }
 
-/// The times of the newest events of some aggregates, where they lie ahead of the clock.
+/// The timestamp of each aggregate's newest event, for aggregates where it is ahead of the clock.
 pub(super) type Floors<D> = FxHashMap<<D as Domain>::Id, Timestamp>;
 
 impl<D: Domain> Times<D> {
-    /// For a log whose entries are all applied.
+    /// Creates the state for a fully applied log whose latest timestamp is `newest`.
     pub(super) fn new(newest: Timestamp) -> Self {
         Self { newest, given: Timestamp::default(), ahead: FxHashMap::default() }
     }
 
-    /// Whether the log holds a time that is not before this one.
+    /// Returns whether the log contains a timestamp at or after `timestamp`.
     pub(super) fn reach(&self, timestamp: Timestamp) -> bool {
         timestamp <= self.newest
     }
 
-    /// An entry is on its way.
+    /// Records the timestamp of a proposed entry.
     pub(super) fn note_entry(&mut self, timestamp: Timestamp) {
         self.newest = self.newest.max(timestamp);
     }
 }
 
 impl<D: Domain> LeaderTask<D> {
-    /// Whether the clock has gone back behind a time that was given to something that may be on its way. From then on the
-    /// index has to know all of that.
+    /// Records a clock reading and returns whether it precedes the previous one. If so, in-flight entries may be ahead
+    /// of the clock, and the caller must wait until they are indexed.
     pub(super) fn has_gone_back(&mut self, timestamp: Timestamp) -> bool {
         let has_gone_back = timestamp < self.times.given;
         self.times.given = timestamp;
         has_gone_back
     }
 
-    /// Waits until all that was proposed is applied, or nothing more will be.
+    /// Waits until all proposed entries are applied or the leadership ends.
     pub(super) async fn wait_until_applied(&mut self) {
         loop {
             self.finish_durable().await;
@@ -82,7 +82,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// What the events of aggregates have to come after that are decided at `timestamp`.
+    /// Returns the lower bounds for new event timestamps of those aggregates whose newest event is not before
+    /// `timestamp`.
     pub(super) async fn floors(
         &mut self,
         timestamp: Timestamp,
@@ -112,7 +113,7 @@ impl<D: Domain> LeaderTask<D> {
         Ok(floors)
     }
 
-    /// Remembers when something happens to aggregates, if that lies ahead of the clock, until the index knows it.
+    /// Tracks the timestamp of new events until they are indexed, if it is ahead of the clock.
     pub(super) fn note_times(
         &mut self,
         timestamp: Timestamp,
@@ -130,7 +131,8 @@ impl<D: Domain> LeaderTask<D> {
     }
 }
 
-/// The time that the requests of a statement are decided at: later than that of the newest event of each aggregate.
+/// Returns the timestamp for a statement: `timestamp`, raised if necessary above the newest event of each of its
+/// aggregates.
 pub(super) fn time_of<D: Domain>(
     floors: &Floors<D>,
     requests: &[Request<D>],
@@ -143,7 +145,7 @@ pub(super) fn time_of<D: Domain>(
     newest.map_or(timestamp, |newest| Timestamp(newest.0 + 1).max(timestamp))
 }
 
-/// When the newest event of an aggregate happened that is applied.
+/// Returns the timestamp of an aggregate's newest applied event.
 fn time_of_newest(
     log: &dyn ShardLog,
     shard: ShardId,
@@ -154,7 +156,7 @@ fn time_of_newest(
     if !matches!(entry.step(), Step::Prepare { .. }) {
         return Ok(Some(entry.timestamp()));
     }
-    // It happened with the outcome, which stands behind it.
+    // Prepared events take the timestamp of their outcome entry, which comes later in the log.
     let mut next = LogIndex(held_at.0 + 1);
     loop {
         let rows = log.read(shard, next..LogIndex(u64::MAX), READ_BYTES)?;
@@ -168,7 +170,7 @@ fn time_of_newest(
     }
 }
 
-/// The time of a row, if it is the outcome of a prepare.
+/// Returns the entry's timestamp if it is the outcome of the prepare at index `of`.
 fn time_of_outcome(row: LogRow, of: LogIndex) -> Result<Option<Timestamp>, StoreError> {
     let entry = EntryReader::new(row.payload)?;
     let is_outcome = matches!(entry.step(), Step::Outcome { prepared, .. } if *prepared == of);

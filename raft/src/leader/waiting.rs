@@ -1,4 +1,4 @@
-//! Statements that wait for aggregates, or rows, that other statements hold.
+//! A leader task's queue of statements that are blocked by reservations or row locks.
 
 use rotabase_engine::domain::Domain;
 
@@ -9,11 +9,11 @@ use crate::metrics::add;
 use crate::shard::Shard;
 use crate::transactions::reservation::PendingReservation;
 
-/// How many jobs may wait for aggregates.
+/// The maximum number of blocked jobs.
 const WAITING_MAX: usize = 4096;
 
 impl<D: Domain> LeaderTask<D> {
-    /// Puts those whose wait is over back into the backlog, before what came after them.
+    /// Moves unblocked jobs to the front of the backlog, preserving their order.
     pub(super) fn take_up_waiting(&mut self) {
         let releases = self.shard.reservations.releases();
         if std::mem::replace(&mut self.releases_seen, releases) == releases {
@@ -26,7 +26,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Whether a job cannot be decided now: others hold its aggregates, or one waits that must come before it.
+    /// Returns whether a job is blocked by a reservation, a row lock or an earlier pipelined statement.
     pub(super) fn must_wait(&self, job: &mut Job<D>) -> bool {
         let series = job.series();
         if series.is_some() && self.waiting.iter().any(|it| it.series() == series) {
@@ -67,7 +67,7 @@ impl<D: Domain> LeaderTask<D> {
         !pending.as_mut().is_some_and(PendingReservation::is_over)
     }
 
-    /// Lets a job wait, unless it must not or too many do.
+    /// Queues a blocked job. Rejects it if it has `nowait` set or the queue is full.
     pub(super) fn let_wait(&mut self, job: Job<D>) {
         if matches!(&job, Job::Statement(statement) if statement.nowait) {
             return self.refuse_job(job, WriteError::Conflict);
@@ -83,7 +83,7 @@ impl<D: Domain> LeaderTask<D> {
         self.waiting.push_back(job);
     }
 
-    /// Ends all waits: the leadership is over, and with it what was held under it.
+    /// Moves all blocked jobs to the backlog when the leadership ends, because its reservations end too.
     pub(super) fn requeue_waiting(&mut self) {
         for mut job in std::mem::take(&mut self.waiting) {
             if let Job::Statement(statement) = &mut job {
@@ -93,7 +93,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Whether nobody waits for a job's reply any more. It is then forgotten.
+    /// Returns whether the requester cancelled a job. If so, removes its commands from the queue's count.
     pub(super) fn forgets_given_up(&self, job: &Job<D>) -> bool {
         is_forgotten(&self.shard, job)
     }

@@ -1,5 +1,7 @@
-//! Values as bytes between machines. Both ends speak the same version of the protocol, so that no field needs a tag;
-//! reading trusts nothing: any bytes give a value or an error, and take no more memory than they have earned.
+//! The binary encoding of values sent between nodes.
+//!
+//! Both sides use the same protocol version, so fields need no tags. Decoding treats its input as untrusted: any bytes
+//! yield a value or an error, and memory usage is proportional to the input's length.
 
 use std::time::Duration;
 
@@ -18,20 +20,20 @@ use crate::transactions::reservation::WriteId;
 
 type Read<T> = Result<T, DecodeError>;
 
-/// A value that is sent between machines, as bytes.
+/// A value that can be encoded for sending between nodes.
 pub(crate) trait Codec: Sized {
     fn put(&self, out: &mut Vec<u8>);
     fn get(from: &mut Reader<'_>) -> Read<Self>;
 }
 
-/// The bytes of a value.
+/// Encodes a value.
 pub(crate) fn pack<T: Codec>(value: &T) -> Bytes {
     let mut out = Vec::new();
     value.put(&mut out);
     Bytes::from(out)
 }
 
-/// The value of bytes that hold nothing else.
+/// Decodes a value, and rejects trailing bytes.
 pub(crate) fn unpack<T: Codec>(bytes: &[u8]) -> Read<T> {
     let mut from = Reader::new("a message", bytes);
     let value = T::get(&mut from)?;
@@ -54,7 +56,7 @@ macro_rules! encoded_as_number {
 
 encoded_as_number!(u16, u32, u64, usize);
 
-/// A struct whose fields are encoded one after the other.
+/// Implements `Codec` for structs by encoding their fields in order.
 macro_rules! encoded_by_fields {
     ($($type:ident { $($field:ident),* })*) => {$(
         impl Codec for $type {
@@ -83,7 +85,8 @@ macro_rules! encoded_as_inner {
 
 encoded_as_inner!(ShardId, Version, MachineId, Attempt, Parts, WriteId);
 
-/// Indexes and times from here on are no machine's: arithmetic on them could overflow.
+/// The exclusive limit for decoded timestamps and positions. No node produces larger values, and arithmetic on them
+/// could overflow.
 const NUMBER_END: u64 = 1 << 62;
 
 macro_rules! encoded_below_the_end {
@@ -116,8 +119,8 @@ encoded_by_fields! {
     Outcome { versions, emitted, positions, timestamp, transaction }
 }
 
-/// Flags of what metadata may have. Without a note, and where nothing is undone, they are one as versions up to 4 of the
-/// protocol wrote it: whether there is a correlation.
+/// Flags for the optional metadata fields. Without `NOTE` and `UNDOES`, the byte equals the boolean that protocol
+/// versions up to 4 wrote for the correlation.
 const CORRELATION: u8 = 1;
 const NOTE: u8 = 2;
 const UNDOES: u8 = 4;
@@ -255,7 +258,7 @@ impl<T: Codec> Codec for Vec<T> {
     }
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
-        // No room is made in advance: a count may be a lie, and each value takes a byte at least.
+        // Do not preallocate from the untrusted count. Each value consumes at least one byte, which bounds the loop.
         let mut values = Self::new();
         for _ in 0..usize::get(from)? {
             values.push(T::get(from)?);

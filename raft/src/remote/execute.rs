@@ -1,4 +1,4 @@
-//! Executing a statement where its shard is led, on this machine or on another one, and again when leadership has moved.
+//! Executes a statement on the local or remote leaders of its shards, with retries after leader changes.
 
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
@@ -11,7 +11,7 @@ use crate::node::execute::{StatementInput, Until};
 use crate::request::Outcome;
 
 impl<D: Domain> Node<D> {
-    /// Executes a statement; begins anew while leaderships move and nothing of it is stored.
+    /// Executes a statement. Retries it after a leader change, provided that nothing was stored.
     pub(crate) async fn execute_at_leader(
         &self,
         statement: StatementInput<D>,

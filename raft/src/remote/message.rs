@@ -1,4 +1,4 @@
-//! What a machine asks the leader of a shard on another machine, and how errors come back.
+//! The requests that a node sends to remote shard leaders, and the encoding of their errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,40 +20,40 @@ use crate::transactions::reservation::WriteId;
 
 type Read<T> = Result<T, DecodeError>;
 
-/// What is asked.
+/// A request to a remote shard leader.
 #[derive(Debug)]
 pub(crate) enum Ask<D: Domain> {
-    /// Decide a statement that is for this shard alone, and store it.
+    /// Decide and store a single-shard statement.
     Execute {
         shard: ShardId,
         deadline: Duration,
         transaction: Uuid,
         metadata: Metadata,
         requests: Vec<Request<D>>,
-        /// Whether to refuse it rather than have it wait while others hold its aggregates.
+        /// Whether to fail instead of waiting for reserved aggregates.
         nowait: bool,
     },
-    /// Hold aggregates for a statement.
+    /// Reserve aggregates for a write.
     Reserve { shard: ShardId, write: WriteId, may_wait: bool, ids: Vec<D::Id> },
-    /// Decide a part of a statement, whose aggregates are held.
+    /// Decide part of a statement whose aggregates are reserved.
     Decide { shard: ShardId, part: PartAsk<D> },
-    /// Do something with what was decided.
+    /// Perform a step of the commit protocol.
     Order { shard: ShardId, order: OrderMessage },
-    /// Drop what is held of a statement. There is no answer.
+    /// Discard a write's part and reservations. The response is empty.
     Abort { shard: ShardId, write: WriteId },
-    /// Say up to where what was acknowledged reaches, or what happens up to an instant.
+    /// Return read indexes that cover all acknowledged writes or, if `instant` is given, all events up to that time.
     ReadIndex { shards: Vec<ShardId>, instant: Option<Timestamp> },
-    /// Hand over the leadership.
+    /// Transfer the shard's leadership.
     Transfer { shard: ShardId, to: MachineId },
     /// Lock rows for a transaction.
     Lock { shard: ShardId, transaction: Uuid, waits: bool, rows: Vec<RowLock<D>> },
-    /// Let go what a transaction has locked, or only what it waits for. There is no answer.
+    /// Cancel a transaction's lock requests and, unless `only_waits` is set, release its locks. The response is empty.
     Unlock { shard: ShardId, transaction: Uuid, only_waits: bool },
-    /// Say which transactions wait for which.
+    /// Return the edges of the row lock wait-for graph.
     Waits,
 }
 
-/// A part of a statement that a leader is to decide.
+/// A request to decide one shard's part of a statement.
 #[derive(Debug)]
 pub(crate) struct PartAsk<D: Domain> {
     pub(crate) write: WriteId,
@@ -64,7 +64,7 @@ pub(crate) struct PartAsk<D: Domain> {
     pub(crate) requests: Vec<Request<D>>,
 }
 
-/// An [`Order`](crate::transactions::orders::Order), without the way back.
+/// An [`Order`](crate::transactions::orders::Order) without its reply channel.
 #[derive(Clone, Debug)]
 pub(crate) enum OrderMessage {
     Store { write: WriteId },
@@ -110,7 +110,6 @@ impl<D: Domain> Codec for RowLock<D> {
     }
 }
 
-/// Why rows were not locked, or nothing if they were.
 impl<D: Domain> Codec for LockError<D> {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
@@ -119,7 +118,7 @@ impl<D: Domain> Codec for LockError<D> {
                 numbers.put(out);
             }
             Self::Full => out.push(2),
-            // Only who waits can know.
+            // A leader never sends this: only the waiting node detects deadlocks.
             Self::Deadlock => out.push(3),
             Self::Unreachable(error) => {
                 out.push(4);
@@ -341,13 +340,13 @@ impl<D: Domain> Codec for WriteError<D> {
                 shard.put(out);
             }
             Self::OutcomeUnknown => out.push(5),
-            // One kind of too much: nodes of before know no other. Who asks knows whose disk is full.
+            // Older nodes have no code for a full disk. The requester already knows which nodes' disks are full.
             Self::Overloaded | Self::DiskFull => out.push(6),
             Self::Deadline => out.push(7),
             Self::Conflict => out.push(8),
             Self::TooLarge => out.push(9),
             Self::Removed => out.push(10),
-            // The storage of another machine says nothing to a client but that it stored nothing.
+            // A remote client only needs to know that nothing was stored, so the storage error is logged here.
             Self::Store(error) => {
                 tracing::error!(%error, "another machine was told that nothing was stored");
                 out.push(7);

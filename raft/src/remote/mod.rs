@@ -1,21 +1,19 @@
-//! The leader of a shard as a statement sees it, on whichever machine it is.
+//! Routes requests to a shard's leader, whether it is on this node or another.
 //!
 //! ```text
 //! Node::execute, Write, Commit ──▶ LeaderHandle::Local  ──▶ the shard's queue and orders
-//!                             └──▶ LeaderHandle::Remote ──▶ transport ──▶ service ──▶ the same on the leader's machine
+//!                             └──▶ LeaderHandle::Remote ──▶ transport ──▶ service ──▶ the same on the leader's node
 //! ```
 //!
-//! A statement goes to the leader in one hop ([`message`]). It stays with the leader that it first came to: what a
-//! leader holds of it is lost with the leadership, so that nothing is gained by asking the next one.
+//! A request reaches the leader in one hop ([`message`]). A statement stays with its first leader, because its
+//! reservations and drafts end with that leadership. This module is independent of the transport's implementation.
 //!
-//! # What is certain
+//! # Failures
 //!
-//! A message that was not sent was not heard: nothing was stored. One whose answer does not come may have been heard:
-//! nobody knows, until the log is asked. The leader's side ([`service`]) ties what it holds of a statement to the
-//! connection over which it was asked: when that ends, what was only decided is dropped, and what was prepared is
-//! ended by [`crate::transactions::resolve`], as if its coordinator had died.
-//!
-//! This module must never know how messages travel.
+//! A request that was never sent stored nothing. A request without a response may have taken effect, and only the log
+//! can show whether it did. The leader's side ([`service`]) ties a statement's state to the requesting connection. When
+//! that closes, unprepared work is dropped, and [`crate::transactions::resolve`] resolves prepared work as after a
+//! coordinator crash.
 
 pub(crate) mod codec;
 mod execute;
@@ -51,26 +49,26 @@ use crate::transactions::orders::{
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{CallFailure, Transport};
 
-/// How long a statement waits for a shard to get a leader that can be reached, before it is told that there is none.
+/// How long a statement waits for a shard to have a reachable leader before it fails.
 pub const LEADER_PATIENCE: Duration = Duration::from_secs(5);
 
-/// How long to wait before looking again who leads.
+/// The polling interval while waiting for a leader.
 pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(5);
 
-/// How long a leader waits for the outcome of a statement of another machine that it has taken up, if that machine does.
+/// The minimum time that a leader waits for the outcome of a forwarded statement that it has started.
 const OUTCOME_PATIENCE: Duration = Duration::from_secs(30);
 
-/// How much later than its deadline a statement's answer may come from another machine.
+/// The time allowed beyond a statement's deadline for a remote leader's response to arrive.
 const ANSWER_GRACE: Duration = Duration::from_millis(500);
 
-/// The leader of a shard: on this machine, or on another one.
+/// A handle to a shard's leader, on this node or another.
 #[derive(Debug)]
 pub(crate) enum LeaderHandle<D: Domain> {
     Local(Arc<Shard<D>>),
     Remote(RemoteLeader),
 }
 
-/// The way to a leader on another machine.
+/// A client for a shard's leader on another node.
 #[derive(Clone, Debug)]
 pub(crate) struct RemoteLeader {
     shard: ShardId,
@@ -88,7 +86,7 @@ impl<D: Domain> Clone for LeaderHandle<D> {
 }
 
 impl<D: Domain> NodeInner<D> {
-    /// Where a shard is led, as far as is known here; none if nobody leads it who can be reached.
+    /// Returns a shard's leader as known to this node, or `None` if no reachable leader is known.
     pub(crate) fn known_leader(&self, shard: ShardId) -> Option<LeaderHandle<D>> {
         let here = &self.shards[usize::from(shard.0)];
         if !self.config.networked || here.leads() {
@@ -99,7 +97,7 @@ impl<D: Domain> NodeInner<D> {
         self.transport.reaches(machine).then_some(LeaderHandle::Remote(leader))
     }
 
-    /// Where a shard is led; waits for a leader until `until`.
+    /// Returns a shard's leader, waiting for one until `until`.
     pub(crate) async fn find_leader(
         &self,
         shard: ShardId,
@@ -121,7 +119,7 @@ impl<D: Domain> NodeInner<D> {
 }
 
 impl RemoteLeader {
-    /// Puts a question and gives its answer; an answer that cannot be read is as good as none.
+    /// Sends a request and returns its response. An undecodable response counts as lost.
     fn ask<D: Domain, A: Codec + Send>(
         &self,
         ask: &Ask<D>,
@@ -135,12 +133,13 @@ impl RemoteLeader {
         }
     }
 
-    /// Which machine it is.
+    /// Returns the id of the leader's node.
     pub(crate) fn machine(&self) -> MachineId {
         self.machine
     }
 
-    /// Puts a statement to the leader; the answer is none if it has to come in pieces.
+    /// Executes a single-shard statement on the leader. Returns `None` if it is too large for one entry and must be
+    /// sent in pieces.
     pub(crate) async fn execute<D: Domain>(
         &self,
         (requests, metadata, transaction): &StatementInput<D>,
@@ -165,8 +164,8 @@ impl RemoteLeader {
         }
     }
 
-    /// Up to where what was acknowledged in some shards reaches, which this machine leads, or what happens there up
-    /// to an instant.
+    /// Returns the read index of each of `shards`, which the remote node must lead. An index covers all acknowledged
+    /// writes or, if `instant` is given, all events up to that time.
     pub(crate) async fn read_indexes<D: Domain>(
         &self,
         shards: Vec<ShardId>,
@@ -179,12 +178,12 @@ impl RemoteLeader {
         answer
     }
 
-    /// Which transactions wait for which on this machine; none, if it does not say.
+    /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.
     pub(crate) async fn waits<D: Domain>(&self) -> Vec<(Uuid, Uuid)> {
         self.ask::<D, _>(&Ask::Waits).await.unwrap_or_default()
     }
 
-    /// Has the leadership handed over.
+    /// Asks the leader to transfer its leadership to node `to`.
     pub(crate) async fn transfer<D: Domain>(&self, to: MachineId) -> Result<(), WriteError<D>> {
         let ask = Ask::<D>::Transfer { shard: self.shard, to };
         self.ask::<D, Result<(), WriteError<D>>>(&ask).await.unwrap_or_else(|_| self.unavailable())
@@ -224,7 +223,7 @@ impl RemoteLeader {
         }
     }
 
-    /// Sends an order; its reply is dropped if nobody knows how it ended.
+    /// Sends an order. Drops its reply sender if the outcome is unknown.
     fn send_order<D: Domain, A: Codec + Send + 'static>(
         &self,
         order: OrderMessage,
@@ -239,7 +238,7 @@ impl RemoteLeader {
                 Err(CallFailure::Lost) => None,
             };
             if let Some(answer) = answer {
-                // Whoever asked may have gone.
+                // The requester may have gone.
                 let _ = reply.send(answer);
             }
         });
@@ -251,7 +250,7 @@ fn refused() -> PartOutcome {
 }
 
 impl<D: Domain> LeaderHandle<D> {
-    /// Has aggregates held for a statement; waits for them if it may.
+    /// Reserves aggregates for a write, waiting for them if `may_wait` is set.
     pub(crate) async fn reserve(
         &self,
         write: WriteId,
@@ -267,7 +266,7 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Has a part decided.
+    /// Asks the leader to decide its part of a statement.
     pub(crate) fn decide(
         &self,
         part: PartAsk<D>,
@@ -291,7 +290,7 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Where it is, if not here.
+    /// Returns the id of the leader's node, or `None` if the leader is local.
     pub(crate) fn machine(&self) -> Option<MachineId> {
         match self {
             Self::Local(_) => None,
@@ -299,7 +298,7 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Has rows locked for a transaction; waits for them if it is to.
+    /// Locks rows for a transaction, waiting for them if `waits` is set.
     pub(crate) async fn lock(
         &self,
         transaction: Uuid,
@@ -319,19 +318,19 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Lets go what a transaction has locked, or only what it waits for.
+    /// Cancels a transaction's queued lock requests and, unless `only_waits` is set, releases its locks.
     pub(crate) fn unlock(&self, transaction: Uuid, only_waits: bool) {
         match self {
             Self::Local(shard) => shard.unlock_rows(transaction, only_waits),
             Self::Remote(leader) => {
                 let ask = Ask::<D>::Unlock { shard: leader.shard, transaction, only_waits };
-                // If it is not heard, the connection has ended, and with it what was locked.
+                // The message is lost only if the connection closes, which also releases the locks.
                 drop(leader.transport.call(leader.machine, pack(&ask)));
             }
         }
     }
 
-    /// Gives an order; if nobody knows how it ended, its reply is dropped.
+    /// Sends an order to the leader. Its reply sender is dropped if the outcome is unknown.
     pub(crate) fn order(&self, order: Order) {
         match self {
             Self::Local(shard) => shard.order(order),
@@ -339,20 +338,20 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Has a statement's part dropped, and its aggregates.
+    /// Discards a write's part and releases its aggregates.
     pub(crate) fn abort(&self, write: WriteId) {
         match self {
             Self::Local(shard) => shard.abort(write),
             Self::Remote(leader) => {
                 let ask = Ask::<D>::Abort { shard: leader.shard, write };
-                // If it is not heard, the connection has ended, and with it what was held.
+                // The message is lost only if the connection closes, which also aborts the write.
                 drop(leader.transport.call(leader.machine, pack(&ask)));
             }
         }
     }
 }
 
-/// Holds aggregates in a shard of this machine.
+/// Reserves aggregates in a local shard.
 async fn reserve<D: Domain>(
     shard: &Shard<D>,
     write: WriteId,
@@ -362,7 +361,7 @@ async fn reserve<D: Domain>(
     wait_for(shard.id, shard.reserve(write, ids, may_wait)).await
 }
 
-/// Waits for aggregates that were asked for.
+/// Waits until a reservation request is granted, or converts its failure to an error.
 async fn wait_for<D: Domain>(shard: ShardId, reserved: Reserved) -> Result<(), WriteError<D>> {
     match reserved {
         Reserved::Granted => Ok(()),
@@ -373,7 +372,7 @@ async fn wait_for<D: Domain>(shard: ShardId, reserved: Reserved) -> Result<(), W
     }
 }
 
-/// Waits for rows that were asked for; none if the shard is not led here.
+/// Waits until a row lock request is granted. `locked` is `None` if this node does not lead the shard.
 pub(crate) async fn wait_for_rows<D: Domain>(
     shard: ShardId,
     locked: Option<Locked>,
@@ -388,8 +387,8 @@ pub(crate) async fn wait_for_rows<D: Domain>(
     }
 }
 
-/// Puts a part into the queue of a shard of this machine; what is given waits for the answer, but not where nobody is
-/// known to lead.
+/// Queues a part in a local shard immediately. The returned future waits for the result, but times out if this node
+/// does not lead the shard.
 fn decide<D: Domain>(
     shard: Arc<Shard<D>>,
     part: PartAsk<D>,
@@ -404,14 +403,14 @@ fn decide<D: Domain>(
             match tokio::time::timeout(LEADER_PATIENCE, &mut answer).await {
                 Ok(answer) => return answer.unwrap_or_else(|_| unavailable()),
                 Err(_) if shard.leads() || !shard.has_others() => {}
-                // Whoever asked aborts it, should it be decided after all.
+                // If the part is decided later, the coordinator aborts it.
                 Err(_) => return unavailable(),
             }
         }
     }
 }
 
-/// What another machine is told of a statement's end: nothing, if it has to come in pieces.
+/// Converts a statement's result for a remote requester. `None` means that it must be sent in pieces.
 pub(crate) fn outcome_of<D: Domain>(
     answer: Result<ShardAnswer<D>, WriteError<D>>,
 ) -> Result<Option<Outcome>, WriteError<D>> {

@@ -1,4 +1,4 @@
-//! The leader's side: other machines' questions to the shards of this one.
+//! The server side of request forwarding: handles other nodes' requests to this node's shard leaders.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -27,7 +27,7 @@ use crate::transactions::orders::{IfUndecided, Order, PartDecided, PartFailure};
 use crate::transactions::reservation::WriteId;
 use crate::transport::{Service, Session};
 
-/// The questions to one node.
+/// The transport service that dispatches requests to a node.
 #[derive(Debug)]
 pub(crate) struct NodeService<D: Domain> {
     pub(crate) node: Weak<NodeInner<D>>,
@@ -61,13 +61,13 @@ impl<D: Domain> Service for NodeService<D> {
     }
 }
 
-/// The questions of one connection, and what is held for them.
+/// The request handler of one connection. Dropping it releases the connection's reservations and row locks.
 #[derive(Debug)]
 struct NodeSession<D: Domain> {
     node: Weak<NodeInner<D>>,
-    /// The statements that hold something here.
+    /// The writes that have requested reservations over this connection.
     touched: Mutex<BTreeSet<(WriteId, ShardId)>>,
-    /// The transactions that have locked rows here, or wait for some.
+    /// The transactions that have requested row locks over this connection.
     locked: Mutex<BTreeSet<(Uuid, ShardId)>>,
 }
 
@@ -103,7 +103,7 @@ impl<D: Domain> Session for NodeSession<D> {
 }
 
 impl<D: Domain> Ask<D> {
-    /// The shards that are asked.
+    /// Returns the shards that the request addresses.
     fn shards(&self) -> Vec<ShardId> {
         match self {
             Self::Execute { shard, .. }
@@ -121,7 +121,7 @@ impl<D: Domain> Ask<D> {
 }
 
 impl<D: Domain> NodeSession<D> {
-    /// What concerns locked rows.
+    /// Handles the row lock requests: `Lock`, `Unlock` and `Waits`.
     fn answer_of_rows(&self, node: &Node<D>, ask: Ask<D>) -> BoxFuture<'static, Bytes> {
         match ask {
             Ask::Lock { shard, transaction, waits, rows } => {
@@ -208,7 +208,7 @@ impl<D: Domain> NodeSession<D> {
         }
     }
 
-    /// Gives the order that another machine gives.
+    /// Passes a remote coordinator's order to the local shard.
     fn run(
         &self,
         node: &Node<D>,
@@ -240,7 +240,7 @@ impl<D: Domain> NodeSession<D> {
         }
     }
 
-    /// Forgets statements that end with an order.
+    /// Stops tracking a write if this order is its last one in the shard.
     fn let_go(&self, shard: ShardId, order: &OrderMessage) {
         let ended = match order {
             OrderMessage::Store { write } | OrderMessage::Conclude { write: Some(write), .. } => {

@@ -1,11 +1,11 @@
-//! The rows that a transaction has locked, on whichever machines their shards are led.
+//! A transaction's row locks across all shards, whether their leaders are local or remote.
 //!
-//! Transactions lock rows in any order, so that some may wait for each other. One that has waited for a while asks all
-//! leaders who waits for whom; if it waits for itself, one of those in the circle is told.
+//! Transactions lock rows in any order, so they can deadlock. After a timeout, a waiter collects the wait-for graph
+//! from all leaders. If it finds a cycle, the cycle's youngest transaction fails.
 //!
 //! A new leader starts without locks. Each holder therefore locks its rows again when it sees a new leader, and a
 //! transaction whose wait was interrupted lets [`RELOCK_GRACE`] pass before it asks again. A writer can still get in
-//! between; the holder's commit detects that by the versions of the rows.
+//! between. The holder's commit detects that from the versions of the rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -23,7 +23,7 @@ use crate::remote::{LEADER_PATIENCE, LeaderHandle, Moves, RemoteLeader};
 use crate::replica::type_config::MachineId;
 use crate::row_locks::{LockError, Row, RowLock};
 
-/// How long a transaction waits for rows before it looks whether it waits for itself.
+/// The interval at which a waiting transaction checks for a deadlock.
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The interval at which a holder checks whether the shards of its rows have new leaders.
@@ -32,7 +32,7 @@ const RELOCK_INTERVAL: Duration = Duration::from_millis(20);
 /// The time that holders get to lock their rows at a new leader before interrupted waiters ask for them.
 const RELOCK_GRACE: Duration = Duration::from_millis(500);
 
-/// The rows that a transaction has locked. Dropping it lets them go.
+/// A guard for a transaction's row locks. Dropping it releases them.
 #[derive(Debug)]
 pub struct HeldRows<D: Domain> {
     holder: Arc<LockHolder<D>>,
@@ -49,7 +49,7 @@ struct LockHolder<D: Domain> {
     leaders: Mutex<BTreeMap<LeaderKey, LeaderLocks<D>>>,
 }
 
-/// A shard and the node that leads it; none is this node.
+/// A shard and the node that leads it. `None` means the local node.
 type LeaderKey = (ShardId, Option<MachineId>);
 
 /// The locks of a transaction at one leader.
@@ -61,13 +61,14 @@ struct LeaderLocks<D: Domain> {
 }
 
 impl<D: Domain> Node<D> {
-    /// A transaction that has locked nothing yet. What is executed with its id does not wait for its locks.
+    /// Creates an empty set of row locks for a transaction. Statements with the same transaction id do not wait for
+    /// these locks.
     pub fn lock_rows_for(&self, transaction: Uuid) -> HeldRows<D> {
         let holder = LockHolder { node: self.clone(), transaction, leaders: Mutex::default() };
         HeldRows { holder: Arc::new(holder), follows_leaders: false }
     }
 
-    /// Whether a transaction waits for itself, and is the one to be told.
+    /// Returns whether a transaction is deadlocked and is the victim.
     async fn is_deadlocked(&self, transaction: Uuid) -> bool {
         let mut elsewhere: BTreeMap<_, RemoteLeader> = BTreeMap::new();
         let mut waits: BTreeMap<Uuid, BTreeSet<Uuid>> = BTreeMap::new();
@@ -91,8 +92,7 @@ impl<D: Domain> Node<D> {
     }
 }
 
-/// Whether a transaction can be reached from itself by way of those with lower ids: of each circle, only the one with the
-/// highest sees that.
+/// Returns whether a transaction is on a cycle in which it has the highest id. This selects one victim per cycle.
 fn is_youngest_of_circle(waits: &BTreeMap<Uuid, BTreeSet<Uuid>>, transaction: Uuid) -> bool {
     let (mut seen, mut next) = (BTreeSet::new(), vec![transaction]);
     while let Some(at) = next.pop() {
@@ -109,13 +109,13 @@ fn is_youngest_of_circle(waits: &BTreeMap<Uuid, BTreeSet<Uuid>>, transaction: Uu
 }
 
 impl<D: Domain> HeldRows<D> {
-    /// The transaction.
+    /// Returns the id of the transaction that holds the locks.
     pub fn transaction(&self) -> Uuid {
         self.holder.transaction
     }
 
-    /// Locks rows, shard after shard; those of one shard all or none. With `waits` it waits for who has locked them:
-    /// for ever, but not for itself. What was locked stays so after an error.
+    /// Locks rows in ascending shard order, atomically within each shard. If `waits` is set, waits for conflicting
+    /// locks indefinitely, unless it detects a deadlock. Locks granted before an error are kept.
     pub async fn lock(&mut self, rows: Vec<RowLock<D>>, waits: bool) -> Result<(), LockError<D>> {
         let mut by_shard: BTreeMap<ShardId, (Vec<usize>, Vec<RowLock<D>>)> = BTreeMap::new();
         for (number, row) in rows.into_iter().enumerate() {
@@ -173,7 +173,7 @@ impl<D: Domain> HeldRows<D> {
         Ok(())
     }
 
-    /// Waits for nothing any more that was asked for and not granted.
+    /// Cancels the queued lock requests, but keeps the granted locks.
     pub fn stop_waiting(&self) {
         self.holder.unlock(true);
     }
@@ -228,7 +228,7 @@ impl<D: Domain> LockHolder<D> {
         }
     }
 
-    /// Takes out the rows that former leaders have granted, each with the current leader of their shard.
+    /// Removes and returns the locks granted by former leaders, each with its shard's current leader.
     fn take_displaced(&self) -> Vec<Displaced<D>> {
         let mut displaced = Vec::new();
         for ((shard, machine), locks) in self.leaders.lock().iter_mut() {
@@ -305,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_circle_one_is_told() {
+    fn youngest_transaction_of_a_cycle_is_the_only_victim() {
         let who = Uuid::from_u128;
         let waits: BTreeMap<Uuid, BTreeSet<Uuid>> = [
             (who(1), BTreeSet::from([who(2)])),

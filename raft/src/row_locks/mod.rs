@@ -1,11 +1,11 @@
-//! Rows that transactions have locked, in one shard.
+//! The row lock table of one shard.
 //!
-//! A row is an aggregate or, where that holds many, a part of it. Locks have others wait who would otherwise fail: that no
-//! change is lost is up to the versions that statements expect. So they are in the memory of the shard's leader only, and
-//! end with its leadership; their holders then ask the next leader for them ([`held_rows`]).
+//! A row is an aggregate, or one part of an aggregate that holds many rows. Locks only make writers wait that would
+//! otherwise fail. Expected versions, not locks, prevent lost updates. Locks therefore live only in the leader's memory
+//! and end with its leadership. Their holders reacquire them from the next leader ([`held_rows`]).
 //!
-//! What a transaction asks for at once it is granted together or not at all, in the order in which it was asked for; but
-//! whoever has locked something here does not stand behind those who may wait for it.
+//! Requests are granted atomically and in arrival order. A transaction that already holds locks in the shard skips the
+//! queue, because the waiters may be waiting for it.
 
 pub(crate) mod held_rows;
 
@@ -21,21 +21,21 @@ use uuid::Uuid;
 use crate::error::WriteError;
 use crate::request::Request;
 
-/// The rows that may be locked in one shard.
+/// The maximum number of locked rows in one shard.
 pub(crate) const ROWS_MAX: usize = 1 << 20;
 
-/// The transactions that may wait for rows of one shard.
+/// The maximum number of transactions that wait for row locks in one shard.
 pub(crate) const WAITERS_MAX: usize = 4096;
 
-/// A row: an aggregate, and which part of it.
+/// A row's identity: an aggregate id and a key for a part of that aggregate.
 pub type Row<D> = (<D as Domain>::Id, u128);
 
-/// A row that is to be locked, and whether others may lock it in the same way.
+/// A request for a shared or exclusive lock on a row.
 #[derive(Debug)]
 pub struct RowLock<D: Domain> {
-    /// The row.
+    /// The row to lock.
     pub row: Row<D>,
-    /// Whether it is only to stay as it is.
+    /// Whether the lock is shared, and so only prevents changes to the row.
     pub shared: bool,
 }
 
@@ -46,36 +46,36 @@ impl<D: Domain> Clone for RowLock<D> {
 }
 
 impl<D: Domain> RowLock<D> {
-    /// What a request changes, if that is there already.
+    /// Returns an exclusive lock on the existing row that a request changes, if there is one.
     pub fn of(request: &Request<D>) -> Option<Self> {
         let part = D::changed_part(request.command.as_ref()?)?;
         Some(Self { row: (request.id.clone(), part), shared: false })
     }
 }
 
-/// Why rows were not locked.
+/// The reason why a lock request failed.
 #[derive(Debug)]
 pub enum LockError<D: Domain> {
-    /// Others have locked these, by their numbers.
+    /// Other transactions have locked the requested rows at these indexes.
     Busy(Vec<usize>),
-    /// The transaction waits for itself, through others.
+    /// The transaction is part of a deadlock and was chosen as its victim.
     Deadlock,
     /// Too many rows are locked, or too many transactions wait.
     Full,
-    /// A shard could not be asked.
+    /// A shard's leader could not be reached.
     Unreachable(WriteError<D>),
 }
 
-/// What a request for locks got.
+/// The result of a lock request to one shard.
 #[derive(Debug)]
 pub(crate) enum Locked {
-    /// All of them.
+    /// All rows are locked.
     Granted,
-    /// They will be granted, once this says so.
+    /// The request is queued. The receiver completes when it is granted.
     Waiting(oneshot::Receiver<()>),
-    /// None: others hold these, by their numbers.
+    /// Nothing was locked, because the requested rows at these indexes are taken.
     Busy(Vec<usize>),
-    /// There are too many.
+    /// The lock table or its wait queue is full.
     Full,
 }
 
@@ -83,7 +83,7 @@ pub(crate) enum Locked {
 #[derive(Debug)]
 pub(crate) struct RowLocks<D: Domain> {
     table: Mutex<Table<D>>,
-    /// How many there are; lets the shard's leader pass by while there are none.
+    /// The number of locked rows. While it is zero, the leader skips the mutex.
     held: AtomicUsize,
 }
 
@@ -117,7 +117,7 @@ impl<D: Domain> Default for RowLocks<D> {
 }
 
 impl<D: Domain> RowLocks<D> {
-    /// Locks rows for a transaction, or has it wait for them if it wants to.
+    /// Locks rows for a transaction. If any is taken and `waits` is set, queues the request.
     pub(crate) fn lock(&self, transaction: Uuid, wanted: Vec<RowLock<D>>, waits: bool) -> Locked {
         let mut table = self.table.lock();
         let overtakes = table.of.contains_key(&transaction);
@@ -142,7 +142,7 @@ impl<D: Domain> RowLocks<D> {
         Locked::Waiting(granted)
     }
 
-    /// Lets go all that a transaction has locked or waits for, and grants what can be granted.
+    /// Releases a transaction's locks and queued requests, and grants the requests that this unblocks.
     pub(crate) fn unlock(&self, transaction: Uuid) {
         let mut table = self.table.lock();
         for row in table.of.remove(&transaction).unwrap_or_default() {
@@ -158,7 +158,7 @@ impl<D: Domain> RowLocks<D> {
         self.held.store(table.rows.len(), Ordering::Release);
     }
 
-    /// Has a transaction wait for nothing any more.
+    /// Cancels a transaction's queued requests, but keeps its locks.
     pub(crate) fn stop_waiting(&self, transaction: Uuid) {
         let mut table = self.table.lock();
         table.waiting.retain(|waiter| waiter.transaction != transaction);
@@ -166,7 +166,7 @@ impl<D: Domain> RowLocks<D> {
         self.held.store(table.rows.len(), Ordering::Release);
     }
 
-    /// Refuses all who wait: the shard is led elsewhere.
+    /// Rejects all waiters after a loss of leadership.
     pub(crate) fn refuse_waiting(&self) {
         self.table.lock().waiting.clear();
     }
@@ -181,7 +181,7 @@ impl<D: Domain> RowLocks<D> {
         wanted.any(|wanted| table.blockers(transaction, &wanted).next().is_some())
     }
 
-    /// Who waits for whom.
+    /// Returns the edges of the wait-for graph, as pairs of waiter and blocker.
     pub(crate) fn waits(&self) -> Vec<(Uuid, Uuid)> {
         let table = self.table.lock();
         let mut waits = Vec::new();
@@ -201,7 +201,7 @@ impl<D: Domain> RowLocks<D> {
         waits
     }
 
-    /// How many rows are locked, and how many transactions wait for some.
+    /// Returns the numbers of locked rows and of waiting transactions.
     #[cfg(test)]
     fn counts(&self) -> (usize, usize) {
         let table = self.table.lock();
@@ -211,14 +211,14 @@ impl<D: Domain> RowLocks<D> {
 }
 
 impl<D: Domain> Waiter<D> {
-    /// Whether it wants a row so that nobody else can have it as is wanted.
+    /// Returns whether this waiter requests a lock that conflicts with `wanted`.
     fn excludes(&self, wanted: &RowLock<D>) -> bool {
         self.wanted.iter().any(|own| own.row == wanted.row && !(own.shared && wanted.shared))
     }
 }
 
 impl<D: Domain> Table<D> {
-    /// Who holds a row so that it cannot be locked as is wanted.
+    /// Returns the other transactions whose locks conflict with `wanted`.
     fn blockers(&self, transaction: Uuid, wanted: &RowLock<D>) -> impl Iterator<Item = Uuid> {
         let shared = wanted.shared;
         let holders = self.rows.get(&wanted.row).into_iter().flatten();
@@ -227,7 +227,7 @@ impl<D: Domain> Table<D> {
             .map(|holder| holder.transaction)
     }
 
-    /// The numbers of those that cannot be locked now.
+    /// Returns the indexes of the locks in `wanted` that cannot be granted now.
     fn busy(&self, transaction: Uuid, wanted: &[RowLock<D>], overtakes: bool) -> Vec<usize> {
         let is_busy = |wanted: &RowLock<D>| {
             self.blockers(transaction, wanted).next().is_some()
@@ -249,7 +249,7 @@ impl<D: Domain> Table<D> {
         }
     }
 
-    /// Grants to those who wait, in their order, what is free.
+    /// Grants unblocked requests in queue order.
     fn grant_waiting(&mut self) {
         let mut still_waiting: VecDeque<Waiter<D>> = VecDeque::new();
         for waiter in std::mem::take(&mut self.waiting) {
@@ -265,7 +265,7 @@ impl<D: Domain> Table<D> {
                 still_waiting.push_back(waiter);
                 continue;
             }
-            // One that has just given up lets go what it got when it ends.
+            // A waiter that cancels just after this releases the locks when its transaction ends.
             if waiter.grant.send(()).is_ok() {
                 self.grant(waiter.transaction, waiter.wanted);
             }
@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn those_who_only_want_a_row_to_stay_share_it() {
+    fn shared_locks_coexist_and_block_an_exclusive_lock() {
         let locks = RowLocks::default();
         assert!(granted(&mut locks.lock(who(1), rows(&["FRA"], true), true)));
         assert!(granted(&mut locks.lock(who(2), rows(&["FRA"], true), true)));

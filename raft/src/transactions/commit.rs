@@ -1,18 +1,18 @@
-//! Commits a statement that was decided everywhere.
+//! The two-phase commit coordinator. It commits a statement whose commands all shards have decided.
 //!
 //! ```text
 //! one entry in one shard      store
 //! several                     prepare everywhere ──▶ decide in one shard ──▶ conclude everywhere
 //! ```
 //!
-//! The deciding shard is one that has only one entry of it, if there is such a shard: that entry is then stored with
-//! the decision. A long statement has prepared entries before all of it was decided, and these name the shard that
-//! decides. Shards in which nothing was emitted take part, too: what was decided there must hold until the
-//! decision, so their aggregates are held and their leadership is confirmed before it.
+//! The deciding shard logs the commit decision. If possible, it is a shard with only one entry, which is then stored
+//! together with the decision. A large statement prepares entries early, and these fix the deciding shard. Shards
+//! without events also take part, because their reads must stay valid until the decision: they keep their reservations
+//! and confirm their leadership.
 //!
-//! Once it has begun, a commit goes on whether or not somebody waits for it. What it cannot end, because a shard has
-//! lost its leader, [`crate::transactions::resolve`] does. Until the decision is logged, every failure means that
-//! nothing was stored; a decision of which nobody knows is asked for until somebody does.
+//! A commit continues even if its caller stops waiting. If a leader change interrupts it,
+//! [`crate::transactions::resolve`] completes it. Any failure before the decision is logged means that nothing was
+//! stored. If the decision's outcome is unknown, the coordinator queries the deciding shard until it responds.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -35,7 +35,7 @@ use crate::request::Outcome;
 use crate::transactions::orders::{DecisionAnswer, IfUndecided, Order, PartOutcome, Verdict};
 use crate::transactions::reservation::WriteId;
 
-/// How long to wait before a shard that has lost its leader is asked again.
+/// The delay before retrying a shard that has lost its leader.
 const RETRY: Duration = Duration::from_millis(20);
 
 /// A statement that is being committed.
@@ -44,19 +44,19 @@ pub(crate) struct Commit<D: Domain> {
     pub(crate) node: Node<D>,
     pub(crate) write: WriteId,
     pub(crate) transaction: Uuid,
-    /// Where its shards are led, or were when they decided it.
+    /// The leader that decided the statement's commands in each shard.
     pub(crate) leaders: BTreeMap<ShardId, LeaderHandle<D>>,
-    /// How many entries each shard holds of it.
+    /// The number of the statement's entries in each shard.
     pub(crate) entries: BTreeMap<ShardId, u32>,
     pub(crate) attempt: Attempt,
-    /// The shard that decides, if some entries are prepared already.
+    /// The deciding shard, if early prepares have already fixed it.
     pub(crate) deciding: Option<ShardId>,
 }
 
 type Part = Result<PartOutcome, oneshot::error::RecvError>;
 
 impl<D: Domain> Commit<D> {
-    /// Commits; returns when it is known how that ended.
+    /// Runs the commit and returns its outcome.
     pub(crate) async fn run(self) -> Result<Outcome, WriteError<D>> {
         let parts: Vec<(ShardId, u32)> =
             self.entries.iter().filter(|(_, n)| **n > 0).map(|(shard, n)| (*shard, *n)).collect();
@@ -80,7 +80,7 @@ impl<D: Domain> Commit<D> {
         self.entries.keys().copied().collect()
     }
 
-    /// Gives an order to several shards and waits for all answers.
+    /// Sends an order to several shards and waits for all responses.
     async fn order(
         &self,
         shards: &[ShardId],
@@ -95,7 +95,7 @@ impl<D: Domain> Commit<D> {
         join_all(replies).await
     }
 
-    /// Stores what is one entry in all, or confirms what emitted nothing.
+    /// Stores a statement that has only one entry, or confirms the reads of one that has none.
     async fn store_in(&self, shards: &[ShardId]) -> Result<Outcome, WriteError<D>> {
         let parts = self.order(shards, |reply| Order::Store { write: self.write, reply }).await;
         let mut outcome = Outcome { transaction: self.transaction, ..Outcome::default() };
@@ -113,7 +113,7 @@ impl<D: Domain> Commit<D> {
         Ok(outcome)
     }
 
-    /// Stores the one entry of a statement that rests on what it read in other shards.
+    /// Stores a single-entry statement that depends on reads in other shards.
     async fn store_beside_reads(&self, shard: ShardId) -> Result<Outcome, WriteError<D>> {
         let readers: Vec<ShardId> = self.shards().into_iter().filter(|it| *it != shard).collect();
         let attempt = self.attempt;
@@ -125,7 +125,7 @@ impl<D: Domain> Commit<D> {
                 Err(error)
             }
         };
-        // Whoever changes what it has read there comes later.
+        // Later changes to the aggregates that were read must get later timestamps.
         let stored = result.as_ref().map_or(Timestamp::default(), |outcome| outcome.timestamp);
         let verdict = Verdict::abort(self.node.inner.clock.tick_after(stored));
         self.conclude_in(&readers, attempt, &verdict).await;
@@ -147,7 +147,7 @@ impl<D: Domain> Commit<D> {
             Ok(prepared) => prepared,
             Err(error) => return Err(self.give_up(&others, attempt, deciding, error).await),
         };
-        // The deciding machine's clock may not have come as far as those with which it was prepared.
+        // The deciding node's clock may be behind the clocks of the nodes that prepared.
         let (write, after) = (self.write, prepared_at);
         let if_undecided = IfUndecided::Commit { write, after, parts, own_part };
         let decided = self.decide(attempt, deciding, if_undecided).await?;
@@ -179,7 +179,7 @@ impl<D: Domain> Commit<D> {
         Ok(Outcome { positions, timestamp, transaction, ..Outcome::default() })
     }
 
-    /// Prepares in all of these shards, and says up to where, and when.
+    /// Prepares the statement in `shards`. Returns the positions of the prepares and their latest timestamp.
     async fn prepare(
         &self,
         shards: &[ShardId],
@@ -198,14 +198,15 @@ impl<D: Domain> Commit<D> {
                     prepared_at = prepared_at.max(part.timestamp);
                     positions.advance(*shard, part.position);
                 }
-                // Nothing is decided, so nothing happens, whatever was prepared.
+                // No decision is logged yet, so the prepared entries will have no effect.
                 Ok(_) | Err(_) => return Err(WriteError::Unavailable { shard: *shard }),
             }
         }
         Ok((positions, prepared_at))
     }
 
-    /// Asks for the decision until it is known. The outer error is for one that nobody will tell any more.
+    /// Requests the commit decision until it is known. The inner error is a definite rejection. The outer error means
+    /// that the node closed while the outcome was unknown.
     async fn decide(
         &self,
         attempt: Attempt,
@@ -230,7 +231,7 @@ impl<D: Domain> Commit<D> {
                 }
                 Ok(DecisionAnswer::Refused(_) | DecisionAnswer::Unknown) | Err(_) => {}
             }
-            // What was asked for may have happened: from here on only the log knows.
+            // The request may have taken effect, so from now on only the log determines the outcome.
             certain = false;
             if_undecided = IfUndecided::Abort;
             if self.node.inner.closed.load(Ordering::Acquire) {
@@ -241,7 +242,7 @@ impl<D: Domain> Commit<D> {
         }
     }
 
-    /// Drops everything; nothing was stored.
+    /// Aborts the statement in all shards and returns `error`.
     async fn give_up(
         &self,
         others: &[ShardId],
@@ -276,8 +277,8 @@ impl<D: Domain> Commit<D> {
         .await
     }
 
-    /// Waits until somebody else has ended what was prepared in a shard, up to `prepared`, as seen by this node's
-    /// replica of it.
+    /// Waits until this node's replica of a shard has applied the prepares up to `prepared` and the outcomes that
+    /// recovery logs for them.
     async fn wait_until_concluded(
         &self,
         shard: ShardId,
@@ -289,7 +290,7 @@ impl<D: Domain> Commit<D> {
             {
                 let state = shard.applied.lock();
                 let applied = LogIndex(state.log_id.map_or(0, |log_id| log_id.index));
-                // This replica may be behind: it has to know of the prepare before it can miss it.
+                // This replica may lag. An absent prepare implies an outcome only once the prepare was applied.
                 if applied >= prepared.index() && !state.prepared.contains_key(&attempt) {
                     return Ok(Position::end_of(applied));
                 }

@@ -1,4 +1,4 @@
-//! Statements over several shards, or in several pieces: all of such a statement is stored, or nothing.
+//! Atomic writes that span several shards or log entries: reservations, key locks, two-phase commit and recovery.
 
 pub(crate) mod commit;
 pub(crate) mod key_locks;

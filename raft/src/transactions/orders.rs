@@ -1,8 +1,8 @@
-//! What a statement over several shards asks the leader task of each, and what it is told.
+//! The messages between the coordinator of a multi-shard statement and the shards' leader tasks.
 //!
-//! First each shard decides its part ([`PartJob`], by way of the leader task's queue). When all have, each is ordered
-//! what to do with it ([`Order`]). Orders have a queue of their own ([`PartOrders`]), because they must never be refused for
-//! lack of room.
+//! Each shard first decides its part, which arrives as a [`PartJob`] in the job queue. Once all have decided, the
+//! coordinator sends each an [`Order`] to store, prepare or finish the part. Orders have a separate queue,
+//! [`PartOrders`], because they must never be rejected for lack of capacity.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,35 +18,35 @@ use crate::replica::type_config::Machine;
 use crate::request::Request;
 use crate::transactions::reservation::WriteId;
 
-/// A part of a statement that a shard is to decide. The statement holds its aggregates already.
+/// A request to decide one shard's part of a statement, which has already reserved its aggregates.
 #[derive(Debug)]
 pub(crate) struct PartJob<D: Domain> {
     pub(crate) write: WriteId,
-    /// What its entries are prepared as, if they have to be before all is decided.
+    /// The two-phase commit id, used if entries are prepared before the statement is fully decided.
     pub(crate) attempt: Attempt,
-    /// The shard that decides whether the attempt commits.
+    /// The shard that logs the commit decision.
     pub(crate) deciding: ShardId,
-    /// Whether the statement was decided in this shard before, so that there must be something to go on from.
+    /// Whether this shard decided earlier requests of the statement. If so, their draft must still exist.
     pub(crate) continues: bool,
     pub(crate) requests: Vec<Request<D>>,
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) reply: oneshot::Sender<Result<PartDecided, PartFailure<D>>>,
 }
 
-/// What the requests of a part did.
+/// The result of deciding a part's requests.
 #[derive(Debug)]
 pub(crate) struct PartDecided {
     pub(crate) versions: Vec<Version>,
     pub(crate) emitted: Vec<u32>,
-    /// The memory that the shard needs for the statement.
+    /// The statement's memory usage in this shard.
     pub(crate) bytes: usize,
-    /// The entries that it takes, prepared ones included.
+    /// The number of the statement's entries in this shard, including prepared ones.
     pub(crate) entries: u32,
-    /// Whether some of them are prepared already.
+    /// Whether any entry is already prepared.
     pub(crate) prepared: bool,
 }
 
-/// Why a part was not decided. Request numbers are the part's own.
+/// The reason why a part failed. Request indexes are relative to the part.
 #[derive(Debug)]
 pub(crate) enum PartFailure<D: Domain> {
     Refused(usize, D::Refusal),
@@ -54,43 +54,43 @@ pub(crate) enum PartFailure<D: Domain> {
     Other(WriteError<D>),
 }
 
-/// What a leader task has to do with a part that was decided, or with one that nobody else ends.
+/// A commit protocol step that the coordinator or recovery asks a leader task to perform.
 #[derive(Debug)]
 pub(crate) enum Order {
-    /// Store the part, which is one entry and all that the statement emits anywhere; or, if it emitted nothing here,
-    /// confirm what it was decided on.
+    /// Commit in one phase: store the statement's only entry, or confirm the part's reads if it has no events.
     Store { write: WriteId, reply: oneshot::Sender<PartOutcome> },
-    /// Log the part and hold its aggregates until the outcome; or, if it emitted nothing, confirm and hold.
+    /// Log the part as prepared, or confirm its reads if it has no events. Its aggregates stay reserved until the
+    /// outcome.
     Prepare {
         write: WriteId,
         attempt: Attempt,
         deciding: ShardId,
         reply: oneshot::Sender<PartOutcome>,
     },
-    /// Say what was decided of an attempt; if nothing was, decide as `if_undecided` says.
+    /// Return the commit decision. If there is none yet, log the one in `if_undecided`.
     Decide { attempt: Attempt, if_undecided: IfUndecided, reply: oneshot::Sender<DecisionAnswer> },
-    /// End what was prepared as was decided, and release its aggregates.
+    /// Log the outcome of the prepared entries and release their aggregates.
     Conclude {
         attempt: Attempt,
-        /// The statement, if it is one of this node.
+        /// The write whose reservations to release. `None` if recovery sent the order.
         write: Option<WriteId>,
         verdict: Verdict,
         reply: oneshot::Sender<PartOutcome>,
     },
 }
 
-/// The orders to one leader task that it has not followed yet.
+/// The pending orders of one leader task.
 #[derive(Debug, Default)]
 pub(crate) struct PartOrders {
     pub(crate) orders: VecDeque<Order>,
-    /// Statements whose parts are to be dropped.
+    /// The aborted statements whose parts must be discarded.
     pub(crate) aborted: Vec<WriteId>,
-    /// The leader task has ended, and takes no more orders.
+    /// Whether the leader task has exited and accepts no more orders.
     pub(crate) closed: bool,
 }
 
 impl PartOrders {
-    /// Has a statement's part dropped; false for a closed shard, which has none.
+    /// Queues the abort of a statement's part. Returns `false` if the shard is closed.
     pub(crate) fn abort(&mut self, write: WriteId) -> bool {
         if !self.closed {
             self.aborted.push(write);
@@ -99,45 +99,45 @@ impl PartOrders {
     }
 }
 
-/// How a part of a statement ended.
+/// The result of an order for one part of a statement.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartOutcome {
-    /// The watermark that covers it.
+    /// The log position that covers the part.
     pub(crate) position: Position,
-    /// The time that its events carry, or when it was confirmed.
+    /// The timestamp of the part's events, or of its confirmation.
     pub(crate) timestamp: Timestamp,
     /// At least one entry is committed.
     pub(crate) committed: bool,
     /// At least one entry is not in the log.
     pub(crate) refused: bool,
-    /// Who leads the shard instead, if that is why.
+    /// The shard's current leader, if a leader change caused the rejection.
     pub(crate) leader: Option<Machine>,
-    /// The end of at least one entry is unknown.
+    /// The outcome of at least one entry is unknown.
     pub(crate) unknown: bool,
 }
 
-/// What becomes of an attempt of which nothing was decided.
+/// The decision to log for a transaction that has none yet.
 #[derive(Clone, Debug)]
 pub(crate) enum IfUndecided {
-    /// It commits, at a time later than `after`, at which all of it was prepared, and than all that the deciding machine's
-    /// clock has observed. The deciding shard's own part is stored with the decision if it was not prepared.
+    /// Commit, with a timestamp later than `after` (the latest prepare) and than the deciding node's clock. If
+    /// `own_part` is set, the deciding shard's part was not prepared and is stored with the decision.
     Commit { write: WriteId, after: Timestamp, parts: Parts, own_part: bool },
-    /// It never commits.
+    /// Abort the transaction.
     Abort,
 }
 
-/// What was decided of an attempt.
+/// The commit or abort decision of a two-phase commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Verdict {
     pub(crate) commit: bool,
-    /// The time of its events.
+    /// The timestamp of the transaction's events.
     pub(crate) timestamp: Timestamp,
-    /// Where they happen.
+    /// The participating shards, with their entry counts.
     pub(crate) parts: Parts,
 }
 
 impl Verdict {
-    /// It never commits.
+    /// Creates an abort decision.
     pub(crate) fn abort(timestamp: Timestamp) -> Self {
         Self { commit: false, timestamp, parts: Parts::default() }
     }
@@ -148,8 +148,8 @@ impl Verdict {
 pub(crate) enum DecisionAnswer {
     /// The decision is committed, at this position of the deciding shard.
     Decided { verdict: Verdict, position: Position },
-    /// Nothing was decided now; perhaps earlier. The leader is named if it is another machine.
+    /// This request logged no decision, although an earlier one may have. Carries the leader if it is another node.
     Refused(Option<Machine>),
-    /// Whether anything was decided is unknown.
+    /// The decision may or may not have been logged.
     Unknown,
 }

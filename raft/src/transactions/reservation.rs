@@ -1,14 +1,15 @@
-//! Aggregates that a statement holds while it is being decided elsewhere.
+//! Reservations: exclusive in-memory locks on the aggregates of one shard.
 //!
-//! A statement over several shards, or one that comes in pieces, holds each aggregate from the moment it is decided
-//! there until its events are proposed everywhere or it is aborted. Others wait. Three rules exclude deadlocks:
+//! A statement that spans shards or arrives in pieces reserves each aggregate before deciding on it. It keeps the
+//! reservation until its events are proposed in all shards or it aborts. Other statements wait. Three rules prevent
+//! deadlocks:
 //!
-//! - All aggregates that one request names in a shard are granted together or not at all.
-//! - Shards are asked in ascending order. Whoever holds aggregates of a later shard already may not wait.
-//! - A statement that asks one shard several times may not wait for a statement that waits for it.
+//! - The aggregates of one request to a shard are granted atomically.
+//! - Shards are reserved in ascending order. A statement with reservations in a later shard may not wait.
+//! - A statement that reserves in one shard several times may not wait for a statement that waits for it.
 //!
-//! A statement for one shard needs to hold nothing, as it is decided in one step. Where others hold its aggregates it
-//! waits among those who want them next ([`PendingReservation`]): outside that queue it might wait for ever.
+//! A single-shard statement is decided in one step and needs no reservation. If its aggregates are reserved, it still
+//! joins the wait queue with a [`PendingReservation`], because it could otherwise starve.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,50 +20,50 @@ use rotabase_engine::domain::Domain;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::oneshot;
 
-/// The statements that may wait for aggregates of one shard.
+/// The maximum number of statements that wait for reservations in one shard.
 pub(crate) const WAITERS_MAX: usize = 4096;
 
-/// The ids of statements that only the log knows of begin here; those of clients are lower.
+/// The first id for writes recovered from the log. The ids of client writes are lower.
 pub(crate) const RECOVERED_IDS: u128 = 1 << 127;
 
-/// The ids of pending reservations begin here; all others are lower. What they hold they hold together: the leader task
-/// decides their statements one after the other.
+/// The first id for pending reservations. All other ids are lower. Pending reservations can share aggregates, because
+/// the leader task decides their statements sequentially.
 const PENDING_IDS: u128 = 3 << 126;
 
-/// A statement that holds aggregates. No machine gives an id twice, not even after a restart: the upper half is random
-/// and the node's own.
+/// The id of a statement that reserves aggregates. The upper half is random per node and start, so ids are never
+/// reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct WriteId(pub(crate) u128);
 
 impl WriteId {
-    /// Who holds what it is granted: itself, or all pending reservations together.
+    /// Returns the id under which reservations are held. All pending reservations share one.
     fn holder(self) -> Self {
         Self(self.0.min(PENDING_IDS))
     }
 }
 
-/// What a request for aggregates got.
+/// The result of a reservation request.
 #[derive(Debug)]
 pub(crate) enum Reserved {
-    /// They are held.
+    /// The aggregates are reserved.
     Granted,
-    /// They will be, once this says so.
+    /// The request is queued. The receiver completes when it is granted.
     Waiting(oneshot::Receiver<()>),
-    /// Another statement holds one of them, and waiting was not asked for or would be a deadlock.
+    /// An aggregate is reserved, and the request either may not wait or would deadlock.
     Busy,
-    /// Too many wait already.
+    /// The wait queue is full.
     Full,
-    /// The shard is led elsewhere, and who holds them here may do so until it is led here again.
+    /// Another node leads the shard. The local reservations may persist until this node leads again.
     Elsewhere,
 }
 
-/// The held aggregates of one shard.
+/// The reservation table of one shard.
 #[derive(Debug)]
 pub(crate) struct Reservations<D: Domain> {
     table: Mutex<Table<D>>,
-    /// How many aggregates are held; lets the shard's leader pass by the lock while there are none.
+    /// The number of reserved aggregates. While it is zero, the leader skips the mutex.
     held: AtomicUsize,
-    /// How often somebody has let go.
+    /// The number of releases so far.
     releases: AtomicU64,
     next_pending: AtomicU64,
 }
@@ -70,7 +71,7 @@ pub(crate) struct Reservations<D: Domain> {
 #[derive(Debug)]
 struct Table<D: Domain> {
     holders: FxHashMap<D::Id, WriteId>,
-    /// How many pending reservations share an aggregate.
+    /// The number of pending reservations that share each aggregate.
     sharers: FxHashMap<D::Id, usize>,
     by_holder: FxHashMap<WriteId, Vec<D::Id>>,
     waiting: VecDeque<Waiter<D>>,
@@ -102,12 +103,13 @@ impl<D: Domain> Default for Reservations<D> {
 }
 
 impl<D: Domain> Reservations<D> {
-    /// Asks for aggregates; those that `write` holds already are no matter.
+    /// Reserves aggregates for `write`, or queues the request if `may_wait` is set. Aggregates that it already holds do
+    /// not block it.
     pub(crate) fn reserve(&self, write: WriteId, mut ids: Vec<D::Id>, may_wait: bool) -> Reserved {
         ids.sort_unstable();
         ids.dedup();
         let mut table = self.table.lock();
-        // Whoever holds something here must not stand behind those who wait for it.
+        // A holder must not queue behind waiters, which may be waiting for it.
         let overtakes = table.by_holder.contains_key(&write);
         let blocked = table.is_held(write, &ids) || (!overtakes && table.is_awaited(&ids));
         if !blocked {
@@ -127,7 +129,8 @@ impl<D: Domain> Reservations<D> {
         Reserved::Waiting(granted)
     }
 
-    /// Takes aggregates, whoever holds them: what the log says was prepared goes before what was held in memory only.
+    /// Takes aggregates from their current holders. A prepare recovered from the log takes precedence over in-memory
+    /// reservations.
     pub(crate) fn seize(&self, write: WriteId, mut ids: Vec<D::Id>) {
         ids.sort_unstable();
         ids.dedup();
@@ -156,7 +159,7 @@ impl<D: Domain> Reservations<D> {
         ids.all(|id| table.holders.get(id) == Some(&write.holder()))
     }
 
-    /// Gives up all that `write` holds or waits for, and grants what can be granted.
+    /// Releases the reservations and queued requests of `write`, and grants the requests that this unblocks.
     pub(crate) fn release(&self, write: WriteId) {
         let mut table = self.table.lock();
         for id in table.by_holder.remove(&write).unwrap_or_default() {
@@ -168,17 +171,18 @@ impl<D: Domain> Reservations<D> {
         self.releases.fetch_add(1, Ordering::Release);
     }
 
-    /// Has those look again who wait for something else to be let go.
+    /// Counts the release of another kind of lock, so that blocked statements are rechecked.
     pub(crate) fn note_release(&self) {
         self.releases.fetch_add(1, Ordering::Release);
     }
 
-    /// How often somebody has let go: whoever waits need not look again before that grows.
+    /// Returns the number of releases so far. Blocked statements need rechecking only when it changes.
     pub(crate) fn releases(&self) -> u64 {
         self.releases.load(Ordering::Acquire)
     }
 
-    /// Has a statement for this shard alone wait behind all who wait for one of its aggregates; none if too many wait.
+    /// Queues a single-shard statement behind all earlier waiters for its aggregates. Returns `None` if the queue is
+    /// full.
     pub(crate) fn wait_for(self: &Arc<Self>, ids: Vec<D::Id>) -> Option<PendingReservation<D>> {
         let number = self.next_pending.fetch_add(1, Ordering::Relaxed);
         let write = WriteId(PENDING_IDS + u128::from(number));
@@ -190,17 +194,17 @@ impl<D: Domain> Reservations<D> {
         Some(PendingReservation { reservations: Arc::clone(self), write, granted })
     }
 
-    /// Refuses all who wait: what is held may stay so until this replica leads again.
+    /// Rejects all waiters after a loss of leadership, because reservations may persist until this replica leads again.
     pub(crate) fn refuse_waiting(&self) {
         self.table.lock().waiting.clear();
     }
 
-    /// Whether anything is held.
+    /// Returns whether no aggregate is reserved.
     pub(crate) fn is_empty(&self) -> bool {
         self.held.load(Ordering::Acquire) == 0
     }
 
-    /// How many aggregates are held, and how many statements wait for some.
+    /// Returns the numbers of reserved aggregates and of waiting statements.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let table = self.table.lock();
         let waiting = table.waiting.iter().filter(|waiter| !waiter.grant.is_closed());
@@ -214,17 +218,17 @@ impl<D: Domain> Reservations<D> {
     }
 }
 
-/// The wait of a statement for aggregates that others hold. Dropping it ends the wait, or releases what was granted.
+/// A single-shard statement's entry in the wait queue. Dropping it cancels the wait or releases the granted aggregates.
 #[derive(Debug)]
 pub(crate) struct PendingReservation<D: Domain> {
     reservations: Arc<Reservations<D>>,
     write: WriteId,
-    /// Says when the aggregates are granted; none once that is known.
+    /// Completes when the aggregates are granted. `None` once the wait has ended.
     granted: Option<oneshot::Receiver<()>>,
 }
 
 impl<D: Domain> PendingReservation<D> {
-    /// Whether the wait is over: the aggregates are granted, or nobody waits here any more.
+    /// Returns whether the request was granted or rejected.
     pub(crate) fn is_over(&mut self) -> bool {
         let Some(granted) = &mut self.granted else { return true };
         let is_over = !matches!(granted.try_recv(), Err(oneshot::error::TryRecvError::Empty));
@@ -301,7 +305,7 @@ impl<D: Domain> Table<D> {
 
     fn let_go(&mut self, id: D::Id, holder: WriteId) {
         if self.holders.get(&id) != Some(&holder) {
-            // It was taken away.
+            // `seize` took the aggregate.
             return;
         }
         if let Some(sharers) = self.sharers.get_mut(&id)
@@ -314,7 +318,7 @@ impl<D: Domain> Table<D> {
         self.holders.remove(&id);
     }
 
-    /// Grants to those who wait, in their order, what is free; nobody overtakes one who waits for the same.
+    /// Grants unblocked requests in queue order. A request never overtakes an earlier one for the same aggregate.
     fn grant_waiting(&mut self) {
         let mut still_waiting: VecDeque<Waiter<D>> = VecDeque::new();
         for waiter in std::mem::take(&mut self.waiting) {
@@ -326,7 +330,7 @@ impl<D: Domain> Table<D> {
                 still_waiting.push_back(waiter);
                 continue;
             }
-            // A waiter that has just given up releases what it got when it ends.
+            // A waiter that cancels just after this releases the grant when its write ends.
             if waiter.grant.send(()).is_ok() {
                 self.grant(waiter.write, waiter.ids);
             }
@@ -384,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_may_not_wait_is_told_and_whoever_holds_overtakes_those_who_wait_for_it() {
+    fn nowait_request_is_busy_and_a_holder_overtakes_its_waiters() {
         let table = Reservations::default();
         assert!(granted(&mut reserve(&table, 1, &["FRA"], true)));
         let mut waiting = reserve(&table, 2, &["FRA", "MUC"], true);
@@ -409,7 +413,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_refused_while_waiting_is_told_and_holds_nothing() {
+    fn rejected_waiter_is_notified_and_holds_nothing() {
         let table = Reservations::default();
         assert!(granted(&mut reserve(&table, 1, &["FRA"], true)));
         let Reserved::Waiting(mut waiting) = reserve(&table, 2, &["FRA"], true) else {
@@ -422,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_gives_up_waiting_is_passed_over() {
+    fn cancelled_waiter_is_skipped() {
         let table = Reservations::default();
         assert!(granted(&mut reserve(&table, 1, &["FRA"], true)));
         let given_up = reserve(&table, 2, &["FRA"], true);

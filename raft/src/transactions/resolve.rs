@@ -1,8 +1,8 @@
-//! Ends transactions that nobody ends any more: prepared under a leader that is gone, by a node that may be.
+//! Recovery of orphaned two-phase commits, whose coordinator or preparing leader may be gone.
 //!
-//! A shard's new leader finds them in its log ([`crate::leader`]) and lists them as orphans. Here the deciding shard
-//! is asked for each what was decided. If nothing was, it decides now that the transaction never happens, so that
-//! nobody can commit it later. No operator has to do anything.
+//! A shard's new leader finds the open prepares in its log ([`crate::leader`]) and lists them as orphans. This module
+//! asks the deciding shard for each one's decision. If there is none, that shard logs an abort, so that the transaction
+//! cannot commit later. Recovery needs no operator.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,10 +18,10 @@ use crate::metrics::add;
 use crate::node::NodeInner;
 use crate::transactions::orders::{DecisionAnswer, IfUndecided, Order, Verdict};
 
-/// How long to wait before shards that could not answer are asked again.
+/// The delay before retrying orphans that could not be resolved.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// Ends orphans as they turn up, until the node is closed.
+/// Resolves orphans as they appear, until the node is closed.
 pub(crate) async fn resolve_orphans<D: Domain>(
     node: std::sync::Weak<NodeInner<D>>,
     orphaned: Arc<Notify>,
@@ -42,7 +42,7 @@ pub(crate) async fn resolve_orphans<D: Domain>(
     }
 }
 
-/// Tries to end each orphan of the node; says how many are left.
+/// Tries to resolve every orphan of the node. Returns the number that remain.
 async fn resolve_all<D: Domain>(node: &NodeInner<D>) -> usize {
     let mut left = 0;
     if planted::has(Bug::OrphansForgotten) {
@@ -64,7 +64,7 @@ async fn resolve_all<D: Domain>(node: &NodeInner<D>) -> usize {
     left
 }
 
-/// Ends one orphan; whether it is ended.
+/// Fetches one orphan's decision and logs its outcome. Returns whether that succeeded.
 async fn resolve<D: Domain>(
     node: &NodeInner<D>,
     shard: ShardId,
@@ -77,7 +77,7 @@ async fn resolve<D: Domain>(
     node.shard(shard).order(Order::Conclude { attempt, write: None, verdict, reply });
     let ended = ended.await.is_ok_and(|outcome| !outcome.refused && !outcome.unknown);
     if !ended {
-        // Under the next leadership it is an orphan again.
+        // The next leader will list it as an orphan again.
         tracing::debug!(shard = shard.0, %attempt, "a transaction could not be ended");
     }
     ended
@@ -96,7 +96,7 @@ async fn ask<D: Domain>(
         return Some(Verdict::abort(node.clock.tick()));
     }
     let shard = node.shard(deciding);
-    // What is applied here is true, whoever leads.
+    // A locally applied decision is final, so there is no need to ask the leader.
     if let Ok(Some(verdict)) = shard.stored_decision(attempt) {
         return Some(verdict);
     }

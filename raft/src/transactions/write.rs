@@ -1,8 +1,8 @@
-//! A statement over several shards, or one that comes in pieces.
+//! The coordinator of a statement that spans shards or arrives in pieces.
 //!
-//! Each piece is split by shard. Its aggregates are held, shard after shard in ascending order, then all shards decide
-//! at once and keep what they decided. Only when everything is decided is it committed
-//! ([`crate::transactions::commit`]), as a whole; a refusal anywhere aborts all of it and leaves no trace.
+//! It splits each piece by shard and reserves the aggregates in ascending shard order. The shards then decide
+//! concurrently and keep their results. Once every piece is decided, [`crate::transactions::commit`] commits the
+//! statement atomically. A refusal in any shard aborts the whole statement.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,60 +27,60 @@ use crate::transactions::commit::Commit;
 use crate::transactions::orders::{PartDecided, PartFailure};
 use crate::transactions::reservation::WriteId;
 
-/// The requests that one shard is asked to decide at a time.
+/// The maximum number of requests that a shard decides in one piece.
 pub const PIECE_REQUESTS_MAX: usize = 16384;
 
-/// The statements that may be open at a time, of those that hold aggregates.
+/// The maximum number of open [`Write`]s on a node.
 pub const WRITES_MAX: usize = 4096;
 
-/// A statement in pieces. Dropping it uncommitted aborts it without a trace.
+/// An atomic write whose requests are decided in pieces. Dropping it without a commit aborts it.
 #[derive(Debug)]
 pub struct Write<D: Domain> {
     node: Node<D>,
     id: WriteId,
     metadata: Arc<Metadata>,
     transaction: Uuid,
-    /// The shards that it holds aggregates of, and the bytes that each holds of it.
+    /// The shards in which the write has reservations, with its progress in each.
     shards: BTreeMap<ShardId, Touched>,
-    /// Where these are led, or were when they were first asked.
+    /// The leader of each shard at the time of the write's first request to it.
     leaders: BTreeMap<ShardId, LeaderHandle<D>>,
-    /// The aggregates that it held before anything was decided, in ascending order.
+    /// The aggregates reserved in advance by [`Write::hold`], in ascending order.
     held: Vec<D::Id>,
-    /// The rows that it has locked with them.
+    /// The row locks taken by [`Write::hold`].
     rows: Option<HeldRows<D>>,
     /// Its turn in the queue for unique keys ([`crate::transactions::key_locks`]).
     key_queue: Option<Box<Self>>,
-    /// Whether it is refused, rather than waits, where others hold further aggregates.
+    /// Whether to fail instead of waiting for reserved aggregates.
     nowait: bool,
     stage: Stage,
-    /// What its entries are prepared as, and the shard that then decides; known once something was decided.
+    /// The two-phase commit id and the deciding shard for early prepares. Set by the first piece.
     attempt: Option<(Attempt, ShardId)>,
 }
 
-/// What a shard has of a statement.
+/// A write's progress in one shard.
 #[derive(Clone, Copy, Debug, Default)]
 struct Touched {
     decided: bool,
-    /// The memory that it takes.
+    /// The write's memory usage in the shard.
     bytes: usize,
-    /// The log entries that it takes, and whether some are prepared already.
+    /// The number of the write's log entries, including prepared ones.
     entries: u32,
     prepared: bool,
 }
 
-/// How long a machine that is being asked to commit may be cut off until the client is told that nobody knows.
+/// How long a committing node may be cut off from the cluster before it reports an unknown outcome.
 const CUT_OFF_PATIENCE: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// Nothing was decided yet.
+    /// Nothing is reserved or decided yet.
     New,
     Open,
-    /// It failed, or was handed over to its shards.
+    /// The write failed, or its commit has started.
     Ended,
 }
 
-/// The requests of a piece that are for one shard, and which of the statement's requests they are.
+/// The requests of a piece that belong to one shard, with their original indexes.
 struct Share<D: Domain> {
     shard: ShardId,
     numbers: Vec<usize>,
@@ -88,14 +88,14 @@ struct Share<D: Domain> {
 }
 
 impl<D: Domain> Node<D> {
-    /// Begins a statement of many requests that come in pieces.
+    /// Starts an atomic write whose requests arrive in pieces.
     pub fn begin(&self, mut metadata: Metadata) -> Write<D> {
         let transaction = self.transaction_of(&mut metadata);
         Write::new(self.clone(), self.next_write(), metadata, transaction)
     }
 
-    /// Waits until the statements that hold any of these aggregates now have ended. Their commands may have been decided
-    /// before a row was locked, and would change it afterwards.
+    /// Waits for the statements that currently reserve any of these aggregates. They may have been decided before a row
+    /// was locked, and would then change it despite the lock.
     pub async fn wait_for_writers(&self, ids: Vec<D::Id>) -> Result<(), WriteError<D>> {
         let mut by_shard: BTreeMap<ShardId, Vec<D::Id>> = BTreeMap::new();
         for id in ids {
@@ -130,15 +130,15 @@ impl<D: Domain> Write<D> {
         }
     }
 
-    /// Whether it is refused with [`WriteError::Conflict`], rather than waits, where others hold an aggregate: for one that
-    /// is computed from what these are about to change.
+    /// Sets whether the write fails with [`WriteError::Conflict`] instead of waiting for a reserved aggregate. Use it
+    /// if the commands were computed from state that the holder is about to change.
     #[must_use]
     pub fn nowait(mut self, nowait: bool) -> Self {
         self.nowait = nowait;
         self
     }
 
-    /// The transaction that its events will belong to.
+    /// Returns the transaction id of the write's events.
     pub fn transaction(&self) -> Uuid {
         self.transaction
     }
@@ -183,12 +183,12 @@ impl<D: Domain> Write<D> {
         Ok(())
     }
 
-    /// Holds aggregates before anything is decided, and says up to where one has to read to know them as they are: nobody
-    /// else changes them from then on until the statement ends. Those who wait for the same one are served in the order in
-    /// which they came.
+    /// Reserves aggregates before any decision, so that no other write changes them until this one ends. Returns the
+    /// positions up to which the caller must read to see their current state. Waiters for one aggregate are served in
+    /// arrival order.
     ///
-    /// It waits as well until nobody else has locked the rows that it changes. That comes first: whoever holds an aggregate
-    /// keeps others from all of its rows.
+    /// The requested rows are locked first, because waiting for a row with its aggregate reserved would block all other
+    /// rows of that aggregate.
     pub async fn hold(
         &mut self,
         wanted: &BTreeSet<Subject<D>>,
@@ -216,12 +216,12 @@ impl<D: Domain> Write<D> {
             }
         }
         self.held = ids.into_iter().cloned().collect();
-        // What others have decided before may still be on its way into the log.
+        // The entries of earlier holders may still be in flight.
         self.node.settled_barrier(LEADER_PATIENCE).await
     }
 
-    /// Decides further requests on top of what was decided before; numbers in errors count from the first of these
-    /// requests. Their aggregates are held until the statement ends. After an error the statement is aborted.
+    /// Decides more requests on top of the earlier ones, and reserves their aggregates until the write ends. Request
+    /// indexes in errors are relative to `requests`. An error aborts the write.
     pub async fn decide(
         &mut self,
         requests: Vec<Request<D>>,
@@ -248,7 +248,7 @@ impl<D: Domain> Write<D> {
         decided
     }
 
-    /// Decides the first requests, and begins anew while leaderships move.
+    /// Decides the write's first requests, and retries them after leader changes.
     async fn decide_where_it_is_led(
         &mut self,
         requests: Vec<Request<D>>,
@@ -267,7 +267,7 @@ impl<D: Domain> Write<D> {
             }
             self.shards.clear();
             self.attempt = None;
-            // What is aborted is let go later: the next attempt is another one.
+            // The abort releases reservations asynchronously, so the retry needs a new id.
             self.id = self.node.next_write();
             tokio::time::sleep(LEADER_RETRY).await;
         }
@@ -362,7 +362,7 @@ impl<D: Domain> Write<D> {
         ids: Vec<D::Id>,
         may_wait: bool,
     ) -> Result<(), WriteError<D>> {
-        // Whoever holds aggregates of a later shard may not wait for those of an earlier one.
+        // Waiting for an earlier shard while holding aggregates of a later one could deadlock.
         let may_wait =
             may_wait && self.shards.last_key_value().is_none_or(|(last, _)| *last <= shard);
         self.shards.entry(shard).or_default();
@@ -417,8 +417,8 @@ impl<D: Domain> Write<D> {
         self.leaders.get(&shard).expect("whatever is asked was reserved first")
     }
 
-    /// Stores all that was decided, all of it or nothing, and waits until it is safe. What it returns has no
-    /// versions: [`Write::decide`] told them. Whoever stops waiting does not know how it ended; it ends all the same.
+    /// Commits all decided requests atomically and waits until they are durable. The outcome contains no versions,
+    /// because [`Write::decide`] returned them. The commit continues if the caller stops waiting.
     pub async fn commit(mut self, deadline: Duration) -> Result<Outcome, WriteError<D>> {
         if self.stage == Stage::Ended {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
@@ -432,7 +432,7 @@ impl<D: Domain> Write<D> {
         if let Some(shard) = self.shard_with_new_leader() {
             return Err(WriteError::Unavailable { shard });
         }
-        // From here on it is the shards' business, whoever may stop waiting.
+        // From here on, dropping the write no longer aborts it.
         self.stage = Stage::Ended;
         let commit = Commit {
             node: self.node.clone(),
@@ -441,13 +441,13 @@ impl<D: Domain> Write<D> {
             leaders: std::mem::take(&mut self.leaders),
             entries: self.shards.iter().map(|(shard, held)| (*shard, held.entries)).collect(),
             attempt,
-            // What is prepared already says who decides.
+            // Early prepares have already named the deciding shard.
             deciding: self.shards.values().any(|held| held.prepared).then_some(first),
         };
         let locks = (self.rows.take(), self.key_queue.take());
         let committed = crate::runtime::spawn(async move {
             let outcome = commit.run().await;
-            // Whoever waits for them finds what was stored.
+            // Release the locks only now, so that their waiters see the committed events.
             drop(locks);
             outcome
         });
@@ -459,7 +459,7 @@ impl<D: Domain> Write<D> {
         };
         tokio::select! { biased;
             outcome = ended => outcome,
-            // The others end it without this machine.
+            // The other nodes resolve the transaction without this one.
             () = self.node.cut_off_for(CUT_OFF_PATIENCE) => Err(WriteError::OutcomeUnknown),
         }
     }
@@ -472,7 +472,7 @@ impl<D: Domain> Write<D> {
         self.leaders.iter().find(has_moved).map(|(shard, _)| *shard)
     }
 
-    /// Lets go what was held, and then not needed.
+    /// Releases the reservations in shards that decided no requests.
     fn let_undecided_go(&mut self) {
         let undecided = self.shards.extract_if(.., |_, touched| !touched.decided);
         for (shard, _) in undecided {
@@ -482,7 +482,7 @@ impl<D: Domain> Write<D> {
         }
     }
 
-    /// Ends the statement's stage; whether it was open.
+    /// Marks the write as ended. Returns whether it was open.
     fn end(&mut self) -> bool {
         let open = std::mem::replace(&mut self.stage, Stage::Ended) == Stage::Open;
         if open {
@@ -507,7 +507,7 @@ impl<D: Domain> Drop for Write<D> {
     }
 }
 
-/// What went wrong in a piece, over all shards.
+/// The failures of one piece, collected from all shards.
 struct Failures<D: Domain> {
     mismatches: Vec<usize>,
     refused: Option<(usize, D::Refusal)>,

@@ -1,4 +1,5 @@
-//! Statements of several requests: decided on states of their own, which count only when the whole statement does.
+//! Decides statements with several requests atomically. Changes go to a private draft, which takes effect only if all
+//! requests succeed.
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
@@ -11,26 +12,26 @@ use super::{Ahead, Speculation, Undecided, advanced, emitted, push_events};
 use crate::request::{Decided, Request};
 use crate::storage::aggregate_source::AggregateSource;
 
-/// The states that one statement has made and that are not yet proposed.
+/// The aggregate states that one statement has changed but not yet proposed.
 #[derive(Debug)]
 pub(crate) struct Draft<D: Domain> {
     pub(super) states: FxHashMap<D::Id, Drafted<D::State>>,
     /// The ids in `states`, in the order of their first change.
     pub(super) order: Vec<D::Id>,
-    /// The memory that the states take, roughly.
+    /// The approximate memory usage of the states.
     pub(super) bytes: usize,
 }
 
-/// What a drafted aggregate takes in memory beside its state.
+/// The memory overhead of a drafted aggregate, in addition to its state.
 const DRAFTED_OVERHEAD_BYTES: usize = 160;
 
 #[derive(Debug)]
 pub(super) struct Drafted<S> {
     pub(super) state: S,
     pub(super) version: Version,
-    /// The version before the statement: what its requests' expectations are held against.
+    /// The version before the statement, against which expected versions are checked.
     pub(super) base: Version,
-    /// The memory that the draft counts for it.
+    /// This aggregate's share of the draft's memory usage.
     pub(super) bytes: usize,
 }
 
@@ -39,7 +40,7 @@ impl<S> Drafted<S> {
         Self { state, version, base: version, bytes: 0 }
     }
 
-    /// Changes it by what was decided; its version then, and the number of events.
+    /// Applies events. Returns the new version and the number of events.
     fn evolve<D: Domain<State = S>>(&mut self, events: &[D::Event]) -> (Version, u32) {
         for event in events {
             D::evolve(&mut self.state, event);
@@ -48,7 +49,7 @@ impl<S> Drafted<S> {
         (self.version, emitted(events.len()))
     }
 
-    /// Counts the memory that it takes now; the memory of the draft then, of which `all` is what was counted.
+    /// Remeasures this aggregate's memory usage. Takes the draft's old total and returns the new one.
     pub(super) fn count_bytes<D: Domain<State = S>>(&mut self, all: usize) -> usize {
         let before = std::mem::replace(
             &mut self.bytes,
@@ -59,17 +60,17 @@ impl<S> Drafted<S> {
 }
 
 impl<D: Domain> Draft<D> {
-    /// The memory that it takes, roughly.
+    /// Returns the approximate memory usage.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Whether it has changed the aggregate.
+    /// Returns whether the draft changes the aggregate.
     pub(crate) fn has(&self, id: &D::Id) -> bool {
         self.states.contains_key(id)
     }
 
-    /// The aggregates that it changes, in the order of their first change.
+    /// Returns the changed aggregates, in the order of their first change.
     pub(crate) fn ids(&self) -> Vec<D::Id> {
         self.order.clone()
     }
@@ -82,8 +83,8 @@ impl<D: Domain> Default for Draft<D> {
 }
 
 impl<D: Domain> Speculation<D> {
-    /// Decides all requests or none, on top of `draft`, and adds what they emit to `entry`. On success the states
-    /// are in the draft and nowhere else; on failure the draft is spoilt.
+    /// Decides all requests on top of `draft` and adds their events to `entry`. On success, only the draft holds the
+    /// new states. On failure, the draft must be discarded.
     pub(crate) fn decide_all(
         &mut self,
         draft: &mut Draft<D>,
@@ -98,7 +99,7 @@ impl<D: Domain> Speculation<D> {
             if !self.expectation_holds(draft, request).map_err(Undecided::Store)? {
                 mismatches.push(number);
             }
-            // After a failure only the expectations of the others are of interest.
+            // After a failure, only check the expected versions of the remaining requests.
             if refused.is_some() || !mismatches.is_empty() {
                 continue;
             }
@@ -163,15 +164,15 @@ impl<D: Domain> Speculation<D> {
         Ok(answer)
     }
 
-    /// An aggregate that the statement has not changed yet.
+    /// Returns the initial draft state of an aggregate that the statement has not yet changed.
     pub(super) fn drafted(&mut self, id: &D::Id) -> Result<Drafted<D::State>, StoreError> {
         let source = self.source.as_mut().expect("it is here between loads");
         let version = current(&self.ahead, &mut **source, id)?.1;
         Ok(Drafted::new(self.state_to_change(id)?, version))
     }
 
-    /// The state of an aggregate for a draft. If the draft is dropped, the source reads what it has lent anew; what is
-    /// ahead of it can be read nowhere else, and is copied.
+    /// Returns an owned state for a draft. A committed state is moved out of the source, which can reload it if the
+    /// draft is dropped. A speculative state cannot be reloaded, so it is cloned.
     fn state_to_change(&mut self, id: &D::Id) -> Result<D::State, StoreError> {
         match self.ahead.get(id) {
             Some(ahead) => Ok(ahead.state.clone()),
@@ -179,7 +180,7 @@ impl<D: Domain> Speculation<D> {
         }
     }
 
-    /// What a statement had drafted, from the events that it logged; their aggregates must be loaded.
+    /// Rebuilds a statement's draft from its logged events. Their aggregates must already be loaded.
     pub(crate) fn redraft<'e>(
         &mut self,
         events: impl Iterator<Item = StoredEvent<'e>>,
@@ -204,7 +205,7 @@ impl<D: Domain> Speculation<D> {
         Ok(draft)
     }
 
-    /// Takes over the states of a statement that goes into the entry of `sequence`.
+    /// Merges a draft into the speculative state, as part of the entry numbered `sequence`.
     pub(crate) fn accept(&mut self, draft: Draft<D>, sequence: u64) {
         let Draft { mut states, order, .. } = draft;
         for id in order {
@@ -224,7 +225,7 @@ impl<D: Domain> Speculation<D> {
     }
 }
 
-/// Decides a request on top of what its statement has done to the aggregate.
+/// Decides a request against an aggregate that is already in the draft.
 pub(super) fn decide_drafted<D: Domain>(
     drafted: &mut Drafted<D::State>,
     request: &Request<D>,
@@ -241,7 +242,7 @@ pub(super) fn decide_drafted<D: Domain>(
     Ok(drafted.evolve::<D>(&events))
 }
 
-/// Adds the events of one aggregate, whose version was `version`, to where they go.
+/// Adds an aggregate's events to `entry`, starting at the version after `version`.
 fn push_all<D: Domain>(
     id: &D::Id,
     version: Version,
@@ -255,7 +256,7 @@ fn push_all<D: Domain>(
     entry.push(&mut |entry| push_events::<D>(entry, encoded, version, events, metadata))
 }
 
-/// The state that a decision has to see, of an aggregate that the statement has not changed yet.
+/// Returns an aggregate's speculative state if it has one, and otherwise its committed state.
 fn current<'s, D: Domain>(
     ahead: &'s FxHashMap<D::Id, Ahead<D::State>>,
     source: &'s mut dyn AggregateSource<D>,

@@ -1,17 +1,17 @@
-//! The log entries that a statement fills with its events.
+//! Distributes a statement's events over one or more log entries.
 
 use rotabase_engine::entry::{EntryBuilder, EntryError};
 
-/// Where a statement's events go.
+/// A destination for a statement's events.
 pub(crate) trait EntrySink {
-    /// Adds events to an entry by `push`; all of one request's or none.
+    /// Calls `push` to add one request's events, which must all go into the same entry.
     fn push(
         &mut self,
         push: &mut dyn FnMut(&mut EntryBuilder) -> Result<(), EntryError>,
     ) -> Result<(), EntryError>;
 }
 
-/// One entry that has to hold all of it.
+/// A single entry, which must hold all events.
 impl EntrySink for EntryBuilder {
     fn push(
         &mut self,
@@ -21,7 +21,7 @@ impl EntrySink for EntryBuilder {
     }
 }
 
-/// As many entries as it takes.
+/// An event sink that starts a new entry whenever the current one is full.
 #[derive(Debug, Default)]
 pub(crate) struct Entries {
     full: Vec<EntryBuilder>,
@@ -29,28 +29,28 @@ pub(crate) struct Entries {
     bytes: usize,
 }
 
-/// An entry of a long statement is closed when it has this many bytes, so that others need not wait long for it, and
-/// that an entry of each shard is little enough to be folded together.
+/// The size at which a large statement starts a new entry. It keeps other statements from waiting long, and lets the
+/// projections apply one entry of every shard in a single batch.
 const LONG_STATEMENT_ENTRY_BYTES: usize = 256 << 10;
 
 impl Entries {
-    /// The bytes of all entries.
+    /// Returns the total size of the entries.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes + self.open.bytes()
     }
 
-    /// How many entries hold events.
+    /// Returns the number of non-empty entries.
     pub(crate) fn count(&self) -> usize {
         self.full.len() + usize::from(!self.open.is_empty())
     }
 
-    /// Takes the entries that are full.
+    /// Removes and returns the full entries.
     pub(crate) fn take_full(&mut self) -> Vec<EntryBuilder> {
         self.bytes = 0;
         std::mem::take(&mut self.full)
     }
 
-    /// The entries that hold events, in order.
+    /// Returns the non-empty entries, in order.
     pub(crate) fn into_entries(mut self) -> Vec<EntryBuilder> {
         self.close();
         self.full

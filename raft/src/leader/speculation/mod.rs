@@ -1,13 +1,15 @@
-//! What the leader of a shard decides on: the committed state of aggregates, and ahead of it what is proposed.
+//! The speculative state on which a leader decides commands: committed aggregates plus the effects of in-flight
+//! entries.
 //!
-//! A batch is decided while the one before it is still being replicated, on the assumption that it will commit.
-//! The states that this assumption made are kept here until the entry that made them has been applied; then they go
-//! to the aggregates' cache. If an entry is lost, everything here is dropped.
+//! The leader decides a batch while the previous one is still replicating, on the assumption that it will commit. The
+//! resulting states stay here until their entry is applied, and then move to the aggregate cache. If an entry is lost,
+//! all speculative states are discarded.
 //!
-//! All of it is pure but for reading aggregates: the same states and requests give the same bytes anywhere.
+//! Apart from loading aggregates, this module is pure: the same states and requests produce the same bytes on every
+//! node.
 //!
-//! Statements of one request take the short way, [`Speculation::decide_one`]. `drafts.rs` has those of several, and
-//! `partitions.rs` those that are long enough for several threads.
+//! [`Speculation::decide_one`] is the fast path for statements with one request. `drafts.rs` handles several requests,
+//! and `partitions.rs` splits large statements among threads.
 
 mod drafts;
 mod entries;
@@ -28,37 +30,37 @@ pub(crate) use self::partitions::PartitionedEntries;
 use crate::request::Request;
 use crate::storage::aggregate_source::AggregateSource;
 
-/// The states of one shard's aggregates, as the next decision has to see them.
+/// The states of one shard's aggregates, including the effects of proposed but unapplied entries.
 #[derive(Debug)]
 pub(crate) struct Speculation<D: Domain> {
-    /// None while it is away loading.
+    /// `None` while a blocking task uses the source to load aggregates.
     source: Option<Box<dyn AggregateSource<D>>>,
     ahead: FxHashMap<D::Id, Ahead<D::State>>,
-    /// Which entry changed which aggregate, in order.
+    /// The changed aggregates with their entries' sequence numbers, oldest first.
     changed: VecDeque<(u64, D::Id)>,
-    /// The sequence of the entry that is being decided.
+    /// The sequence number of the entry being built.
     sequence: u64,
-    /// The encoded id of the aggregate at hand.
+    /// A reusable buffer for encoding aggregate ids.
     encoded: Vec<u8>,
 }
 
-/// A state that an entry on its way has made.
+/// An aggregate state produced by an entry that is not yet applied.
 #[derive(Debug)]
 struct Ahead<S> {
     state: S,
     version: Version,
-    /// The sequence of the newest entry that changed it.
+    /// The sequence number of the newest entry that changed the aggregate.
     sequence: u64,
 }
 
-/// Why a statement was not decided. Nothing has changed then.
+/// The reason why a statement could not be decided. The speculative state is unchanged.
 #[derive(Debug)]
 pub(crate) enum Undecided<D: Domain> {
-    /// A rule refused the request of this number.
+    /// A domain rule refused the request at this index.
     Refused(usize, D::Refusal),
-    /// These requests expected other versions.
+    /// The requests at these indexes expected a different aggregate version.
     Mismatch(Vec<usize>),
-    /// The events do not fit the room that is left in the entry.
+    /// The events do not fit in the entry's remaining space.
     Full,
     /// An event or the metadata is too long for any entry.
     TooLong,
@@ -86,7 +88,7 @@ impl<D: Domain> Speculation<D> {
         }
     }
 
-    /// Drops everything that was assumed; the next entry will be the one of this sequence.
+    /// Discards all speculative state. The next entry gets the number `sequence`.
     pub(crate) fn reset(&mut self, sequence: u64) {
         self.ahead.clear();
         self.changed.clear();
@@ -94,24 +96,24 @@ impl<D: Domain> Speculation<D> {
         self.sequence = sequence;
     }
 
-    /// The sequence of the entry that is being decided.
+    /// Returns the sequence number of the entry being built.
     pub(crate) fn sequence(&self) -> u64 {
         self.sequence
     }
 
-    /// Goes on to the next entry: the one that was being decided is proposed.
+    /// Returns the sequence number for the entry being proposed, and advances to the next.
     pub(crate) fn proposed(&mut self) -> u64 {
         let sequence = self.sequence;
         self.sequence += 1;
         sequence
     }
 
-    /// Whether it has states that are not known to be applied.
+    /// Returns whether any state belongs to an entry that is not known to be applied.
     pub(crate) fn is_ahead(&self) -> bool {
         !self.changed.is_empty()
     }
 
-    /// Lets go of states whose entries are applied: all with a sequence below `applied`.
+    /// Moves the states of entries with a sequence number below `applied` to the aggregate cache.
     pub(crate) fn settle(&mut self, applied: u64) {
         while let Some((_, id)) = self.changed.pop_front_if(|(sequence, _)| *sequence < applied) {
             if let Entry::Occupied(ahead) = self.ahead.entry(id)
@@ -123,7 +125,7 @@ impl<D: Domain> Speculation<D> {
         }
     }
 
-    /// Those of the aggregates that would have to be read from the disk.
+    /// Returns those of `ids` that must be loaded from disk.
     pub(crate) fn missing<'r>(&mut self, ids: impl Iterator<Item = &'r D::Id>) -> Vec<D::Id>
     where
         D: 'r,
@@ -131,7 +133,7 @@ impl<D: Domain> Speculation<D> {
         let mut missing = Vec::new();
         let mut before = None;
         for id in ids {
-            // What a statement does to one aggregate mostly stands together.
+            // A statement's requests for one aggregate are usually adjacent.
             if before.replace(id) == Some(id) {
                 continue;
             }
@@ -144,7 +146,7 @@ impl<D: Domain> Speculation<D> {
         missing
     }
 
-    /// Reads aggregates away from the asynchronous threads.
+    /// Loads aggregates on a blocking thread.
     pub(crate) async fn load(&mut self, ids: Vec<D::Id>) -> Result<(), StoreError> {
         let mut source = self.source.take().expect("it is here between loads");
         let loading = crate::runtime::spawn_blocking(move || {
@@ -160,7 +162,7 @@ impl<D: Domain> Speculation<D> {
         &mut **self.source.as_mut().expect("it is here between loads")
     }
 
-    /// Decides one request and adds what it emits to `entry`: the path of most statements, without copies.
+    /// Decides one request and adds its events to `entry`. This is the common path, and it copies no state.
     pub(crate) fn decide_one(
         &mut self,
         request: &Request<D>,
@@ -195,10 +197,10 @@ impl<D: Domain> Speculation<D> {
         let ahead = match known {
             Entry::Occupied(ahead) => ahead.into_mut(),
             Entry::Vacant(place) => {
-                // If the entry is lost, everything is read anew: nobody needs the state as it was.
+                // The old state needs no copy: if the entry is lost, all aggregates are reloaded.
                 let lent = source.lend(&request.id);
                 let state = lent.inspect_err(|_| entry.rollback(mark))?;
-                // Of no entry yet, so that the change below is noted.
+                // The placeholder sequence number makes the code below record the change.
                 place.insert(Ahead { state, version, sequence: u64::MAX })
             }
         };

@@ -1,8 +1,8 @@
-//! Deciding many requests of a long statement beside each other.
+//! Decides the requests of a large statement in parallel.
 //!
-//! Aggregates know nothing of each other, so threads can share them. Each aggregate is in one of [`PARTITIONS`],
-//! whatever the machine: its events stand in the entries of that partition, in order, and the log does not tell how
-//! many threads there were.
+//! Aggregates are independent, so they are hashed into [`PARTITIONS`] partitions that threads decide separately. An
+//! aggregate's events appear in order in its partition's entries. The partition count is fixed, so the log does not
+//! depend on the number of threads.
 
 use std::hash::BuildHasher as _;
 
@@ -18,13 +18,13 @@ use super::entries::Entries;
 use super::{Speculation, Undecided};
 use crate::request::{Decided, Request};
 
-/// How many parts of a statement may be decided at the same time.
+/// The number of partitions, which limits the parallelism of one statement in one shard.
 const PARTITIONS: usize = 4;
 
-/// What has fewer requests is decided as one: it takes no longer, and may be one entry.
+/// The minimum number of requests for partitioning. Fewer are decided as fast by one thread, and may fit in one entry.
 const PARTITIONS_FROM: usize = if cfg!(test) { 6 } else { 4096 };
 
-/// The entries that a statement fills: of each partition some, and all of a short one in the first.
+/// A statement's entries, per partition. A small statement uses only the first partition.
 #[derive(Debug, Default)]
 pub(crate) struct PartitionedEntries {
     partitions: [Entries; PARTITIONS],
@@ -32,49 +32,49 @@ pub(crate) struct PartitionedEntries {
 }
 
 impl PartitionedEntries {
-    /// The bytes of all entries.
+    /// Returns the total size of the entries.
     pub(crate) fn bytes(&self) -> usize {
         self.partitions.iter().map(Entries::bytes).sum()
     }
 
-    /// How many entries hold events.
+    /// Returns the number of non-empty entries.
     pub(crate) fn count(&self) -> usize {
         self.partitions.iter().map(Entries::count).sum()
     }
 
-    /// Takes the entries that are full.
+    /// Removes and returns the full entries.
     pub(crate) fn take_full(&mut self) -> Vec<EntryBuilder> {
         self.partitions.iter_mut().flat_map(Entries::take_full).collect()
     }
 
-    /// The entries that hold events, those of each aggregate in order.
+    /// Returns the non-empty entries, with each aggregate's events in order.
     pub(crate) fn into_entries(self) -> Vec<EntryBuilder> {
         self.partitions.into_iter().flat_map(Entries::into_entries).collect()
     }
 
-    /// Whether so many further requests are decided apart. What follows is too, or an aggregate's events would stand in
-    /// two partitions.
+    /// Returns whether to partition the next requests. Once started, partitioning stays on, or an aggregate's later
+    /// events could land in a different partition.
     fn take_apart(&mut self, requests: usize) -> bool {
         if !self.are_apart && requests >= PARTITIONS_FROM {
             self.are_apart = true;
-            // It comes before what any partition has from now on.
+            // The events so far must precede the later events of every partition.
             self.partitions[0].close();
         }
         self.are_apart
     }
 }
 
-/// What of a statement is decided by one thread at a time.
+/// The share of a statement that one thread decides.
 struct Partition<'e, D: Domain> {
     entries: &'e mut Entries,
     states: FxHashMap<D::Id, Drafted<D::State>>,
-    /// The ids in `states`, in the order in which they are asked for, and whether the statement has changed them before.
+    /// The ids in `states` in request order, each with whether it was already in the draft.
     order: Vec<(D::Id, bool)>,
-    /// The numbers of its requests.
+    /// The indexes of this partition's requests.
     numbers: Vec<usize>,
 }
 
-/// What became of a partition's requests.
+/// The results of a partition's requests.
 struct Ran<D: Domain> {
     answers: Vec<(Version, u32)>,
     mismatches: Vec<usize>,
@@ -82,7 +82,7 @@ struct Ran<D: Domain> {
 }
 
 impl<D: Domain> Speculation<D> {
-    /// Decides all requests or none, as [`Speculation::decide_all`] does, and if they are many shares them among threads.
+    /// Like [`Speculation::decide_all`], but splits a large number of requests among threads.
     pub(crate) fn decide_long(
         &mut self,
         draft: &mut Draft<D>,
@@ -129,7 +129,7 @@ impl<D: Domain> Speculation<D> {
         Ok(decided)
     }
 
-    /// Gives each partition its requests, and the states that they need.
+    /// Assigns the requests and their aggregates' states to partitions.
     fn partitions_of<'e>(
         &mut self,
         draft: &mut Draft<D>,
@@ -147,7 +147,7 @@ impl<D: Domain> Speculation<D> {
         for (number, request) in requests.iter().enumerate() {
             let id = &request.id;
             let at = match last {
-                // Those of one aggregate mostly stand together.
+                // Requests for one aggregate are usually adjacent.
                 Some((same, at)) if same == id => at,
                 _ => partition_of::<D>(id),
             };
@@ -169,7 +169,7 @@ impl<D: Domain> Speculation<D> {
         Ok(partitions)
     }
 
-    /// Puts the states of a partition into the draft, and those that nobody has changed back to where they are from.
+    /// Moves a partition's changed states into the draft, and returns unchanged states to the cache.
     fn take_back(&mut self, draft: &mut Draft<D>, partition: Partition<'_, D>) {
         let Partition { mut states, order, .. } = partition;
         for (id, was_drafted) in order {
@@ -207,7 +207,7 @@ impl<D: Domain> Partition<'_, D> {
             if request.expected_version.is_some_and(|expected| expected != drafted.base) {
                 ran.mismatches.push(*number);
             }
-            // After a failure only the expectations of the others are of interest.
+            // After a failure, only check the expected versions of the remaining requests.
             if ran.refused.is_some() || !ran.mismatches.is_empty() {
                 continue;
             }
@@ -222,7 +222,7 @@ impl<D: Domain> Partition<'_, D> {
 }
 
 fn partition_of<D: Domain>(id: &D::Id) -> usize {
-    // The upper bits of a product depend on all of the hash.
+    // The upper bits of the product depend on all bits of the hash.
     let mixed = FxBuildHasher.hash_one(id).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
     usize::try_from(mixed).expect("32 bits") % PARTITIONS
 }
@@ -240,7 +240,7 @@ mod tests {
     use crate::storage::aggregate_source::Store as _;
     use crate::storage::memory::{MemoryLog, MemoryStore};
 
-    /// What was decided, the events in the order of the log, and the aggregates as they are then.
+    /// The decisions, the events in log order, and the final aggregate states.
     type Outcome = (
         Vec<Result<Decided, String>>,
         Vec<(AggregateId, Version, Vec<u8>)>,
@@ -254,12 +254,12 @@ mod tests {
             2..6 => Command::RenameRotation(Some(format!("R{what}"))),
             _ => Command::RequireRotation,
         };
-        // Nothing is stored, so all begin with version 0.
+        // The store is empty, so all aggregates start at version 0.
         let expected_version = expected.then(|| Version(u64::from(what == 7)));
         Request { expected_version, ..Request::new(id, command) }
     }
 
-    /// Decides pieces one after the other until one is refused.
+    /// Decides the pieces in order, stopping at the first failure.
     fn run(
         pieces: &[Vec<Request<Schedule>>],
         mut decide: impl FnMut(
@@ -300,13 +300,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn deciding_in_partitions_is_deciding_one_after_the_other(
+        fn partitioned_decisions_match_sequential_decisions(
             pieces in prop::collection::vec(
                 prop::collection::vec((0_u8..12, 0_u8..12, prop::bool::weighted(0.02)), 0..40),
                 1..4,
             ),
         ) {
-            // Most statements create what they ask for.
+            // Create the rotations first, so that most requests succeed.
             let created = (0..12).map(|rotation| request((rotation, 0, false))).collect();
             let pieces = pieces.into_iter().map(|piece| {
                 piece.into_iter().map(|(of, what, it)| request((of, what.max(2), it))).collect()
@@ -332,7 +332,7 @@ mod tests {
                     },
                     || partitions.take().into_entries(),
                 );
-                // A stable sort: those of an aggregate are in order in the log.
+                // The sort is stable, so each aggregate's events keep their log order.
                 in_partitions.1.sort_by_key(|(aggregate, ..)| *aggregate);
                 prop_assert_eq!(&in_partitions, &(answers.clone(), events.clone(), states.clone()));
             }
