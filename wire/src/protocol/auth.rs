@@ -16,15 +16,15 @@ use crate::session::Login;
 const SCRAM: &str = "SCRAM-SHA-256";
 const SCRAM_PLUS: &str = "SCRAM-SHA-256-PLUS";
 
-/// How a client proves who it is.
+/// The method by which a client authenticates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AuthMethod {
-    /// Its word is taken.
+    /// No password is required.
     Trust,
-    /// A role that has a password has to prove it; the word of one that has none is taken.
+    /// SCRAM is required for roles that have a password. Roles without one are trusted.
     PasswordIfSet,
-    /// It has to prove its role's password; a role without one is refused.
+    /// SCRAM is always required, so a role without a password cannot log in.
     Scram,
 }
 
@@ -38,40 +38,40 @@ impl fmt::Display for AuthMethod {
     }
 }
 
-/// Which method is for whom.
+/// The authentication rules for local and remote clients.
 #[derive(Clone, Copy, Debug)]
 pub struct AuthPolicy {
-    /// For clients on this machine.
+    /// The method for clients on loopback or the Unix socket.
     pub local: AuthMethod,
-    /// For all others.
+    /// The method for all other clients.
     pub remote: AuthMethod,
-    /// Whether clients have to use TLS, unless they come through the file system.
+    /// Whether TCP clients must use TLS. The Unix socket is exempt.
     pub tls_required: bool,
-    /// What the verifiers of users that do not exist are made from.
+    /// The secret from which mock verifiers for unknown roles are derived.
     pub secret: [u8; 32],
 }
 
 impl AuthPolicy {
-    /// The method for a client that is on this machine, or elsewhere.
+    /// Returns the method for a local or remote client.
     fn method(&self, is_local: bool) -> AuthMethod {
         if is_local { self.local } else { self.remote }
     }
 }
 
-/// What is known of a client that wants to log in.
+/// The facts about a client that is about to authenticate.
 #[derive(Debug)]
 pub(crate) struct Claim<'a> {
     pub(crate) user: &'a str,
     pub(crate) login: Option<Login>,
-    /// Whether it is on this machine.
+    /// Whether the client connects through loopback or the Unix socket.
     pub(crate) is_local: bool,
-    /// Whether nobody else can read what it says: it uses TLS, or the socket in the file system.
+    /// Whether the connection is safe from eavesdropping: it uses TLS or the Unix socket.
     pub(crate) is_private: bool,
-    /// What binds a password to the connection, if something does.
+    /// The SCRAM server with channel binding, if this connection supports it.
     pub(crate) bound: Option<&'a ScramServerAuth>,
 }
 
-/// Lets a client prove that it is who it says. Whether it is a superuser.
+/// Authenticates a client and returns whether its role is a superuser.
 pub(crate) async fn authenticate(
     link: &mut Link,
     policy: &AuthPolicy,
@@ -110,7 +110,7 @@ pub(crate) async fn authenticate(
     Ok(login.superuser)
 }
 
-/// The SCRAM exchange; whether the client knows the password.
+/// Runs the SCRAM exchange and returns whether the client knows the password.
 async fn scram(
     link: &mut Link,
     verifier: &ScramVerifier,
@@ -166,7 +166,7 @@ async fn scram(
     }
 }
 
-/// A verifier as the exchange works on it.
+/// Converts a stored verifier to the form that `pgwire` expects.
 fn secret_of(verifier: &ScramVerifier) -> ScramSecret {
     ScramSecret::Verifier {
         salt: verifier.salt().to_vec(),

@@ -1,8 +1,9 @@
-//! A connection with a session: takes messages in order, lets the session do what they ask, and answers.
+//! The message loop of an authenticated connection: reads messages in order, passes them to the session and writes the
+//! responses.
 //!
-//! Everything that has arrived is dealt with before anything is sent, up to a bound, so a pipeline of
-//! statements costs one write. An error within the extended protocol passes over everything up to the next
-//! Sync. What simple and extended statements do is in [`super::simple`] and [`super::extended`].
+//! All buffered input is processed before output is flushed, up to a size limit, so pipelined statements need only one
+//! write. After an error in the extended protocol, messages are discarded until the next Sync. [`super::simple`] and
+//! [`super::extended`] implement the two query protocols.
 
 use std::borrow::Cow;
 use std::pin::pin;
@@ -22,31 +23,31 @@ use crate::session::{
     without_password,
 };
 
-/// Whether a connection goes on.
+/// Whether the message loop continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Flow {
     Continue,
     Stop,
 }
 
-/// One client and its session.
+/// An authenticated client connection and its session.
 pub(crate) struct Connection<S: SessionApi> {
     pub(crate) link: Link,
     pub(crate) session: S,
     pub(crate) unnamed: Option<Arc<Prepared<S::Statement>>>,
-    /// The unnamed portal; the session has the others.
+    /// The unnamed portal. The session stores the named ones.
     pub(crate) portal: Option<Portal<S::Statement>>,
     pub(crate) metrics: Arc<ProtocolMetrics>,
-    /// How many runs of the last statement were under way together.
+    /// The number of pipelined executions of the last statement that ran together.
     pub(super) runs: u32,
-    /// Something failed: everything up to the next Sync is passed over.
+    /// Set after an error in the extended protocol, to discard messages until the next Sync.
     skipping: bool,
     wakeup: Arc<Wakeup>,
     timeouts: Timeouts,
 }
 
 impl<S: SessionApi> Connection<S> {
-    /// A connection whose session has just been opened; nothing is sent yet.
+    /// Creates the connection for a newly opened session. Sends nothing.
     pub(crate) fn new(mut link: Link, session: S, metrics: Arc<ProtocolMetrics>) -> Self {
         let wakeup = session.wakeup();
         link.set_encoding(session.settings().encoding);
@@ -64,7 +65,7 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// Serves the client until it goes, breaks the protocol, or the server stops.
+    /// Serves the client until it disconnects, violates the protocol or is terminated.
     pub(crate) async fn run(mut self) {
         if let Err(Failure::Fatal(error)) = self.serve().await {
             self.metrics.error(error.state);
@@ -95,18 +96,20 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// Sends everything and waits for more input.
+    /// Flushes the output and waits for more input.
     async fn wait(&mut self) -> Outcome<()> {
         let status = self.session.transaction_status();
         let limit = self.timeouts.limit(status, &self.session);
-        // Before the client can know that it may go on: from then on a cancel request is for what it sends next.
+        // Mark the connection idle before the client sees the response. From then on, a cancel request applies to its
+        // next statement.
         self.session.client_waits(false);
         self.link.slot().set_idle(true);
         self.link.flush().await?;
         let wake = self.link.read_idle(&self.wakeup, limit).await;
         self.session.client_waits(true);
         self.link.slot().set_idle(false);
-        // Without input they were for what has been answered.
+        // Cancel requests received while idle apply to pending input. Without any, they targeted a finished statement
+        // and are dropped.
         let was_cancelled = self.link.slot().take_cancels();
         match wake? {
             Wake::Input if was_cancelled => self.link.slot().cancel_statement(),
@@ -114,14 +117,14 @@ impl<S: SessionApi> Connection<S> {
                 self.link.read().await?;
                 self.link.slot().cancel_statement();
             }
-            // The client is not in the middle of anything: messages may come at any time.
+            // Outside a transaction, the protocol allows asynchronous messages at any time.
             Wake::Session if status == b'I' => self.announce(),
             Wake::Input | Wake::Session => {}
         }
         Ok(())
     }
 
-    /// Deals with one message, a failed statement included.
+    /// Handles one message and reports a statement error to the client.
     async fn handle(&mut self, frame: Frame) -> Outcome<Flow> {
         if self.skipping && !matches!(frame.letter, b'S' | b'X') {
             return Ok(Flow::Continue);
@@ -171,7 +174,7 @@ impl<S: SessionApi> Connection<S> {
             b'Q' => self.query(&frame).await?,
             b'F' => return Err(SqlError::unsupported("function calls are not offered").into()),
             b'X' => return Ok(Flow::Stop),
-            // A client that has not yet noticed that its COPY failed; the protocol says to pass over it.
+            // The client has not yet seen that its COPY failed. The protocol requires ignoring these messages.
             b'd' | b'c' | b'f' => {}
             letter => {
                 return Err(Failure::out_of_step(format!(
@@ -186,13 +189,13 @@ impl<S: SessionApi> Connection<S> {
         Body::new(self.link.input.slice(&frame.body)).end()
     }
 
-    /// Sync: the implicit transaction ends here.
+    /// Handles Sync, which ends the implicit transaction.
     pub(crate) async fn sync(&mut self) {
         self.end_transaction().await;
         self.ready();
     }
 
-    /// Commits the implicit transaction, or rolls it back; an error is the client's to know.
+    /// Commits or rolls back the implicit transaction, and reports any error to the client.
     pub(crate) async fn end_transaction(&mut self) {
         let ended = self.link.drive(pin!(self.session.sync())).await;
         if let Err(error) = ended {
@@ -204,7 +207,7 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// Sends an error of a statement and lets the transaction fail.
+    /// Sends a statement's error and marks the transaction as failed.
     pub(crate) fn report(&mut self, error: &SqlError) {
         self.notices();
         tracing::debug!(sqlstate = error.state.0, reason = %logged_reason(error), "statement failed");
@@ -213,14 +216,14 @@ impl<S: SessionApi> Connection<S> {
         self.session.fail();
     }
 
-    /// Sends the notices that have gathered.
+    /// Sends the session's pending notices.
     pub(crate) fn notices(&mut self) {
         for notice in self.session.take_notices() {
             self.link.output.notice(notice.severity, &notice.error);
         }
     }
 
-    /// Sends what has changed and what has been notified.
+    /// Sends pending notices, parameter changes and, outside a transaction, notifications.
     fn announce(&mut self) {
         self.notices();
         for (name, value) in self.session.take_parameter_changes() {
@@ -233,30 +236,30 @@ impl<S: SessionApi> Connection<S> {
             for notification in self.session.take_notifications() {
                 self.link.output.notification(&notification);
             }
-            // Some may have been lost.
+            // Taking the notifications can add a notice that some were lost.
             self.notices();
         }
     }
 
-    /// ReadyForQuery, with what has to be said before it.
+    /// Sends pending asynchronous messages, followed by ReadyForQuery.
     pub(crate) fn ready(&mut self) {
         self.announce();
         self.link.output.ready(self.session.transaction_status());
-        // What was to be stopped has been answered.
+        // Clear any pending cancellation, because the statement that it targeted has finished.
         self.session.client_waits(true);
     }
 
-    /// CommandComplete, with the notices before it.
+    /// Sends pending notices, followed by CommandComplete.
     pub(crate) fn complete(&mut self, tag: &str) {
         self.notices();
         self.link.output.command_complete(tag);
         if tag == "SET" {
-            // What follows in the same text is told in it already.
+            // A new `client_encoding` already applies to the remaining statements of the same query string.
             self.link.set_encoding(self.session.settings().encoding);
         }
     }
 
-    /// CommandComplete of a statement that gave rows.
+    /// Sends CommandComplete for a statement that returned rows.
     pub(crate) fn complete_rows(&mut self, tag: &RowsTag, rows: u64) {
         match tag {
             RowsTag::Counted(word) => {
@@ -278,8 +281,8 @@ fn logged_reason(error: &SqlError) -> Cow<'_, str> {
     }
 }
 
-/// Sends rows, up to `limit` unless that is 0. Returns how many, and whether they have come to an end; with
-/// the limit reached that is not looked at, as in PostgreSQL.
+/// Sends up to `limit` rows, or all rows if it is 0. Returns the number sent and whether the result is exhausted. As in
+/// PostgreSQL, reaching the limit does not check whether more rows exist.
 pub(crate) async fn send_rows(
     link: &mut Link,
     settings: &Settings,

@@ -1,4 +1,4 @@
-//! The COPY sub-protocol, the same for simple and extended statements.
+//! The COPY sub-protocol, shared by simple and extended queries.
 
 use std::pin::pin;
 
@@ -9,17 +9,17 @@ use super::failure::{Failure, Outcome};
 use super::input::{Body, CopyInput, Frame};
 use crate::session::{CopyInFormat, CopyOut, CopyStep, ExecuteOptions, SessionApi};
 
-/// What ended the COPY input.
+/// The message that ended the COPY input.
 enum Ended {
     /// CopyDone.
     Done,
-    /// CopyFail, with what the client says.
+    /// CopyFail, with the client's reason.
     Failed(SqlError),
 }
 
 impl<S: SessionApi> Connection<S> {
-    /// Takes COPY input until its end. `options` are the simple protocol's; in the extended protocol they
-    /// depend on what follows.
+    /// Runs COPY FROM STDIN to its end. The simple protocol passes `options`. In the extended protocol, they depend on
+    /// whether a Sync follows the data.
     pub(crate) async fn copy_in(
         &mut self,
         format: CopyInFormat,
@@ -46,7 +46,7 @@ impl<S: SessionApi> Connection<S> {
         Err(ended)
     }
 
-    /// Hands the input to the session until the client ends it.
+    /// Passes COPY data to the session until the client sends CopyDone or CopyFail.
     async fn read_copy(&mut self) -> Outcome<Ended> {
         loop {
             let Some(next) = self.link.input.next_copy().map_err(Failure::fatal)? else {
@@ -70,7 +70,7 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// A message among COPY input; none if it has no meaning here.
+    /// Handles a message other than CopyData during COPY input. Returns `None` if the message is ignored.
     fn copy_message(&self, frame: &Frame) -> Result<Option<Ended>, Failure> {
         match frame.letter {
             b'c' => Ok(Some(Ended::Done)),
@@ -79,7 +79,7 @@ impl<S: SessionApi> Connection<S> {
                 let message = format!("COPY from stdin failed: {reason}");
                 Ok(Some(Ended::Failed(SqlError::new(SqlState::QUERY_CANCELED, message))))
             }
-            // Clients that send Sync behind Execute do not know yet that it is a COPY.
+            // A client may send Flush or Sync after Execute before it learns that the statement is a COPY.
             b'H' | b'S' => Ok(None),
             b'X' => Err(Failure::Gone),
             letter => {
@@ -90,7 +90,7 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// Sends the rows of a COPY TO STDOUT. While there is nothing to come for now, what there is is sent.
+    /// Sends the rows of a COPY TO STDOUT. Flushes the output whenever the source has no rows ready.
     pub(crate) async fn copy_out(&mut self, mut copy: CopyOut) -> Outcome<()> {
         self.notices();
         self.link.output.copy_response(b'H', copy.binary, copy.columns);

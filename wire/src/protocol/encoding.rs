@@ -1,13 +1,14 @@
-//! Messages of clients whose encoding is not UTF-8. Their texts are converted here; values and COPY data are converted
-//! where they are read and written, since only there their types are known.
+//! Converts the strings in protocol messages for clients whose encoding is not UTF-8. Values and COPY data are
+//! converted where they are read and written, because only that code knows their types.
 
 use rotabase_queries::error::Result;
 use rotabase_queries::types::Encoding;
 
-/// What a message to the client shows for a character that its encoding does not have. A value that has one is an error.
+/// Replaces a character of a message that the client's encoding cannot represent. In a value, such a character is an
+/// error.
 const REPLACEMENT: u8 = b'?';
 
-/// The body of a client's message with its texts in UTF-8.
+/// Returns the body of a client message with its strings converted to UTF-8.
 pub(super) fn incoming(letter: u8, body: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     let (before, texts) = match letter {
         b'Q' | b'E' | b'f' => (0, 1),
@@ -18,7 +19,7 @@ pub(super) fn incoming(letter: u8, body: &[u8], encoding: Encoding) -> Result<Ve
     let (head, mut rest) = body.split_at(before.min(body.len()));
     let mut out = head.to_vec();
     for _ in 0..texts {
-        // A text without an end is for whoever reads the message to refuse.
+        // Leave an unterminated string for the message parser to reject.
         let Some(end) = memchr::memchr(0, rest) else { break };
         out.extend_from_slice(encoding.decode(&rest[..end])?.as_bytes());
         out.push(0);
@@ -28,7 +29,7 @@ pub(super) fn incoming(letter: u8, body: &[u8], encoding: Encoding) -> Result<Ve
     Ok(out)
 }
 
-/// Messages to a client with their texts in its encoding.
+/// Returns a sequence of server messages with their strings converted to the client's encoding.
 pub(super) fn outgoing(mut messages: &[u8], encoding: Encoding) -> Vec<u8> {
     let mut out = Vec::with_capacity(messages.len());
     while let [letter, a, b, c, d, ..] = *messages {
@@ -49,7 +50,7 @@ pub(super) fn outgoing(mut messages: &[u8], encoding: Encoding) -> Vec<u8> {
     out
 }
 
-/// The texts of one message, on their way from what is left of it to where it is written.
+/// Converts the strings of one message while copying it from `rest` to `out`.
 struct Texts<'a> {
     rest: &'a [u8],
     encoding: Encoding,
@@ -59,7 +60,7 @@ struct Texts<'a> {
 impl Texts<'_> {
     fn of(mut self, letter: u8) {
         match letter {
-            // Each column has its type and the like behind its name.
+            // RowDescription: each column name is followed by 18 bytes of fixed fields.
             b'T' => {
                 self.copy(2);
                 while !self.rest.is_empty() {
@@ -67,7 +68,7 @@ impl Texts<'_> {
                     self.copy(18);
                 }
             }
-            // Each field has a letter in front; the last is empty.
+            // ErrorResponse and NoticeResponse: each field starts with a type byte, and a zero byte ends the list.
             b'E' | b'N' => {
                 while self.rest.len() > 1 {
                     self.copy(1);
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_texts_of_each_message_are_converted() {
+    fn strings_of_client_messages_are_converted() {
         for (letter, sent, expected) in [
             (b'Q', &b"SELECT '\xfc'\0"[..], "SELECT 'ü'\0".as_bytes()),
             (b'P', b"\xe4\0\xf6\0\0\x01\0\0\0\xff", b"\xc3\xa4\0\xc3\xb6\0\0\x01\0\0\0\xff"),
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn every_message_keeps_its_shape() {
+    fn converted_server_messages_stay_well_formed() {
         let columns = ["Zürich", "€"].map(|name| OutputColumn::computed(name, PgType::Int4));
         let mut output = Output::default();
         output.row_description(&columns, |_| 0);

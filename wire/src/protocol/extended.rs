@@ -19,7 +19,7 @@ use crate::session::{
 };
 
 impl<S: SessionApi> Connection<S> {
-    /// Parse.
+    /// Handles Parse.
     pub(crate) async fn parse(&mut self, frame: &Frame) -> Outcome<()> {
         let mut body = Body::new(self.link.input.slice(&frame.body));
         let name = body.text()?.to_owned();
@@ -46,7 +46,7 @@ impl<S: SessionApi> Connection<S> {
         Ok(())
     }
 
-    /// Bind.
+    /// Handles Bind.
     pub(crate) fn bind(&mut self, frame: &Frame) -> Outcome<()> {
         let mut body = Body::new(self.link.input.slice(&frame.body));
         let portal = body.text()?;
@@ -56,7 +56,7 @@ impl<S: SessionApi> Connection<S> {
             return Err(aborted().into());
         }
         let settings = self.session.settings();
-        // The clock is looked at only if a parameter may be written as `now` or `today`.
+        // Read the clock only if a parameter's type accepts values such as `now` or `today`.
         let timeless = prepared.parameters.iter().all(|ty| is_timeless(*ty));
         let now = if timeless { 0 } else { self.session.transaction_time() };
         let context = ReadContext { settings: &settings, now };
@@ -72,7 +72,7 @@ impl<S: SessionApi> Connection<S> {
         Ok(())
     }
 
-    /// Describe of a statement or of a portal.
+    /// Handles Describe for a statement or a portal.
     pub(crate) fn describe(&mut self, frame: &Frame) -> Outcome<()> {
         let mut body = Body::new(self.link.input.slice(&frame.body));
         let kind = body.byte()?;
@@ -119,7 +119,7 @@ impl<S: SessionApi> Connection<S> {
         Ok(())
     }
 
-    /// Close of a statement or of a portal; what is not there is closed already.
+    /// Handles Close for a statement or a portal. Closing one that does not exist is not an error.
     pub(crate) fn close(&mut self, frame: &Frame) -> Outcome<()> {
         let mut body = Body::new(self.link.input.slice(&frame.body));
         let kind = body.byte()?;
@@ -140,7 +140,7 @@ impl<S: SessionApi> Connection<S> {
         Ok(())
     }
 
-    /// Execute: starts a portal, or reads on in one.
+    /// Handles Execute: starts a portal or resumes a suspended one.
     pub(crate) async fn execute(&mut self, frame: &Frame) -> Outcome<()> {
         let mut body = Body::new(self.link.input.slice(&frame.body));
         let name = body.text()?;
@@ -153,7 +153,7 @@ impl<S: SessionApi> Connection<S> {
         let Some(mut portal) = self.portal.take() else { return Err(no_portal(name).into()) };
         let status = self.session.transaction_status();
         self.run_portal("", &mut portal, limit).await?;
-        // After COMMIT or ROLLBACK it has ended with its transaction.
+        // After COMMIT or ROLLBACK, the portal is dropped with its transaction.
         if status == b'I' || self.session.transaction_status() != b'I' {
             self.portal = Some(portal);
         }
@@ -180,7 +180,7 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// Sends rows of a cursor that SQL has made or fetched from, as the session gives them; how many there were.
+    /// Sends rows from a cursor that SQL declared or fetched from, and returns their number.
     async fn execute_cursor(&mut self, name: &str, formats: &Formats, limit: u64) -> Outcome<u64> {
         let options = self.options(limit);
         self.metrics.statement("FETCH");
@@ -221,7 +221,7 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// How a statement is executed of which the client wants so many rows.
+    /// Returns the execution options for an Execute with this row limit.
     fn options(&self, limit: u64) -> ExecuteOptions {
         ExecuteOptions {
             row_limit: usize::try_from(limit).unwrap_or(usize::MAX),
@@ -290,7 +290,7 @@ impl<S: SessionApi> Connection<S> {
     }
 }
 
-/// The statement called `name`, the unnamed one for an empty name.
+/// Returns the prepared statement called `name`, or the unnamed one if `name` is empty.
 pub(super) fn find<S: SessionApi>(
     unnamed: Option<&Arc<Prepared<S::Statement>>>,
     session: &mut S,
@@ -307,7 +307,7 @@ pub(super) fn find<S: SessionApi>(
     })
 }
 
-/// Reads what follows the two names in a Bind message.
+/// Reads the parameters and result formats that follow the two names in a Bind message.
 pub(super) fn read_bind<S>(
     mut body: Body<'_>,
     names: BindNames<'_>,
@@ -364,7 +364,7 @@ pub(super) struct BindNames<'a> {
 }
 
 struct GivenFormats {
-    /// How many codes there were: none is all text, one is for all.
+    /// The number of format codes sent. Zero means text for all values, and a single code applies to all values.
     given: usize,
     formats: Formats,
 }
@@ -405,10 +405,10 @@ fn read_formats(body: &mut Body<'_>) -> Result<GivenFormats> {
     Ok(GivenFormats { given, formats })
 }
 
-/// Says which parameter an error is about, unless the error says more already.
+/// Adds the parameter number as the error's context, unless it already has a context.
 fn at_parameter(mut error: SqlError, portal: &str, index: usize, is_binary: bool) -> SqlError {
     let number = index + 1;
-    // PostgreSQL hints at the text of a parameter, without showing it, once it is text at all.
+    // As in PostgreSQL, show a `'...'` placeholder if the parameter is valid text.
     let is_text = !is_binary && error.state != SqlState::CHARACTER_NOT_IN_REPERTOIRE;
     let value =
         if is_text && error.state != SqlState::PROTOCOL_VIOLATION { " = '...'" } else { "" };
@@ -419,7 +419,7 @@ fn at_parameter(mut error: SqlError, portal: &str, index: usize, is_binary: bool
     error
 }
 
-/// Whether no text of the type means another value at another time.
+/// Returns whether parsing a value of this type is known not to depend on the current time.
 pub(super) fn is_timeless(ty: PgType) -> bool {
     use PgType::{Bool, Float8, Int2, Int4, Int8, Numeric, Text, Uuid, Varchar};
     matches!(ty, Bool | Float8 | Int2 | Int4 | Int8 | Numeric | Text | Uuid | Varchar)

@@ -1,30 +1,30 @@
-//! How far an error reaches: one statement, or the connection.
+//! Classifies errors by scope: one statement or the whole connection.
 
 use rotabase_queries::error::{SqlError, SqlState};
 
-/// Why something that a client asked for did not happen.
+/// The reason why a client's request failed.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// The statement failed; the session goes on.
+    /// The statement failed, and the session continues.
     Statement(Box<SqlError>),
-    /// The session is told why, and ends.
+    /// The error is sent as FATAL, and the session ends.
     Fatal(Box<SqlError>),
-    /// There is nobody left to tell.
+    /// The client has disconnected.
     Gone,
 }
 
 impl Failure {
-    /// Ends the session with an error.
+    /// Returns a failure that ends the session.
     pub(crate) fn fatal(error: SqlError) -> Self {
         Self::Fatal(Box::new(error))
     }
 
-    /// The client broke the protocol so that its next message cannot be found.
+    /// Returns the fatal error for a protocol violation after which the message stream cannot be resynchronised.
     pub(crate) fn out_of_step(message: impl Into<String>) -> Self {
         Self::fatal(SqlError::new(SqlState::PROTOCOL_VIOLATION, message))
     }
 
-    /// The server ends the session.
+    /// Returns the fatal error for a session that the server terminates.
     pub(crate) fn terminated() -> Self {
         let message = "terminating connection due to administrator command";
         Self::fatal(SqlError::new(SqlState::ADMIN_SHUTDOWN, message))
@@ -37,5 +37,5 @@ impl From<SqlError> for Failure {
     }
 }
 
-/// What may fail for any of these reasons gives this.
+/// The result of a protocol operation.
 pub(crate) type Outcome<T> = Result<T, Failure>;

@@ -1,7 +1,7 @@
-//! Bytes from the client, cut into messages in place.
+//! The input buffer, which splits the client's bytes into messages without copying.
 //!
-//! A message is handed out as a range of the buffer and is valid until more is read: nothing is copied but
-//! what has to outlive it.
+//! A message is returned as a range of the buffer and is valid until the next read. Callers copy only the data that
+//! must outlive it.
 
 use std::ops::Range;
 
@@ -14,39 +14,39 @@ const HEADER_BYTES: usize = 5;
 /// A complete message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Frame {
-    /// Its letter.
+    /// The message type byte.
     pub(crate) letter: u8,
-    /// Where its body is.
+    /// The range of the body in the input buffer.
     pub(crate) body: Range<usize>,
 }
 
-/// What comes next while COPY input is read.
+/// The next item of input during COPY FROM STDIN.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CopyInput {
-    /// A piece of COPY data, not necessarily a whole message.
+    /// A chunk of COPY data, which may be only part of a message.
     Data(Range<usize>),
-    /// Another message.
+    /// A message other than CopyData.
     Frame(Frame),
 }
 
-/// A place between two messages.
+/// A saved read position between two messages.
 #[derive(Debug)]
 pub(crate) struct Mark(usize);
 
-/// What has come from the client and has not been looked at.
+/// The buffer of bytes received from the client.
 #[derive(Debug)]
 pub(crate) struct Input {
     bytes: Vec<u8>,
-    /// Everything before it has been handed out.
+    /// The offset of the first unconsumed byte.
     start: usize,
-    /// The bytes of a CopyData message that are still to come.
+    /// The remaining bytes of the current CopyData message.
     copy_left: usize,
-    /// The longest message that is taken.
+    /// The maximum accepted message size.
     message_bytes_max: usize,
 }
 
 impl Input {
-    /// An empty buffer that takes messages of up to `message_bytes_max` bytes.
+    /// Creates an empty buffer that accepts messages of up to `message_bytes_max` bytes.
     pub(crate) fn new(message_bytes_max: usize) -> Self {
         Self {
             bytes: Vec::new(),
@@ -56,17 +56,17 @@ impl Input {
         }
     }
 
-    /// Takes messages of up to `message_bytes_max` bytes from now on.
+    /// Sets the maximum size of subsequent messages.
     pub(crate) fn raise_limit(&mut self, message_bytes_max: usize) {
         self.message_bytes_max = message_bytes_max.min(MESSAGE_BYTES_MAX);
     }
 
-    /// The bytes of a range that was handed out since the last read.
+    /// Returns the bytes of a range that was returned since the last read.
     pub(crate) fn slice(&self, range: &Range<usize>) -> &[u8] {
         &self.bytes[range.clone()]
     }
 
-    /// Puts another body in the place of the message that was handed out last.
+    /// Replaces the body of the most recently returned message.
     pub(crate) fn replace(&mut self, frame: Frame, body: Vec<u8>) -> Frame {
         let range = frame.body.start..frame.body.start + body.len();
         self.bytes.splice(frame.body, body);
@@ -74,38 +74,38 @@ impl Input {
         Frame { letter: frame.letter, body: range }
     }
 
-    /// The number of bytes that have not been looked at.
+    /// Returns the number of unconsumed bytes.
     pub(crate) fn len(&self) -> usize {
         self.bytes.len() - self.start
     }
 
-    /// The bytes that have not been looked at.
+    /// Returns the unconsumed bytes.
     pub(crate) fn pending(&self) -> &[u8] {
         &self.bytes[self.start..]
     }
 
-    /// Passes over bytes.
+    /// Consumes `count` bytes.
     pub(crate) fn consume(&mut self, count: usize) {
         self.start += count;
         debug_assert!(self.start <= self.bytes.len());
     }
 
-    /// Whether there is more than one message without a body, or a part of more.
+    /// Returns whether the unconsumed input is longer than one Sync message.
     pub(crate) fn has_more_than_sync(&self) -> bool {
         self.len() > HEADER_BYTES
     }
 
-    /// A place to come back to until more is read.
+    /// Saves the read position. The mark is valid until the next read.
     pub(crate) fn mark(&self) -> Mark {
         Mark(self.start)
     }
 
-    /// Goes back to a place, as if nothing behind it had been looked at.
+    /// Restores a saved read position, so that later messages are returned again.
     pub(crate) fn rewind(&mut self, mark: &Mark) {
         self.start = mark.0;
     }
 
-    /// The buffer to read more into, with room for it. Ranges handed out before are void.
+    /// Returns the buffer, with spare capacity for the next read. Invalidates all ranges returned earlier.
     pub(crate) fn for_reading(&mut self) -> &mut Vec<u8> {
         if self.start == self.bytes.len() {
             self.start = 0;
@@ -117,12 +117,12 @@ impl Input {
             self.bytes.drain(..self.start);
             self.start = 0;
         }
-        // Room grows with what has come, not with what a client announces.
+        // Grow with the bytes actually received, not with the length that a client announces.
         self.bytes.reserve(READ_BYTES.max(self.bytes.len() / 2));
         &mut self.bytes
     }
 
-    /// The next message if all of it is there. An error means that the client is out of step.
+    /// Returns the next message if it is complete. An error means that the client violated the framing.
     pub(crate) fn next_frame(&mut self) -> Result<Option<Frame>> {
         if self.copy_left > 0 {
             let skipped = self.copy_left.min(self.len());
@@ -141,7 +141,7 @@ impl Input {
         Ok(Some(Frame { letter, body }))
     }
 
-    /// The next message while COPY input is read; data in pieces as they come.
+    /// Returns the next item during COPY input. Data is returned in chunks as it arrives.
     pub(crate) fn next_copy(&mut self) -> Result<Option<CopyInput>> {
         loop {
             if self.copy_left > 0 {
@@ -164,7 +164,7 @@ impl Input {
         }
     }
 
-    /// The letter of the message that comes next, if all of it is there.
+    /// Returns the type of the next message if the message is complete.
     pub(crate) fn peek_letter(&self) -> Option<u8> {
         match self.header() {
             Ok(Some((letter, length))) if self.copy_left == 0 && self.len() > length => {
@@ -174,7 +174,7 @@ impl Input {
         }
     }
 
-    /// The letter and the length of the next message, the length with its own four bytes.
+    /// Returns the type and length of the next message. The length includes its own four bytes.
     fn header(&self) -> Result<Option<(u8, usize)>> {
         let [letter, a, b, c, d, ..] = *self.pending() else {
             return match self.pending().first() {
@@ -215,19 +215,19 @@ fn too_long(letter: u8, length: usize) -> SqlError {
         .with_hint("Raise message_bytes_max if a statement of this length is meant.")
 }
 
-/// Reads the body of a message from front to back.
+/// A cursor that reads the fields of a message body in order.
 #[derive(Debug)]
 pub(crate) struct Body<'a> {
     rest: &'a [u8],
 }
 
 impl<'a> Body<'a> {
-    /// Starts at the beginning.
+    /// Creates a cursor at the start of `bytes`.
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
     }
 
-    /// The next `count` bytes.
+    /// Reads `count` bytes.
     pub(crate) fn take(&mut self, count: usize) -> Result<&'a [u8]> {
         let Some((taken, rest)) = self.rest.split_at_checked(count) else {
             return Err(SqlError::new(
@@ -239,32 +239,32 @@ impl<'a> Body<'a> {
         Ok(taken)
     }
 
-    /// One byte.
+    /// Reads one byte.
     pub(crate) fn byte(&mut self) -> Result<u8> {
         Ok(self.take(1)?[0])
     }
 
-    /// A signed number of two bytes.
+    /// Reads a signed 16-bit integer.
     pub(crate) fn int16(&mut self) -> Result<i16> {
         Ok(i16::from_be_bytes(self.take(2)?.try_into().expect("two bytes")))
     }
 
-    /// A count of up to 65,535.
+    /// Reads an unsigned 16-bit count.
     pub(crate) fn count(&mut self) -> Result<usize> {
         Ok(usize::from(u16::from_be_bytes(self.take(2)?.try_into().expect("two bytes"))))
     }
 
-    /// A signed number of four bytes.
+    /// Reads a signed 32-bit integer.
     pub(crate) fn int32(&mut self) -> Result<i32> {
         Ok(i32::from_be_bytes(self.take(4)?.try_into().expect("four bytes")))
     }
 
-    /// An OID.
+    /// Reads an OID.
     pub(crate) fn oid(&mut self) -> Result<u32> {
         Ok(u32::from_be_bytes(self.take(4)?.try_into().expect("four bytes")))
     }
 
-    /// A text up to its zero byte.
+    /// Reads a zero-terminated UTF-8 string.
     pub(crate) fn text(&mut self) -> Result<&'a str> {
         let Some(end) = memchr::memchr(0, self.rest) else {
             return Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid string in message"));
@@ -274,12 +274,12 @@ impl<'a> Body<'a> {
         utf8(text)
     }
 
-    /// The number of bytes that are left.
+    /// Returns the number of unread bytes.
     pub(crate) fn left(&self) -> usize {
         self.rest.len()
     }
 
-    /// What is left.
+    /// Returns the unread bytes.
     pub(crate) fn rest(self) -> &'a [u8] {
         self.rest
     }
@@ -293,7 +293,7 @@ impl<'a> Body<'a> {
     }
 }
 
-/// The bytes as text; 22021 with PostgreSQL's words if they are none.
+/// Validates bytes as UTF-8. Invalid input gets SQLSTATE 22021 with PostgreSQL's message.
 pub(crate) fn utf8(bytes: &[u8]) -> Result<&str> {
     std::str::from_utf8(bytes).map_err(|error| {
         let bad = &bytes[error.valid_up_to()..];
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_handed_out_once_it_is_complete() {
+    fn message_is_returned_only_when_complete() {
         let mut input = input(b"Q\0\0\0\x06a");
         assert_eq!(input.next_frame().unwrap(), None);
         input.for_reading().extend_from_slice(b"\0S\0\0\0\x04");
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_cannot_be_is_refused() {
+    fn invalid_message_lengths_are_rejected() {
         assert!(input(b"Q\0\0\0\x03").next_frame().is_err());
         assert!(input(b"Q\xff\xff\xff\xff").next_frame().is_err());
         assert!(input(b"Q\x7f\xff\xff\xff").next_frame().is_err());
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn copy_data_comes_in_pieces_and_the_rest_of_a_refused_piece_is_skipped() {
+    fn copy_data_is_chunked_and_its_remainder_skipped_after_a_failure() {
         let mut input = input(b"d\0\0\0\x07ab");
         assert_eq!(input.next_copy().unwrap(), Some(CopyInput::Data(5..7)));
         assert_eq!(input.next_copy().unwrap(), None);
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_not_utf8_is_named_as_postgres_does() {
+    fn invalid_utf8_error_matches_postgres() {
         let error = utf8(b"a\xff").unwrap_err();
         assert_eq!(error.message, "invalid byte sequence for encoding \"UTF8\": 0xff");
         assert_eq!(

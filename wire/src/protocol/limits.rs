@@ -1,51 +1,51 @@
-//! The bounds of the protocol layer, each with its name. What an operator may change is in the
-//! configuration; what stands here follows from the protocol or protects one connection from itself.
+//! The fixed limits of the protocol layer. They follow from the protocol or bound the resources of connections. Limits
+//! that operators can change are in the configuration.
 
 use std::time::Duration;
 
-/// The longest start-up packet, as in PostgreSQL.
+/// The maximum size of a startup packet, as in PostgreSQL.
 pub(crate) const STARTUP_BYTES_MAX: usize = 10_000;
 
-/// The longest message of a kind that has no reason to be long, and of any kind before authentication.
+/// The maximum size of message types that are always short, and of all messages before authentication.
 pub(crate) const SMALL_MESSAGE_BYTES_MAX: usize = 10_000;
 
-/// The longest message that PostgreSQL's protocol allows; COPY data up to it is taken in pieces.
+/// The maximum message size of the protocol. COPY data up to this size is processed in chunks.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 0x3fff_ffff;
 
-/// The output that is gathered before it is written although there is more input to answer.
+/// The amount of buffered output that triggers a flush, even if more input is pending.
 pub(crate) const OUTPUT_BYTES: usize = 64 << 10;
 
-/// The room made for each read from the socket.
+/// The minimum buffer capacity reserved for each socket read.
 pub(crate) const READ_BYTES: usize = 64 << 10;
 
-/// The input that is taken in while a statement runs; beyond it the client has to wait.
+/// The maximum input buffered while a statement runs. Beyond it, the client is blocked by backpressure.
 pub(crate) const READ_AHEAD_BYTES: usize = 256 << 10;
 
-/// The runs of a statement that one session may have under way together.
+/// The maximum number of pipelined executions of a statement that one session has in flight.
 pub(crate) const SERIES_MAX: usize = 256;
 
-/// A buffer that has grown beyond this is given back once it is empty.
+/// A buffer with more capacity than this is freed once it is empty.
 pub(crate) const BUFFER_BYTES_KEPT: usize = 1 << 20;
 
-/// The connections beyond the configured number that may be in start-up, so that an administrator gets in.
+/// The number of connections beyond `connections_max` that may be in startup, so that a superuser can still connect.
 pub(crate) const CONNECTIONS_STARTING_MAX: usize = 64;
 
-/// The connections beyond these that are told that there is no place for them in the way that they ask for, through TLS
-/// too. All others are told at once, which not every client understands.
+/// The number of further connections that are rejected properly, after TLS negotiation and the startup packet. Any more
+/// get the error immediately, which some clients cannot parse.
 pub(crate) const CONNECTIONS_REFUSED_MAX: usize = 128;
 
-/// The connections that there may be beside sessions.
+/// The maximum number of connections without a session.
 pub(crate) const CONNECTIONS_WITHOUT_SESSION_MAX: usize =
     CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX;
 
-/// How long each of them may take to say how it wants to be told.
+/// The time that a connection being rejected has to negotiate TLS and send its startup packet.
 pub(crate) const REFUSAL_PATIENCE: Duration = Duration::from_secs(5);
 
-/// The cancel requests that may wait for one connection to look whether they are for what it has not read yet.
+/// The maximum number of cancel requests that wait for one idle connection to check for unread input.
 pub(crate) const CANCELS_WAITING_MAX: usize = 16;
 
-/// How long each of them waits.
+/// The maximum time that a cancel request waits for that check.
 pub(crate) const CANCEL_PATIENCE: Duration = Duration::from_secs(1);
 
-/// The bytes of a cancel key in protocol 3.2; in 3.0 the first four.
+/// The length of a cancel key in protocol 3.2. Protocol 3.0 uses its first four bytes.
 pub(crate) const CANCEL_KEY_BYTES: usize = 32;

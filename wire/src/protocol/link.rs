@@ -1,5 +1,5 @@
-//! A connection's socket with its two buffers: waiting for input, flushing output, and looking at the client
-//! while a statement runs.
+//! A connection's socket with its input and output buffers. It waits for input, flushes output, and detects a
+//! disconnect while a statement runs.
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -20,30 +20,30 @@ use super::registry::{Registration, Slot};
 use super::stream::Stream;
 use crate::session::Wakeup;
 
-/// How long a client that does not read may hold up the end of its session.
+/// The timeout for the final write to a client whose session is ending.
 const LAST_WRITE: Duration = Duration::from_secs(2);
 
 /// Why an idle connection woke up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wake {
-    /// There is input.
+    /// Input has arrived.
     Input,
-    /// The session has something for the client.
+    /// The session has asynchronous messages for the client, or a cancel request has arrived.
     Session,
 }
 
-/// A limit on waiting, and what is said when it has passed.
+/// An idle timeout and the error to send when it expires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct IdleLimit {
-    /// How long.
+    /// The idle time allowed.
     pub(crate) after: Duration,
-    /// The code.
+    /// The error's SQLSTATE.
     pub(crate) state: SqlState,
-    /// The message.
+    /// The error's message.
     pub(crate) message: &'static str,
 }
 
-/// The socket of one connection and what is on its way in and out.
+/// The socket and buffers of one connection.
 #[derive(Debug)]
 pub(crate) struct Link {
     stream: Stream,
@@ -52,14 +52,14 @@ pub(crate) struct Link {
     pub(crate) registration: Registration,
     slot: Arc<Slot>,
     metrics: Arc<ProtocolMetrics>,
-    /// What the client reads and writes.
+    /// The client's encoding.
     encoding: Encoding,
-    /// The client has gone; what runs is finished, and nothing is sent any more.
+    /// Whether the client has disconnected. The running statement still runs to its end, but nothing more is sent.
     gone: bool,
 }
 
 impl Link {
-    /// Takes over a socket.
+    /// Creates the link for an accepted socket.
     pub(crate) fn new(
         stream: Stream,
         input: Input,
@@ -79,12 +79,12 @@ impl Link {
         }
     }
 
-    /// What others can reach of this connection.
+    /// Returns the connection's entry in the registry.
     pub(crate) fn slot(&self) -> &Arc<Slot> {
         &self.slot
     }
 
-    /// From here on the client reads and writes this encoding. What there is for it so far is in the last one.
+    /// Switches the client's encoding. Output that is already buffered keeps the previous encoding.
     pub(crate) fn set_encoding(&mut self, encoding: Encoding) {
         if encoding != self.encoding {
             self.convert_output();
@@ -98,7 +98,7 @@ impl Link {
         }
     }
 
-    /// A message with its texts in UTF-8.
+    /// Converts the strings of a message to UTF-8.
     pub(crate) fn convert_input(&mut self, frame: Frame) -> Result<Frame, SqlError> {
         if self.encoding.is_utf8() {
             return Ok(frame);
@@ -107,12 +107,12 @@ impl Link {
         Ok(self.input.replace(frame, body))
     }
 
-    /// Whether the server wants the session to end.
+    /// Returns whether the server has asked the session to terminate.
     pub(crate) fn is_terminated(&self) -> bool {
         self.slot.is_terminated()
     }
 
-    /// The next message, waiting for it; what was answered so far is sent first.
+    /// Returns the next message. Flushes the output before it waits for more input.
     pub(crate) async fn frame(&mut self) -> Outcome<Frame> {
         loop {
             if let Some(frame) = self.input.next_frame().map_err(Failure::fatal)? {
@@ -123,7 +123,7 @@ impl Link {
         }
     }
 
-    /// Whether input has arrived that was not read.
+    /// Returns whether the socket has unread input.
     pub(crate) fn has_arrived(&self) -> bool {
         self.stream.has_input()
     }
@@ -149,7 +149,7 @@ impl Link {
         }
     }
 
-    /// Waits for more input, or until the session has something to say.
+    /// Waits for input, a wakeup from the session or the idle timeout.
     pub(crate) async fn read_idle(
         &mut self,
         session: &Wakeup,
@@ -176,8 +176,8 @@ impl Link {
         }
     }
 
-    /// Runs a future of the session to its end, come what may. Meanwhile input is read ahead, so that a client
-    /// that goes away is noticed and what it asked for is cancelled. It stays where it is, since it is large.
+    /// Runs a session's future to completion. Meanwhile it reads ahead, so that it notices a disconnect and cancels the
+    /// statement. The future is pinned by the caller, because it is too large to move cheaply.
     pub(crate) async fn drive<F: Future>(&mut self, mut future: Pin<&mut F>) -> F::Output {
         if let Poll::Ready(output) = poll!(future.as_mut()) {
             return output;
@@ -194,23 +194,23 @@ impl Link {
                         self.slot.cancel_statement();
                     }
                 },
-                // The statement may have begun after the session was told to end.
+                // The statement may have started after the termination request, so cancel again.
                 () = self.slot.wakeup.notified() => self.slot.cancel_statement(),
             }
         }
     }
 
-    /// Sends the output if there is enough of it.
+    /// Flushes the output if it has reached the threshold.
     pub(crate) async fn flush_if_full(&mut self) -> Outcome<()> {
         if self.is_full() { self.flush().await } else { Ok(()) }
     }
 
-    /// Whether there is so much output that it has to be sent.
+    /// Returns whether the output has reached the flush threshold.
     pub(crate) fn is_full(&self) -> bool {
         self.output.len() >= OUTPUT_BYTES
     }
 
-    /// Sends the output. While the client does not read, this waits: nothing more is made than it takes.
+    /// Sends the output. Waits while the client does not read, which applies backpressure to the statement.
     pub(crate) async fn flush(&mut self) -> Outcome<()> {
         if self.output.is_empty() {
             return Ok(());
@@ -244,7 +244,7 @@ impl Link {
         }
     }
 
-    /// Sends what is left and closes the connection; the client may be gone.
+    /// Sends the remaining output and closes the connection, ignoring errors.
     pub(crate) async fn close(mut self) {
         if self.flush().await.is_ok() {
             let _ = tokio::time::timeout(LAST_WRITE, self.stream.shutdown()).await;

@@ -1,5 +1,5 @@
-//! The socket in the file system, where clients of the same machine find a server of PostgreSQL: a directory takes the
-//! place of the host, and the port is a part of the file's name. It costs less than TCP, and no port is open for it.
+//! The Unix domain socket for clients on the same host. As in PostgreSQL, clients specify its directory as the host,
+//! and the file name contains the port. It is cheaper than TCP and needs no open port.
 
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use tokio::net::{UnixListener, UnixStream};
 
-/// Everybody on the machine may connect, as through loopback: who may log in is for authentication to say.
+/// Any local user may connect, as on loopback. Authentication decides who may log in.
 const MODE: u32 = 0o777;
 
-/// A socket that listens; its file goes with it.
+/// A listening Unix socket. Dropping it removes the socket file.
 #[derive(Debug)]
 pub struct LocalListener {
     listener: UnixListener,
@@ -19,8 +19,8 @@ pub struct LocalListener {
 }
 
 impl LocalListener {
-    /// Listens in a directory, under the name that libpq looks for. A file that a killed server has left is replaced;
-    /// [`ErrorKind::AddrInUse`] if a server still answers there.
+    /// Listens in `directory` under the file name that libpq expects. Replaces a stale socket file of a killed server.
+    /// Fails with [`ErrorKind::AddrInUse`] if a server is still listening there.
     pub async fn bind(directory: &Path, port: u16) -> io::Result<Self> {
         let path = directory.join(format!(".s.PGSQL.{port}"));
         if fs::symlink_metadata(&path).is_ok_and(|file| file.file_type().is_socket()) {
@@ -37,12 +37,12 @@ impl LocalListener {
         Ok(listener)
     }
 
-    /// Where it listens.
+    /// Returns the path of the socket file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The next client.
+    /// Accepts the next connection.
     pub(crate) async fn accept(&self) -> io::Result<UnixStream> {
         self.listener.accept().await.map(|(socket, _)| socket)
     }
@@ -59,10 +59,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_what_nobody_listens_to_is_replaced() {
+    async fn only_a_stale_socket_file_is_replaced() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(".s.PGSQL.7432");
-        // What is left of a listener that has been killed.
+        // Leave a stale socket file behind, as a killed server would.
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         assert!(path.exists());
 
@@ -74,7 +74,7 @@ mod tests {
 
         drop(listener);
         assert!(!path.exists());
-        // Something else of that name stays as it is.
+        // A regular file of the same name is not replaced.
         fs::write(&path, "mine").unwrap();
         let refused = LocalListener::bind(directory.path(), 7432).await.unwrap_err();
         assert_eq!(refused.kind(), ErrorKind::AddrInUse);

@@ -1,23 +1,22 @@
-//! The PostgreSQL protocol, version 3: what stands between a socket and a session.
+//! The server side of the PostgreSQL protocol, version 3. It connects client sockets to sessions, and leaves the
+//! meaning of statements to the session.
 //!
-//! # The way of a message
+//! # Stages of a message
 //!
-//! 1. `server` accepts a connection, `startup` negotiates TLS and the protocol version, `auth` lets the
-//!    client prove its role, and the [`Backend`](crate::session::Backend) opens its session.
-//! 2. `link` reads into `input`, which cuts messages in place.
-//! 3. `connection` takes them one by one: `simple` statements, `extended` ones with their portals,
-//!    and `copy`. The session runs the statements.
-//! 4. Answers are written straight into `output`, rows by `values`, and sent once all input is dealt with
-//!    or 64 KB have gathered. While the client does not read, nothing more is made.
-//! 5. `registry` is how others reach a connection: to cancel what it does, or to end it.
+//! 1. `server` accepts a connection, `startup` negotiates TLS and the protocol version, and `auth` authenticates.
+//! 2. The [`Backend`](crate::session::Backend) opens a session.
+//! 3. `link` reads bytes into `input`, which splits them into messages without copying.
+//! 4. `connection` dispatches each message to `simple`, `extended` or `copy`. The session runs the statements.
+//! 5. Responses go into `output`, with rows encoded by `values`. They are sent when input runs out, or at 64 KB.
 //!
-//! # What it keeps to
+//! Other tasks use `registry` to cancel a connection's statement or to terminate it.
 //!
-//! - A future of the session is run to its end, whatever the client does; cancelling is asking.
-//! - What a client sends can end its own connection, and nothing else.
-//! - Every buffer is bounded: input by the longest message, output by `limits`, both by back-pressure.
+//! # Invariants
 //!
-//! It must never know what a statement means.
+//! - A session's future always runs to completion, even if the client disconnects. Cancellation is cooperative.
+//! - A client's input can end its own connection, but no other.
+//! - Input is bounded by the maximum message size, and output by `limits`.
+//! - Both directions apply backpressure: no more output is produced while the client does not read.
 
 mod auth;
 mod connection;

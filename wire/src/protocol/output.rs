@@ -1,4 +1,4 @@
-//! Messages to the client, written one after the other into one buffer.
+//! The output buffer, and the encoders that append server messages to it.
 
 use std::sync::OnceLock;
 
@@ -12,38 +12,38 @@ use super::values::type_length;
 use crate::session::api::PLAN_CHANGED;
 use crate::session::{Notification, Severity};
 
-/// What is on its way to the client.
+/// The messages that wait to be sent to the client.
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     bytes: Vec<u8>,
-    /// The bytes in front that are in the client's encoding.
+    /// The length of the prefix that is already converted to the client's encoding.
     converted: usize,
 }
 
 impl Output {
-    /// Everything written so far.
+    /// Returns the buffered bytes.
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// The number of bytes written so far.
+    /// Returns the number of buffered bytes.
     pub(crate) fn len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Whether there is nothing to send.
+    /// Returns whether there is nothing to send.
     pub(crate) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
-    /// Puts everything into the client's encoding.
+    /// Converts the messages written since the last conversion to the client's encoding.
     pub(crate) fn convert(&mut self, encoding: Encoding) {
         let messages = self.bytes.split_off(self.converted);
         self.bytes.append(&mut outgoing(&messages, encoding));
         self.converted = self.bytes.len();
     }
 
-    /// Forgets everything, and the memory too if it is much.
+    /// Empties the buffer, and frees it if its capacity exceeds `bytes_kept`.
     pub(crate) fn clear(&mut self, bytes_kept: usize) {
         self.converted = 0;
         if self.bytes.capacity() > bytes_kept {
@@ -53,7 +53,7 @@ impl Output {
         }
     }
 
-    /// Writes a message: its letter, its length, its body.
+    /// Writes a message: its type byte, length and body.
     pub(crate) fn message(&mut self, letter: u8, body: impl FnOnce(&mut Vec<u8>)) {
         self.bytes.push(letter);
         let start = self.bytes.len();
@@ -62,7 +62,7 @@ impl Output {
         self.patch_length(start);
     }
 
-    /// Writes a message whose body may fail; then nothing of it is left.
+    /// Writes a message whose body may fail to encode. On failure, the buffer is unchanged.
     pub(crate) fn try_message<E>(
         &mut self,
         letter: u8,
@@ -97,52 +97,52 @@ impl Output {
         self.bytes[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
-    /// ParseComplete.
+    /// Writes ParseComplete.
     pub(crate) fn parse_complete(&mut self) {
         self.bytes.extend_from_slice(&[b'1', 0, 0, 0, 4]);
     }
 
-    /// BindComplete.
+    /// Writes BindComplete.
     pub(crate) fn bind_complete(&mut self) {
         self.bytes.extend_from_slice(&[b'2', 0, 0, 0, 4]);
     }
 
-    /// CloseComplete.
+    /// Writes CloseComplete.
     pub(crate) fn close_complete(&mut self) {
         self.bytes.extend_from_slice(&[b'3', 0, 0, 0, 4]);
     }
 
-    /// NoData.
+    /// Writes NoData.
     pub(crate) fn no_data(&mut self) {
         self.bytes.extend_from_slice(&[b'n', 0, 0, 0, 4]);
     }
 
-    /// PortalSuspended.
+    /// Writes PortalSuspended.
     pub(crate) fn portal_suspended(&mut self) {
         self.bytes.extend_from_slice(&[b's', 0, 0, 0, 4]);
     }
 
-    /// EmptyQueryResponse.
+    /// Writes EmptyQueryResponse.
     pub(crate) fn empty_query(&mut self) {
         self.bytes.extend_from_slice(&[b'I', 0, 0, 0, 4]);
     }
 
-    /// CopyDone.
+    /// Writes CopyDone.
     pub(crate) fn copy_done(&mut self) {
         self.bytes.extend_from_slice(&[b'c', 0, 0, 0, 4]);
     }
 
-    /// ReadyForQuery.
+    /// Writes ReadyForQuery.
     pub(crate) fn ready(&mut self, status: u8) {
         self.bytes.extend_from_slice(&[b'Z', 0, 0, 0, 5, status]);
     }
 
-    /// CommandComplete.
+    /// Writes CommandComplete.
     pub(crate) fn command_complete(&mut self, tag: &str) {
         self.message(b'C', |body| put_text(body, tag));
     }
 
-    /// CommandComplete of `word` and a number.
+    /// Writes CommandComplete with a tag of `word` and a row count.
     pub(crate) fn command_complete_counted(&mut self, word: &str, rows: u64) {
         self.message(b'C', |body| {
             body.extend_from_slice(word.as_bytes());
@@ -152,7 +152,7 @@ impl Output {
         });
     }
 
-    /// ParameterStatus.
+    /// Writes ParameterStatus.
     pub(crate) fn parameter_status(&mut self, name: &str, value: &str) {
         self.message(b'S', |body| {
             put_text(body, name);
@@ -160,7 +160,7 @@ impl Output {
         });
     }
 
-    /// BackendKeyData.
+    /// Writes BackendKeyData.
     pub(crate) fn backend_key(&mut self, pid: i32, key: &[u8]) {
         self.message(b'K', |body| {
             body.extend_from_slice(&pid.to_be_bytes());
@@ -168,7 +168,7 @@ impl Output {
         });
     }
 
-    /// NotificationResponse.
+    /// Writes NotificationResponse.
     pub(crate) fn notification(&mut self, notification: &Notification) {
         self.message(b'A', |body| {
             body.extend_from_slice(&notification.pid.to_be_bytes());
@@ -177,7 +177,7 @@ impl Output {
         });
     }
 
-    /// ParameterDescription.
+    /// Writes ParameterDescription.
     pub(crate) fn parameter_description(&mut self, oids: impl ExactSizeIterator<Item = u32>) {
         self.message(b't', |body| {
             put_count(body, oids.len());
@@ -187,7 +187,7 @@ impl Output {
         });
     }
 
-    /// RowDescription; `format` gives the format of each column.
+    /// Writes RowDescription. `format` returns the format code of each column.
     pub(crate) fn row_description(
         &mut self,
         columns: &[OutputColumn],
@@ -207,7 +207,7 @@ impl Output {
         });
     }
 
-    /// RowDescription of values as text, which `described` keeps for the next time.
+    /// Writes RowDescription with all columns in text format, and caches the message in `described`.
     pub(crate) fn row_description_of_text(
         &mut self,
         columns: &[OutputColumn],
@@ -221,7 +221,7 @@ impl Output {
         described.get_or_init(|| self.bytes[start..].into());
     }
 
-    /// CopyInResponse (`G`) or CopyOutResponse (`H`).
+    /// Writes CopyInResponse (`G`) or CopyOutResponse (`H`).
     pub(crate) fn copy_response(&mut self, letter: u8, binary: bool, columns: usize) {
         self.message(letter, |body| {
             body.push(u8::from(binary));
@@ -232,22 +232,22 @@ impl Output {
         });
     }
 
-    /// CopyData.
+    /// Writes CopyData.
     pub(crate) fn copy_data(&mut self, data: &[u8]) {
         self.message(b'd', |body| body.extend_from_slice(data));
     }
 
-    /// ErrorResponse of a statement: the session goes on.
+    /// Writes an ErrorResponse with severity ERROR, after which the session continues.
     pub(crate) fn error(&mut self, error: &SqlError) {
         self.report(b'E', "ERROR", error);
     }
 
-    /// ErrorResponse that ends the session.
+    /// Writes an ErrorResponse with severity FATAL, after which the session ends.
     pub(crate) fn fatal(&mut self, error: &SqlError) {
         self.report(b'E', "FATAL", error);
     }
 
-    /// NoticeResponse.
+    /// Writes NoticeResponse.
     pub(crate) fn notice(&mut self, severity: Severity, notice: &SqlError) {
         let severity = match severity {
             Severity::Warning => "WARNING",
@@ -265,7 +265,7 @@ impl Output {
             put_field(body, b'V', severity);
             put_field(body, b'C', error.state.0);
             put_field(body, b'M', &error.message);
-            // Only tables of the schedule are named, and these are in one schema.
+            // Errors name only schedule tables, which are all in `public`.
             let schema = error.table.as_ref().map(|_| PUBLIC.to_owned());
             let optional = [
                 (b'D', &error.detail),
@@ -284,7 +284,7 @@ impl Output {
             if let Some(position) = error.position {
                 put_field(body, b'P', &position.to_string());
             }
-            // Drivers know by PostgreSQL's function that they have to prepare again.
+            // Drivers recognise this PostgreSQL routine name as the signal to prepare the statement again.
             if error.message == PLAN_CHANGED {
                 put_field(body, b'R', "RevalidateCachedQuery");
             }
@@ -293,7 +293,7 @@ impl Output {
     }
 }
 
-/// Writes a text and its end. A zero byte within would end it early and put the client out of step.
+/// Writes a zero-terminated string. Drops embedded zero bytes, which would end it early and desynchronise the client.
 pub(crate) fn put_text(out: &mut Vec<u8>, text: &str) {
     if memchr::memchr(0, text.as_bytes()).is_none() {
         out.extend_from_slice(text.as_bytes());
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_fails_leaves_nothing() {
+    fn failed_message_leaves_the_buffer_unchanged() {
         let mut output = Output::default();
         output.parse_complete();
         let failed = output.try_message(b'D', |body| {
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_are_described_the_second_time_as_the_first() {
+    fn cached_row_description_equals_the_original() {
         let columns = [OutputColumn::computed("count", rotabase_queries::types::PgType::Int8)];
         let described = OnceLock::new();
         let (mut first, mut second) = (Output::default(), Output::default());

@@ -1,4 +1,5 @@
-//! Who is connected: process ids and cancel keys, the number of places, and the way to stop a session.
+//! The registry of connections. It assigns process ids and cancel keys, enforces the session limit, and cancels or
+//! terminates sessions.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +17,7 @@ use crate::session::{CancelHandle, Wakeup};
 /// All connections of a server.
 #[derive(Debug)]
 pub struct Registry {
-    /// The places that there are, and how many of them are for administrators.
+    /// The maximum number of sessions, and how many of them are reserved for superusers.
     places: RwLock<(usize, usize)>,
     random: Arc<dyn Random>,
     known: Mutex<Connections>,
@@ -27,13 +28,13 @@ pub struct Registry {
 struct Connections {
     last_pid: i32,
     by_pid: BTreeMap<i32, Arc<Slot>>,
-    /// Connections with a session; the others are still in start-up.
+    /// The number of connections with a session. The others are still in startup.
     sessions: usize,
     stopping: bool,
 }
 
 impl Registry {
-    /// A registry with `connections_max` places, the last `connections_reserved` of them for administrators.
+    /// Creates a registry for `connections_max` sessions, of which the last `connections_reserved` are for superusers.
     pub fn new(
         connections_max: usize,
         connections_reserved: usize,
@@ -44,12 +45,12 @@ impl Registry {
         Arc::new(Self { places, random, known, emptied: Notify::new() })
     }
 
-    /// Changes how many places there are. Sessions that have one keep it.
+    /// Changes the session limits. Existing sessions are not affected.
     pub(crate) fn set_places(&self, connections_max: usize, connections_reserved: usize) {
         *self.places.write() = (connections_max, connections_reserved);
     }
 
-    /// Notes a new connection, which gives it its process id and its cancel key.
+    /// Registers a new connection and assigns its process id and cancel key.
     pub(crate) fn register(self: &Arc<Self>) -> Registration {
         let mut key = [0; CANCEL_KEY_BYTES];
         for part in key.chunks_exact_mut(8) {
@@ -77,26 +78,26 @@ impl Registry {
         Registration { registry: Arc::clone(self), slot, admitted: false }
     }
 
-    /// The number of connections, those in start-up included.
+    /// Returns the number of connections, including those in startup.
     pub fn connections(&self) -> usize {
         self.known.lock().by_pid.len()
     }
 
-    /// The number of sessions.
+    /// Returns the number of sessions.
     pub fn sessions(&self) -> usize {
         self.known.lock().sessions
     }
 
-    /// Whether so many connections are there that a further one is not even asked for its name.
+    /// Returns whether the connections have reached the session limit plus `starting_max`.
     pub(crate) fn is_full(&self, starting_max: usize) -> bool {
         self.connections() >= self.places.read().0 + starting_max
     }
 
-    /// Stops what the session `pid` does, or has been asked to do, if the key is right. The client is not told whether
-    /// it was.
+    /// Handles a cancel request: if the key is correct, cancels the running or already sent statement of session `pid`.
+    /// Returns whether the key was correct, which is not revealed to the client.
     pub(crate) async fn cancel(&self, pid: i32, key: &[u8]) -> bool {
         let Some(slot) = self.known.lock().by_pid.get(&pid).cloned() else { return false };
-        // All bytes are looked at, so that the time does not tell how many were right.
+        // Compare in constant time, so that timing does not reveal how many bytes match.
         let expected = slot.key.get(..key.len()).unwrap_or_default();
         let differing =
             expected.iter().zip(key).fold(0, |differing, (left, right)| differing | (left ^ right));
@@ -109,19 +110,19 @@ impl Registry {
         right
     }
 
-    /// Stops what the session `pid` does, for `pg_cancel_backend`; whether there is such a session.
+    /// Cancels the statement of session `pid`, for `pg_cancel_backend`. Returns whether the session exists.
     pub fn cancel_session(&self, pid: i32) -> bool {
         let slot = self.known.lock().by_pid.get(&pid).cloned();
         slot.inspect(|slot| slot.cancel_statement()).is_some()
     }
 
-    /// Ends the session `pid`, for `pg_terminate_backend`; whether there is such a session.
+    /// Terminates session `pid`, for `pg_terminate_backend`. Returns whether the session exists.
     pub fn terminate_session(&self, pid: i32) -> bool {
         let slot = self.known.lock().by_pid.get(&pid).cloned();
         slot.inspect(|slot| slot.terminate()).is_some()
     }
 
-    /// Ends all sessions, those that are about to start too.
+    /// Terminates all sessions, including those that register later.
     pub(crate) fn terminate_all(&self) {
         let slots: Vec<Arc<Slot>> = {
             let mut known = self.known.lock();
@@ -133,7 +134,7 @@ impl Registry {
         }
     }
 
-    /// Waits until nobody is connected.
+    /// Waits until all connections have closed.
     pub(crate) async fn wait_until_empty(&self) {
         loop {
             let emptied = self.emptied.notified();
@@ -145,7 +146,7 @@ impl Registry {
     }
 }
 
-/// A connection in the registry; it is taken out when this is dropped.
+/// A connection's registration. Dropping it removes the connection from the registry.
 #[derive(Debug)]
 pub(crate) struct Registration {
     registry: Arc<Registry>,
@@ -154,12 +155,12 @@ pub(crate) struct Registration {
 }
 
 impl Registration {
-    /// What others can reach of this connection.
+    /// Returns the connection's entry in the registry.
     pub(crate) fn slot(&self) -> &Arc<Slot> {
         &self.slot
     }
 
-    /// Takes a place for a session; 53300 if there is none left for this role.
+    /// Counts the connection as a session. Fails with 53300 if the limit for this kind of role is reached.
     pub(crate) fn admit(&mut self, superuser: bool) -> Result<()> {
         let registry = &self.registry;
         let (connections_max, connections_reserved) = *registry.places.read();
@@ -191,18 +192,18 @@ impl Drop for Registration {
     }
 }
 
-/// What others can reach of a connection.
+/// The shared state through which other tasks cancel or terminate a connection.
 pub(crate) struct Slot {
     pub(crate) pid: i32,
     pub(crate) key: [u8; CANCEL_KEY_BYTES],
-    /// What stops the session's statement, and what wakes its connection up while that is idle.
+    /// The handle that cancels the session's statement, and the wakeup for its idle connection.
     cancel: Mutex<Option<(CancelHandle, Arc<Wakeup>)>>,
-    /// Whether the connection waits for the client to ask for something.
+    /// Whether the connection is waiting for the client's next request.
     is_idle: AtomicBool,
-    /// Cancel requests that came meanwhile: they are for what has arrived and was not looked at yet.
+    /// Cancel requests received while idle. They apply to input that has arrived but has not been processed.
     cancels: Mutex<Vec<oneshot::Sender<()>>>,
     terminated: AtomicBool,
-    /// Notified when the session has to end.
+    /// Notified when the session must terminate.
     pub(crate) wakeup: Wakeup,
 }
 
@@ -213,17 +214,17 @@ impl fmt::Debug for Slot {
 }
 
 impl Slot {
-    /// Sets what cancels the session's statement, and what wakes its connection up.
+    /// Sets the session's cancel handle and the wakeup for its idle connection.
     pub(crate) fn set_cancel(&self, handle: CancelHandle, wakeup: Arc<Wakeup>) {
         *self.cancel.lock() = Some((handle, wakeup));
     }
 
-    /// Whether the session has to end.
+    /// Returns whether the session must terminate.
     pub(crate) fn is_terminated(&self) -> bool {
         self.terminated.load(Ordering::Acquire)
     }
 
-    /// Stops the running statement.
+    /// Cancels the running statement.
     pub(crate) fn cancel_statement(&self) {
         let handle = self.cancel.lock().clone();
         if let Some((handle, _)) = handle {
@@ -231,8 +232,8 @@ impl Slot {
         }
     }
 
-    /// Stops the running statement, or the one that the client has sent before it asked to stop it: that may have
-    /// arrived without having been read. Returns once this is certain, so that whatever the client sends later goes on.
+    /// Cancels the running statement, or one that was sent before the cancel request but has not been read yet. Returns
+    /// once the connection has checked for such a statement, so that later statements are not cancelled.
     async fn cancel_asked(&self) {
         let (looked, waiting) = oneshot::channel();
         {
@@ -246,19 +247,19 @@ impl Slot {
             if let Some((_, session)) = &*self.cancel.lock() {
                 session.notify_one();
             }
-            // One that ends does not look any more.
+            // The timeout covers a closing connection, which never checks.
             let _ = tokio::time::timeout(CANCEL_PATIENCE, waiting).await;
         } else {
             self.take_cancels();
         }
     }
 
-    /// The connection begins to wait for the client, or something has come.
+    /// Records whether the connection is waiting for the client.
     pub(crate) fn set_idle(&self, is_idle: bool) {
         self.is_idle.store(is_idle, Ordering::SeqCst);
     }
 
-    /// Whether there were cancel requests while the connection was idle. Whoever has sent them is answered.
+    /// Returns whether cancel requests arrived while the connection was idle, and releases their waiting tasks.
     pub(crate) fn take_cancels(&self) -> bool {
         !std::mem::take(&mut *self.cancels.lock()).is_empty()
     }
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_place_is_for_an_administrator() {
+    fn last_session_slot_is_reserved_for_superusers() {
         let registry = registry();
         let mut registrations: Vec<Registration> = (0..4).map(|_| registry.register()).collect();
         assert!(registrations[0].admit(false).is_ok());

@@ -1,8 +1,8 @@
-//! Runs of a statement that the client has sent without waiting, with a Sync behind each: a session that can have
-//! several of them under way is given all that have arrived.
+//! Pipelined executions of one prepared statement, each followed by a Sync. If the session can have several in flight,
+//! it receives all that have already arrived.
 //!
-//! What is answered is what would have been if each had been carried out before the next was looked at: a run that fails
-//! passes over nothing but its own Sync.
+//! The responses are the same as for sequential execution. A failed execution affects only the messages up to its own
+//! Sync.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -18,15 +18,15 @@ use super::input::{Body, Frame};
 use super::limits::SERIES_MAX;
 use crate::session::{Execution, Prepared, SessionApi, catch_panic};
 
-/// A run of a statement: Bind, mostly Describe, Execute, with a Sync behind that is still to be looked at.
+/// One pipelined execution: Bind, an optional Describe, and Execute. Its Sync is not consumed yet.
 pub(super) struct Run {
     parameters: Vec<Datum>,
     described: bool,
 }
 
 impl<S: SessionApi> Connection<S> {
-    /// Takes runs of a statement out of the input, as far as they follow the run whose Sync is next, and the session
-    /// may have them under way together. What comes next then is the Sync of the last.
+    /// Consumes the buffered executions of the same statement that follow the current one, if the session can run them
+    /// together. Afterwards, the next message is the Sync of the last execution.
     pub(super) fn further_runs(&mut self, prepared: &Arc<Prepared<S::Statement>>) -> Vec<Run> {
         let mut runs = Vec::new();
         if self.watches_each()
@@ -39,7 +39,7 @@ impl<S: SessionApi> Connection<S> {
         while runs.len() + 1 < SERIES_MAX {
             let mark = self.link.input.mark();
             let Ok(Some(run)) = catch_panic(|| self.further_run(prepared)) else {
-                // Whatever it is, it is dealt with in its turn.
+                // Leave anything else to the ordinary message loop.
                 self.link.input.rewind(&mark);
                 break;
             };
@@ -68,7 +68,7 @@ impl<S: SessionApi> Connection<S> {
         (is_portal && ends).then_some(Run { parameters, described })
     }
 
-    /// The parameters of a Bind of the same statement to the unnamed portal.
+    /// Returns the parameters of a Bind, if it binds the same statement to the unnamed portal.
     fn bound_again(
         &mut self,
         frame: &Frame,
@@ -95,8 +95,8 @@ impl<S: SessionApi> Connection<S> {
         self.link.input.next_frame().ok().flatten()
     }
 
-    /// Executes a statement with its first parameters and then for further runs, and answers. What is said of the last is
-    /// said by the caller if it is an error.
+    /// Executes a statement with `first` and then with each further set of parameters, and writes the responses. An
+    /// error of the last execution is returned for the caller to report.
     pub(super) async fn run_series(
         &mut self,
         prepared: &Arc<Prepared<S::Statement>>,

@@ -1,5 +1,5 @@
-//! The listener: accepts connections and gives each a task of its own, so that what happens to one stays its
-//! own affair.
+//! The listener. It accepts connections and runs each in its own task, so that a failure of one does not affect the
+//! others.
 
 use std::io;
 use std::net::SocketAddr;
@@ -31,36 +31,36 @@ use super::tls::Tls;
 use crate::metrics::Metrics;
 use crate::session::{Backend, SessionApi, SessionStart};
 
-/// How long the listener rests after it could not accept, which mostly means that files have run out.
+/// The pause after a failed accept, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// What a server of the PostgreSQL protocol is told.
+/// The configuration of a PostgreSQL protocol server.
 #[derive(Debug)]
 pub struct ServerConfig {
-    /// The sessions there may be, administrators' included.
+    /// The maximum number of sessions, including the reserved ones.
     pub connections_max: usize,
-    /// How many of them are kept for administrators.
+    /// The number of sessions reserved for superusers.
     pub connections_reserved: usize,
     /// How long a client may take to log in.
     pub authentication_timeout: Duration,
-    /// The longest message that is taken after that.
+    /// The maximum message size after authentication.
     pub message_bytes_max: usize,
-    /// When TCP asks a silent client whether it is still there.
+    /// The idle time after which TCP keepalive probes start.
     pub keepalive: Duration,
-    /// Who has to prove what.
+    /// The authentication rules.
     pub auth: AuthPolicy,
-    /// The certificate, if there is one.
+    /// The TLS configuration for clients, if the server has a certificate.
     pub tls: Option<Tls>,
-    /// TLS with other nodes, which both ends show certificates for; none if nodes have none.
+    /// The mutual TLS configuration for connections from other nodes, if nodes have certificates.
     pub nodes: Option<Arc<tokio_rustls::rustls::ServerConfig>>,
 }
 
-/// Where clients connect.
+/// The sockets on which the server accepts clients.
 #[derive(Debug)]
 pub struct Listeners {
-    /// From anywhere that the address can be reached from.
+    /// The TCP listener.
     pub tcp: TcpListener,
-    /// From this machine, if there is such a socket.
+    /// The Unix socket listener, if any.
     pub local: Option<LocalListener>,
 }
 
@@ -71,7 +71,7 @@ impl From<TcpListener> for Listeners {
 }
 
 impl Listeners {
-    /// The next client: its socket, and its address unless it is on this machine and came without one.
+    /// Accepts the next connection. The address is `None` for the Unix socket.
     async fn accept(&self) -> io::Result<(Stream, Option<SocketAddr>)> {
         let local = async {
             match &self.local {
@@ -88,7 +88,7 @@ impl Listeners {
     }
 }
 
-/// What a server is told now: a connection goes by what was true when it was accepted.
+/// The current configuration. Each connection keeps the one that was current when it was accepted.
 type CurrentConfig = RwLock<Arc<ServerConfig>>;
 
 /// A running server.
@@ -109,7 +109,7 @@ struct Shared<B> {
 }
 
 impl Server {
-    /// Starts to accept connections on sockets that listen already.
+    /// Starts accepting connections on sockets that are already bound.
     pub fn start<B: Backend>(
         listeners: Listeners,
         backend: Arc<B>,
@@ -134,22 +134,22 @@ impl Server {
         Ok(Self { address, config, registry, stop, listener })
     }
 
-    /// What changes it while it runs.
+    /// Returns a handle for reconfiguring the running server.
     pub fn control(&self) -> ServerControl {
         ServerControl { config: Arc::clone(&self.config), registry: Arc::clone(&self.registry) }
     }
 
-    /// Where it listens.
+    /// Returns the address of the TCP listener.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Who is connected.
+    /// Returns the registry of connections.
     pub fn registry(&self) -> &Arc<Registry> {
         &self.registry
     }
 
-    /// Stops accepting, ends all sessions and waits for them, at most `grace`. Whether all have ended.
+    /// Stops accepting, terminates all sessions and waits up to `grace` for them. Returns whether all have ended.
     pub async fn shutdown(self, grace: Duration) -> bool {
         self.stop.send_replace(true);
         let _ = self.listener.await;
@@ -158,7 +158,7 @@ impl Server {
     }
 }
 
-/// Changes a server while it runs.
+/// A handle for reconfiguring a running server.
 #[derive(Clone, Debug)]
 pub struct ServerControl {
     config: Arc<CurrentConfig>,
@@ -166,11 +166,12 @@ pub struct ServerControl {
 }
 
 impl ServerControl {
-    /// Has new connections go by another configuration. Those that there are stay as they are.
+    /// Replaces the configuration for new connections. Existing connections are not affected.
     pub fn configure(&self, mut config: ServerConfig) {
         self.registry.set_places(config.connections_max, config.connections_reserved);
         let mut current = self.config.write();
-        // Whoever asks for a role that does not exist has to hear the same each time.
+        // Keep the secret, so that an unknown role's mock SCRAM salt stays the same and does not reveal that the role
+        // is missing.
         config.auth.secret = current.auth.secret;
         *current = Arc::new(config);
     }
@@ -212,7 +213,7 @@ async fn accept<B: Backend>(
     }
 }
 
-/// One connection from its first byte to its last.
+/// Runs one connection from startup to close.
 async fn connect<B: Backend>(
     shared: Arc<Shared<B>>,
     stream: Stream,
@@ -242,7 +243,7 @@ async fn connect<B: Backend>(
     }
 }
 
-/// Tells a client that there is no place for it. A cancel request is carried out all the same.
+/// Rejects a connection because the server is full. A cancel request is still processed.
 async fn turn_away<B>(shared: &Shared<B>, config: &ServerConfig, stream: Stream) {
     let full = SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already");
     if shared.registry.is_full(CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX) {
@@ -262,7 +263,8 @@ async fn turn_away<B>(shared: &Shared<B>, config: &ServerConfig, stream: Stream)
     }
 }
 
-/// Everything before the session; none if there is to be none, which the client has been told.
+/// Runs startup and authentication and opens the session. Returns `None` for a cancel request, a disconnect or a
+/// rejection, which it has already sent.
 async fn begin<B: Backend>(
     shared: &Shared<B>,
     config: &ServerConfig,
@@ -284,7 +286,7 @@ async fn begin<B: Backend>(
     };
     let Greeting { stream, input, packet, is_node } = greeting;
     let encrypted = matches!(stream, Stream::Tls(_));
-    // Only the clients' certificate can bind a password.
+    // Channel binding works only with the certificate that is presented to clients, not with the node certificate.
     let bound = tls.0.filter(|_| encrypted && !is_node).and_then(|tls| tls.scram.as_ref());
     let mut link = Link::new(stream, input, registration, Arc::clone(&shared.metrics));
     if packet.negotiate {
@@ -333,7 +335,7 @@ async fn open<B: Backend>(
 ) -> Outcome<B::Session> {
     let login = shared.backend.login(&start.user);
     let is_local = start.peer.is_none_or(|peer| peer.ip().to_canonical().is_loopback());
-    // What goes through the file system never leaves the machine.
+    // Traffic on the Unix socket never leaves the host.
     let is_private = start.tls || start.peer.is_none();
     let claim = Claim { user: &start.user, login, is_local, is_private, bound };
     let superuser = authenticate(link, &config.auth, claim).await?;
@@ -341,7 +343,7 @@ async fn open<B: Backend>(
     shared.backend.connect(start).await.map_err(Failure::fatal)
 }
 
-/// Tells a client that it cannot have a session, and closes.
+/// Sends a FATAL error and closes the connection.
 async fn refuse<B>(shared: &Shared<B>, mut stream: Stream, error: &SqlError) {
     shared.metrics.connections_refused.increment();
     shared.metrics.error(error.state);
@@ -352,7 +354,7 @@ async fn refuse<B>(shared: &Shared<B>, mut stream: Stream, error: &SqlError) {
 }
 
 impl<S: SessionApi> Connection<S> {
-    /// Tells the client that it is in: AuthenticationOk, its parameters, its cancel key.
+    /// Completes startup by sending AuthenticationOk, the parameter statuses and the cancel key.
     fn greet(&mut self, key_bytes: usize) {
         let output = &mut self.link.output;
         output.message(b'R', |body| body.extend_from_slice(&0_i32.to_be_bytes()));

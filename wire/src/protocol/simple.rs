@@ -1,4 +1,4 @@
-//! The simple protocol: a text of statements, executed one after the other in one implicit transaction.
+//! The simple query protocol: the statements of a query string run in order in one implicit transaction.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use super::statement_log::Run;
 use crate::session::{ExecuteOptions, Execution, Prepared, RowCursor, SessionApi};
 
 impl<S: SessionApi> Connection<S> {
-    /// Query. An error stops the rest of the text; the caller reports it.
+    /// Handles Query. An error skips the remaining statements, and the caller reports it.
     pub(crate) async fn query(&mut self, frame: &Frame) -> Outcome<()> {
         let mut body = Body::new(self.link.input.slice(&frame.body));
         let text = body.text()?;
         body.end()?;
-        // As in PostgreSQL, a simple query takes the place of what has no name.
+        // As in PostgreSQL, a simple query discards the unnamed statement and portal.
         self.unnamed = None;
         self.portal = None;
         let statements = self.session.parse_cancellable(text).await?;

@@ -1,4 +1,4 @@
-//! The start of a connection, before there is a session: encryption, protocol version, who it is.
+//! Connection startup before authentication: TLS negotiation, cancel requests and the startup packet.
 
 use std::sync::Arc;
 
@@ -19,37 +19,38 @@ const SSL_REQUEST: u32 = 80_877_103;
 const GSS_REQUEST: u32 = 80_877_104;
 const PROTOCOL_MAJOR: u32 = 3;
 const PROTOCOL_MINOR_NEWEST: u32 = 2;
-/// A TLS record of a handshake: a client of PostgreSQL 17 may begin with TLS at once.
+/// The first byte of a TLS handshake record. Since PostgreSQL 17, clients may start TLS directly, without SSLRequest.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// What a client said in its start-up packet.
+/// A parsed startup packet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StartupPacket {
-    /// The minor protocol version that is spoken: 0 or 2.
+    /// The negotiated minor protocol version: 0 or 2.
     pub(crate) minor: u32,
-    /// Whether the client has to be told, because it asked for more.
+    /// Whether to send NegotiateProtocolVersion, because the client requested an unsupported version or option.
     pub(crate) negotiate: bool,
-    /// The protocol options that we do not know.
+    /// The requested protocol options (`_pq_.*`) that the server does not support.
     pub(crate) unknown_options: Vec<String>,
     /// The role.
     pub(crate) user: String,
     /// The database.
     pub(crate) database: String,
-    /// The other parameters, `options` taken apart.
+    /// The other parameters, including those parsed from `options`.
     pub(crate) settings: Vec<(String, String)>,
 }
 
-/// A client that wants a session.
+/// A connection that has sent its startup packet.
 #[derive(Debug)]
 pub(crate) struct Greeting {
     pub(crate) stream: Stream,
     pub(crate) input: Input,
     pub(crate) packet: StartupPacket,
-    /// Whether it has shown a node's certificate.
+    /// Whether the client presented a node certificate.
     pub(crate) is_node: bool,
 }
 
-/// Negotiates with a new client until it says who it is. None if it only wanted to cancel something.
+/// Negotiates encryption and reads the startup packet. Returns `None` for a cancel request. If reading the packet
+/// fails, the stream is moved to `refused`, so that the caller can send the error.
 pub(crate) async fn greet(
     stream: Stream,
     (tls, nodes): (Option<&Tls>, Option<&Arc<ServerConfig>>),
@@ -67,7 +68,7 @@ pub(crate) async fn greet(
     match greeted {
         Ok(Some((input, packet))) => Ok(Some(Greeting { stream, input, packet, is_node })),
         Ok(None) => {
-            // A client that has encrypted its cancel request waits for a proper end.
+            // A client that sent its cancel request over TLS waits for a clean shutdown.
             let _ = stream.shutdown().await;
             Ok(None)
         }
@@ -100,7 +101,7 @@ async fn negotiate(
             SSL_REQUEST if !asked_ssl => {
                 asked_ssl = true;
                 if input.len() > 0 {
-                    // What came in the clear must not be taken for what came encrypted (CVE-2021-23214).
+                    // Buffered plaintext must not be treated as encrypted input (CVE-2021-23214).
                     return Err(Failure::out_of_step(
                         "received unencrypted data after SSL request",
                     ));
@@ -128,7 +129,7 @@ async fn negotiate(
     }
 }
 
-/// Waits until a whole start-up packet is there; its length with its own four bytes.
+/// Waits for a complete startup packet and returns its length, including the length field.
 async fn packet_length(stream: &mut Stream, input: &mut Input) -> Outcome<usize> {
     loop {
         if let [a, b, c, d, ..] = *input.pending() {
@@ -215,7 +216,7 @@ fn check_replication(value: &str) -> Result<(), SqlError> {
     }
 }
 
-/// Takes `-c name=value` and `--name=value` apart; a backslash takes the next character as it is.
+/// Parses the `-c name=value` and `--name=value` arguments in `options`. A backslash escapes the next character.
 fn parse_options(options: &str, settings: &mut Vec<(String, String)>) -> Result<(), SqlError> {
     let mut words = split_options(options).into_iter();
     while let Some(word) = words.next() {
@@ -249,7 +250,7 @@ fn split_options(options: &str) -> Vec<String> {
     words
 }
 
-/// Writes NegotiateProtocolVersion: the newest version that we speak, and what we do not know.
+/// Writes NegotiateProtocolVersion with the negotiated version and the unsupported options.
 pub(crate) fn put_negotiation(output: &mut Output, packet: &StartupPacket) {
     output.message(b'v', |body| {
         body.extend_from_slice(&(PROTOCOL_MAJOR << 16 | packet.minor).to_be_bytes());
@@ -283,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_we_do_not_speak_is_negotiated_down() {
+    fn unsupported_minor_version_is_negotiated_down() {
         for (asked, spoken, negotiated) in
             [(0, 0, false), (1, 0, true), (2, 2, false), (9999, 2, true)]
         {
@@ -294,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn options_are_taken_apart() {
+    fn options_parameter_is_parsed_into_settings() {
         let packet = packet(0, &["user", "a", "options", r"-c a=1 -cb=x\ y  --c-d=2"]).unwrap();
         let expected = [("a", "1"), ("b", "x y"), ("c_d", "2")];
         assert_eq!(

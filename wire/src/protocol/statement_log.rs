@@ -1,7 +1,7 @@
-//! What the log says of a client's statements, in PostgreSQL's words: `statement:` or `execute <name>:` before they run,
-//! `duration:` after. Who the client is, the session adds.
+//! Statement logging in PostgreSQL's format: `statement:` or `execute <name>:` before a statement runs, and `duration:`
+//! after it. The session adds the client's identity.
 //!
-//! Where nothing is asked for, a statement costs one comparison.
+//! With logging disabled, the cost is one comparison per statement.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -15,28 +15,28 @@ use crate::session::{Prepared, SessionApi, StatementLog};
 /// How the client runs a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Run<'a> {
-    /// As a text.
+    /// Through the simple query protocol.
     Text,
-    /// Prepared, through a portal.
+    /// As the first Execute of the named portal.
     Portal(&'a str),
-    /// It reads on in a portal.
+    /// As a later Execute that resumes the named portal.
     Further(&'a str),
 }
 
-/// A statement that runs, and about which there may be something to say when it is done.
+/// A running statement whose duration may be logged when it finishes.
 pub(super) struct Watched<S> {
     log: StatementLog,
     begun: Instant,
     prepared: Arc<Prepared<S>>,
     parameters: Vec<Datum>,
-    /// How it is introduced: `statement`, `execute <unnamed>`.
+    /// The prefix of the log line, such as `statement` or `execute <unnamed>`.
     introduced: String,
-    /// Whether the log has it already.
+    /// Whether the statement's text has already been logged.
     was_shown: bool,
 }
 
 impl<S: SessionApi> Connection<S> {
-    /// Notes that a statement begins.
+    /// Starts timing a statement and logs it if the settings require that. Returns `None` if statement logging is off.
     pub(super) fn watch(
         &mut self,
         run: Run<'_>,
@@ -52,7 +52,8 @@ impl<S: SessionApi> Connection<S> {
         }
     }
 
-    /// Whether each run of a statement has to be watched by itself.
+    /// Returns whether every execution must be logged separately, which rules out running pipelined executions
+    /// together.
     pub(super) fn watches_each(&self) -> bool {
         let log = self.session.statement_log();
         let shows_all = log.slower_than.is_some_and(|least| least.is_zero());
@@ -87,10 +88,10 @@ impl<S: SessionApi> Connection<S> {
         watched
     }
 
-    /// Says how long a statement has taken, if that is asked for. One that has failed is not spoken of.
+    /// Logs a statement's duration if the settings require that. Not called for failed statements.
     pub(super) fn end_watching(&self, watched: Option<Box<Watched<S::Statement>>>) {
         let Some(watched) = watched else { return };
-        // Runs that were under way together have taken so long on average.
+        // For pipelined executions that ran together, log the average duration.
         let took = watched.begun.elapsed() / self.runs.max(1);
         let is_slow = watched.log.slower_than.is_some_and(|least| took >= least);
         if !is_slow && !watched.log.durations {
@@ -118,7 +119,8 @@ impl<S: SessionApi> Connection<S> {
         format!("{verb} {name}{slash}{portal}")
     }
 
-    /// `parameters: $1 = 'FRA', $2 = NULL`; none for a statement whose text hides something.
+    /// Formats the parameters as `parameters: $1 = 'FRA', $2 = NULL`. Returns `None` if there are none or the
+    /// statement's text is redacted.
     fn parameters_shown(&self, watched: &Watched<S::Statement>, text: &str) -> Option<String> {
         if watched.parameters.is_empty() || text.ends_with(crate::session::HIDDEN) {
             return None;
@@ -140,7 +142,7 @@ impl<S: SessionApi> Connection<S> {
     }
 }
 
-/// With three digits behind the point.
+/// Formats a duration as milliseconds with three decimal places.
 fn milliseconds(duration: Duration) -> String {
     let microseconds = duration.as_micros();
     format!("{}.{:03}", microseconds / 1000, microseconds % 1000)

@@ -1,4 +1,4 @@
-//! The socket: of TCP, plain or encrypted, or of this machine.
+//! A client socket: plain TCP, TLS or a Unix socket.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -11,19 +11,18 @@ use tokio_rustls::server::TlsStream;
 /// A connection to a client.
 #[derive(Debug)]
 pub(crate) enum Stream {
-    /// As it is.
+    /// Unencrypted TCP.
     Plain(TcpStream),
-    /// Through the file system; it never leaves the machine, so it is never encrypted.
+    /// A Unix socket. It is never encrypted, because its traffic stays on the host.
     Local(UnixStream),
-    /// Through TLS.
+    /// TLS over TCP.
     Tls(Box<TlsStream<TcpStream>>),
-    /// Handed over; nothing can be read or written.
+    /// A placeholder while the socket is moved out for the TLS handshake. It cannot be read or written.
     Closed,
 }
 
 impl Stream {
-    /// Reads what has come, at least one byte, to the end of `buffer`; 0 at the end. Dropping the future
-    /// loses nothing.
+    /// Appends available bytes to `buffer` and returns their number, or 0 at end of stream. It is cancellation safe.
     pub(crate) async fn read(&mut self, buffer: &mut Vec<u8>) -> io::Result<usize> {
         match self {
             Self::Plain(stream) => stream.read_buf(buffer).await,
@@ -33,7 +32,7 @@ impl Stream {
         }
     }
 
-    /// Whether something has come that nobody has read. The system says so before the runtime does.
+    /// Returns whether the socket has unread bytes. It asks the kernel, which knows this before the runtime does.
     pub(crate) fn has_input(&self) -> bool {
         let mut first = [MaybeUninit::uninit()];
         let peeked = match self {
@@ -45,7 +44,7 @@ impl Stream {
         peeked.is_ok_and(|count| count > 0)
     }
 
-    /// Writes everything.
+    /// Writes and flushes all of `bytes`.
     pub(crate) async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
             Self::Plain(stream) => stream.write_all(bytes).await,
@@ -58,7 +57,7 @@ impl Stream {
         }
     }
 
-    /// Says that nothing more will be written.
+    /// Shuts down the write side of the connection.
     pub(crate) async fn shutdown(&mut self) -> io::Result<()> {
         match self {
             Self::Plain(stream) => stream.shutdown().await,

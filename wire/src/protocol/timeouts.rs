@@ -1,4 +1,4 @@
-//! The session's time limits on being idle, kept parsed while the settings stay the same.
+//! A session's idle timeouts. They are parsed again only when the settings change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use rotabase_queries::exec::Settings;
 use super::link::IdleLimit;
 use crate::session::SessionApi;
 
-/// What the settings said when they were last looked at.
+/// The idle timeouts, and the settings from which they were parsed.
 #[derive(Debug, Default)]
 pub(crate) struct Timeouts {
     seen: Option<Arc<Settings>>,
@@ -18,7 +18,7 @@ pub(crate) struct Timeouts {
 }
 
 impl Timeouts {
-    /// How long a session with this transaction status may be idle.
+    /// Returns the idle timeout for a session with this transaction status, if one is set.
     pub(crate) fn limit<S: SessionApi>(&mut self, status: u8, session: &S) -> Option<IdleLimit> {
         let settings = session.settings();
         if !self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &settings)) {
@@ -42,8 +42,8 @@ impl Timeouts {
     }
 }
 
-/// Reads a duration as PostgreSQL writes it: a number and a unit, milliseconds without one. None for 0 and
-/// for what is no duration, which the session refuses to set.
+/// Parses a duration in PostgreSQL's syntax: a number and a unit, which defaults to milliseconds. Returns `None` for 0
+/// and for invalid text, which the session does not allow to be set.
 fn milliseconds(text: &str) -> Option<Duration> {
     let text = text.trim();
     let digits = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());

@@ -1,4 +1,4 @@
-//! Encryption: the server's certificate and what is made of it, and how nodes are told from clients.
+//! TLS: loads the server certificate, performs handshakes, and distinguishes nodes from clients by ALPN.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 
 use crate::cluster::{NODE_PROTOCOL, TlsError};
 
-/// What a TLS server needs.
+/// The server's TLS configuration for clients.
 pub struct Tls {
     config: Arc<ServerConfig>,
-    /// The SCRAM server that binds the exchange to the certificate, where the certificate's kind allows it.
+    /// The SCRAM server with channel binding, if the certificate's type supports it.
     pub(crate) scram: Option<ScramServerAuth>,
 }
 
@@ -57,21 +57,21 @@ impl Tls {
         Ok(Self { config: Arc::new(config), scram: binds.then_some(scram) })
     }
 
-    /// The same certificate for browsers.
+    /// Returns a configuration with the same certificate for HTTPS.
     pub(crate) fn of_http(&self) -> Arc<ServerConfig> {
         let mut config = (*self.config).clone();
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Arc::new(config)
     }
 
-    /// Shakes hands with a client.
+    /// Performs the TLS handshake with a client.
     pub(crate) async fn accept(&self, socket: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
         TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await
     }
 }
 
-/// Shakes hands with whoever begins with TLS at once: a client, or a node, which shows a certificate that `nodes` asks
-/// for. Whether it is a node.
+/// Performs the handshake with a peer that starts TLS directly. A peer that offers the node protocol through ALPN must
+/// present a certificate that `nodes` accepts. Also returns whether the peer is a node.
 pub(crate) async fn accept_at_once(
     socket: TcpStream,
     tls: Option<&Tls>,

@@ -1,4 +1,4 @@
-//! Values on the wire: the seam to the text and binary forms of the queries crate.
+//! Reads parameters and writes rows, using the text and binary value encodings of the queries crate.
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
@@ -11,7 +11,7 @@ use super::input::utf8;
 use super::output::{Output, put_count};
 use crate::session::Formats;
 
-/// `pg_type.typlen`.
+/// Returns the type's `pg_type.typlen`.
 pub(crate) fn type_length(ty: PgType) -> i16 {
     ty.row().length
 }

@@ -1,14 +1,14 @@
-//! A client that says exactly what it is told to, and reports what it hears letter by letter.
+//! A raw protocol client for tests. It sends arbitrary bytes and summarises the responses by message type.
 
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// How long a test waits for what has to come.
+/// The timeout for expected responses.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A connection without any manners.
+/// A client connection that does not enforce the protocol.
 pub(crate) struct Client {
     pub(crate) socket: TcpStream,
     received: Vec<u8>,
@@ -22,7 +22,7 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    /// A field of an error or a notice.
+    /// Returns a field of an error or a notice.
     pub(crate) fn field(&self, name: u8) -> Option<String> {
         let fields = self.body.split(|byte| *byte == 0);
         let found = fields.into_iter().find(|field| field.first() == Some(&name))?;
@@ -36,7 +36,7 @@ impl Client {
         Self { socket, received: Vec::new() }
     }
 
-    /// Connects and logs in as a role that is trusted.
+    /// Connects and logs in as a role that needs no password.
     pub(crate) async fn connect(port: u16) -> Self {
         let mut client = Self::raw(port).await;
         client.send(&startup(3 << 16, &["user", "rotabase"])).await;
@@ -48,7 +48,7 @@ impl Client {
         self.socket.write_all(bytes).await.expect("the server reads");
     }
 
-    /// The next message; none if the server has closed the connection.
+    /// Returns the next message, or `None` if the server has closed the connection.
     pub(crate) async fn message(&mut self) -> Option<Message> {
         loop {
             if self.received.len() >= 5 {
@@ -69,7 +69,7 @@ impl Client {
         }
     }
 
-    /// What the server says up to ReadyForQuery or its end, in short.
+    /// Reads until ReadyForQuery or a disconnect and returns a summary such as `T D C:SELECT_1 Z:I`.
     pub(crate) async fn until_ready(&mut self) -> String {
         let mut words = Vec::new();
         loop {
@@ -94,7 +94,7 @@ impl Client {
         }
     }
 
-    /// Sends messages and reports what comes back up to the last ReadyForQuery.
+    /// Sends messages and returns the summary of the responses up to the last ReadyForQuery.
     pub(crate) async fn say(&mut self, messages: &[Vec<u8>]) -> String {
         self.send(&messages.concat()).await;
         let ends =
@@ -134,7 +134,7 @@ pub(crate) fn parse(name: &str, sql: &str) -> Vec<u8> {
     message(b'P', format!("{name}\0{sql}\0\0\0").as_bytes())
 }
 
-/// Bind with parameters, their formats and the results' formats.
+/// Builds a Bind message with parameter formats, parameter values and result formats.
 pub(crate) fn bind(
     portal: &str,
     statement: &str,

@@ -1,4 +1,4 @@
-//! A real driver.
+//! Tests with a real driver, `tokio-postgres`.
 
 use bytes::Bytes;
 use futures::{SinkExt, TryStreamExt};
@@ -55,7 +55,7 @@ async fn an_error_leaves_the_session_usable() {
 async fn a_transaction_reads_a_portal_in_pieces() {
     let (_running, mut client) = connect().await;
     let transaction = client.transaction().await.err();
-    // START TRANSACTION is not among the fake's words; BEGIN is.
+    // The fake session does not implement START TRANSACTION, so the test also sends BEGIN.
     assert!(transaction.is_none());
     let messages = client.simple_query("begin; rows 2").await.unwrap();
     assert_eq!(
@@ -65,7 +65,7 @@ async fn a_transaction_reads_a_portal_in_pieces() {
 }
 
 #[tokio::test]
-async fn copy_goes_both_ways() {
+async fn driver_copies_in_and_out() {
     let (running, client) = connect().await;
     let sink = client.copy_in::<_, Bytes>("copy_in").await.unwrap();
     futures::pin_mut!(sink);
@@ -82,13 +82,13 @@ async fn copy_goes_both_ways() {
     assert_eq!(rows.len(), 3);
     assert_eq!(client.query("rows 1", &[]).await.unwrap().len(), 1);
 
-    // The driver itself loses step here (rust-postgres#789), with PostgreSQL too.
+    // The driver loses protocol sync here (rust-postgres#789), as it does with PostgreSQL.
     let error = client.copy_in::<_, Bytes>("fail").await.err().unwrap();
     assert_eq!(error.code(), Some(&SqlState::DIVISION_BY_ZERO));
 }
 
 #[tokio::test]
-async fn a_driver_cancels() {
+async fn driver_cancels_a_running_statement() {
     let (running, client) = connect().await;
     let token = client.cancel_token();
     let waiting = tokio::spawn(async move { client.simple_query("wait").await.map(|_| ()) });

@@ -1,4 +1,4 @@
-//! TLS, with libpq at the other end. The certificate is for tests only.
+//! TLS tests, with libpq as the client. The certificate is for tests only.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -51,7 +51,7 @@ async fn libpq_encrypts_and_binds_the_channel() {
 }
 
 #[tokio::test]
-async fn what_is_injected_behind_a_request_for_tls_is_refused() {
+async fn plaintext_injected_after_ssl_request_is_rejected() {
     let running = start_encrypted().await;
     let mut client = Client::raw(running.port()).await;
     let request = [8_i32.to_be_bytes(), 80_877_103_i32.to_be_bytes()].concat();
@@ -60,7 +60,7 @@ async fn what_is_injected_behind_a_request_for_tls_is_refused() {
 }
 
 #[tokio::test]
-async fn a_broken_handshake_costs_one_connection() {
+async fn failed_handshake_affects_only_its_connection() {
     let running = start_encrypted().await;
     for hello in [&b"\x16\x03\x01\x00\x05abcde"[..], b"\x16"] {
         let mut client = Client::raw(running.port()).await;

@@ -1,4 +1,4 @@
-//! Random bytes and damaged messages: whatever a client sends, the server stays up and nothing panics.
+//! Sends random bytes and corrupt messages, and checks that the server stays up and does not panic.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,10 +9,10 @@ use tokio::net::TcpStream;
 use super::client::*;
 use super::fake::{Options, start};
 
-/// Connections tried; each costs a fraction of a millisecond.
+/// The number of fuzzed connections. Each takes less than a millisecond.
 const CONNECTIONS: u64 = 400;
 
-/// A small generator (xorshift64*), so that a failure is replayed from its seed.
+/// A small random number generator (xorshift64*), so that a failure can be replayed from its seed.
 struct Dice(u64);
 
 impl Dice {
@@ -33,7 +33,7 @@ impl Dice {
     }
 }
 
-/// Sound messages, some of them damaged.
+/// Generates a sequence of valid messages and corrupts some of them.
 fn conversation(dice: &mut Dice) -> Vec<u8> {
     let sound = [
         query("rows 2; begin; fail"),
@@ -106,7 +106,7 @@ async fn torment(port: u16, seed: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_bytes_bring_the_server_down() {
+async fn server_survives_random_and_corrupt_input() {
     let panics = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&panics);
     let default = std::panic::take_hook();

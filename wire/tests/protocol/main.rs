@@ -1,5 +1,5 @@
-//! The protocol over a session that is not a database: message letters, errors, pipelines, COPY, cancelling,
-//! and what a client that means no good can send.
+//! Tests of the protocol layer, mostly over a fake session: message sequences, errors, pipelining, COPY, cancellation
+//! and malformed input.
 
 mod client;
 mod driver;

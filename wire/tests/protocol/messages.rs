@@ -1,11 +1,11 @@
-//! Message by message: what PostgreSQL 15 answers to the same messages, as seen on the wire.
+//! Checks that the server's message sequences match those of PostgreSQL 15 for the same input.
 
 use std::sync::atomic::Ordering;
 
 use super::client::*;
 use super::fake::{Options, start};
 
-/// A short bind without parameters.
+/// Builds a Bind message without parameters.
 fn bound(portal: &str, statement: &str) -> Vec<u8> {
     bind(portal, statement, &[], &[], &[])
 }
@@ -44,7 +44,7 @@ async fn extended_statements_are_parsed_bound_described_and_executed() {
 }
 
 #[tokio::test]
-async fn values_travel_in_the_format_asked_for() {
+async fn values_use_the_requested_format() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     let messages = [
@@ -69,7 +69,7 @@ async fn row_limits_suspend_a_portal_as_postgres_does() {
         messages.extend([execute("", 2), execute("", 2), execute("", 2), execute("", 0), sync()]);
         assert_eq!(client.say(&messages).await, "1 2 D D s D D s D C:SELECT_1 C:SELECT_0 Z:I");
     }
-    // As many rows as the limit: it is not looked at whether there are more.
+    // When the row count equals the limit, the portal is suspended without checking for more rows.
     let equal = [
         parse("", "rows 2"),
         bound("", ""),
@@ -101,7 +101,7 @@ async fn portals_live_as_long_as_their_transaction() {
 }
 
 #[tokio::test]
-async fn an_error_passes_over_everything_to_sync() {
+async fn error_discards_messages_until_sync() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     let failing =
@@ -112,7 +112,7 @@ async fn an_error_passes_over_everything_to_sync() {
 }
 
 #[tokio::test]
-async fn what_bind_gets_wrong_has_its_code() {
+async fn invalid_messages_get_the_right_sqlstate() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     assert_eq!(
@@ -144,7 +144,7 @@ async fn what_bind_gets_wrong_has_its_code() {
 }
 
 #[tokio::test]
-async fn a_failed_transaction_binds_only_what_ends_it() {
+async fn failed_transaction_binds_only_statements_that_end_it() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     client.say(&[parse("r", "rows 1"), parse("end", "rollback"), sync()]).await;
@@ -155,7 +155,7 @@ async fn a_failed_transaction_binds_only_what_ends_it() {
 }
 
 #[tokio::test]
-async fn copy_in_ends_as_the_client_or_the_data_says() {
+async fn copy_in_ends_on_done_fail_or_bad_data() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     let data = |text: &str| message(b'd', text.as_bytes());
@@ -178,14 +178,14 @@ async fn copy_in_ends_as_the_client_or_the_data_says() {
         client.say(&[query("copy_in; rows 1"), done.clone()]).await,
         "G C:COPY_2 T D C:SELECT_1 Z:I"
     );
-    // Clients of the extended protocol send Sync behind Execute before they know that it is a COPY.
+    // Extended protocol clients send Sync after Execute before they learn that the statement is a COPY.
     let started = [parse("", "copy_in"), bound("", ""), execute("", 0), sync()].concat();
     let whole = [started.clone(), data("1"), done.clone(), sync()].concat();
     client.send(&whole).await;
     assert_eq!(client.until_ready().await, "1 2 G C:COPY_2 Z:I");
     client.send(&[started, data("!"), data("1"), done, sync()].concat()).await;
     assert_eq!(client.until_ready().await, "1 2 G E:22P04 Z:I");
-    // Refused before copy mode: each Sync has its answer, and the data is passed over.
+    // If the statement fails before COPY mode starts, each Sync gets a response and the data is discarded.
     let refused =
         [parse("", "fail"), bound("", ""), execute("", 0), sync(), data("1"), fail, sync()]
             .concat();
@@ -204,7 +204,7 @@ async fn copy_out_sends_a_message_for_each_row() {
 }
 
 #[tokio::test]
-async fn a_client_out_of_step_is_told_and_dropped() {
+async fn protocol_violation_is_reported_and_closes_the_connection() {
     let running = start(Options::default()).await;
     for bad in [
         &b"y\0\0\0\x04"[..],
@@ -259,7 +259,7 @@ async fn discarding_all_closes_portals() {
 }
 
 #[tokio::test]
-async fn what_happens_is_counted() {
+async fn metrics_count_statements_errors_rows_and_sessions() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     client.say(&[query("rows 3"), query("fail")]).await;
@@ -274,9 +274,9 @@ async fn what_happens_is_counted() {
     }
 }
 
-/// A client may send runs of a statement without waiting, and a session may have several of them under way.
+/// A client may pipeline executions of a statement, and the session may have several of them in flight.
 #[tokio::test]
-async fn runs_that_did_not_wait_are_answered_as_if_they_had() {
+async fn pipelined_executions_get_the_same_responses_as_sequential_ones() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     assert_eq!(
@@ -292,7 +292,7 @@ async fn runs_that_did_not_wait_are_answered_as_if_they_had() {
         (run("1"), "2 C:OK Z:I"),
         (run("2"), "2 C:OK Z:I"),
         (described("3"), "2 n C:OK Z:I"),
-        // Refused, and the others are not.
+        // This execution fails without affecting the others.
         (run("7"), "2 E:22012 Z:I"),
         (run("4"), "2 C:OK Z:I"),
         (described("7"), "2 n E:22012 Z:I"),
@@ -314,7 +314,7 @@ async fn runs_that_did_not_wait_are_answered_as_if_they_had() {
     for (number, (_, answer)) in sent.iter().enumerate() {
         assert_eq!(client.until_ready().await, *answer, "message {number}");
     }
-    // Cut anywhere, too.
+    // The responses are the same if the input arrives in small fragments.
     for piece in all.chunks(11) {
         client.send(piece).await;
     }

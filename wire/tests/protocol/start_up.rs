@@ -1,4 +1,4 @@
-//! Start-up, authentication, cancelling, shutting down.
+//! Tests of startup, authentication, cancellation and shutdown.
 
 use std::sync::atomic::Ordering;
 
@@ -47,7 +47,7 @@ async fn encryption_is_declined_without_a_certificate() {
 }
 
 #[tokio::test]
-async fn a_bad_start_is_refused() {
+async fn invalid_startup_is_rejected() {
     let running = start(Options::default()).await;
     for (bytes, expected) in [
         (startup(VERSION_3_0, &["user", "nobody"]), "E:28000 closed"),
@@ -86,7 +86,7 @@ async fn connect(
 }
 
 #[tokio::test]
-async fn a_password_is_proven_with_scram() {
+async fn scram_accepts_only_the_correct_password() {
     let running = start(Options::default()).await;
     assert!(connect(running.port(), "anna", "secret").await.is_ok());
     let refused = connect(running.port(), "anna", "wrong").await.unwrap_err();
@@ -150,13 +150,13 @@ async fn a_cancel_request_stops_the_statement_and_gets_no_answer() {
 }
 
 #[tokio::test]
-async fn a_client_that_goes_away_cancels_what_it_asked_for() {
+async fn disconnect_cancels_the_running_statement() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     client.send(&query("wait")).await;
     running.observed.waiting.notified().await;
     drop(client);
-    // The session closes only after its future has come to its end.
+    // The session closes only after its future has completed.
     let observed = std::sync::Arc::clone(&running.observed);
     assert!(running.server.shutdown(PATIENCE).await);
     assert_eq!(observed.dropped.load(Ordering::Relaxed), 0);
