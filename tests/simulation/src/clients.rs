@@ -1,4 +1,4 @@
-//! Clients: they ask whichever machine answers, and say what is wrong with what they hear.
+//! Simulated clients. They send statements to random nodes, record the responses and check their reads.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -23,62 +23,60 @@ use crate::tasks::Tasks;
 use crate::transactions::{self, Transactions};
 use crate::workload::{self, Statement, Workload};
 
-/// How long a statement may take.
+/// The timeout of a statement.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(3);
 
-/// How long a client waits for an answer before it believes that there will be none.
+/// The time after which a client stops waiting for a response.
 const PATIENCE: Duration = Duration::from_secs(9);
 
-/// What clients have in common.
+/// The state shared by all clients, the fault injector and the oracles.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) tasks: Arc<Tasks>,
-    /// Whether the only member is a lone node.
+    /// Whether the database is single-node.
     pub(crate) is_lone: bool,
     pub(crate) machines: Mutex<Vec<Arc<Machine>>>,
     pub(crate) workload: Workload,
     pub(crate) history: Arc<History>,
-    /// What may be taken back.
+    /// The recent changes that clients may undo.
     pub(crate) undoable: Undoable,
-    /// What transactions have read and written.
+    /// The reads and writes of the list transactions.
     pub(crate) transactions: Transactions,
     pub(crate) stop: AtomicBool,
-    /// The clients that have not gone yet.
+    /// The number of clients that are still running.
     pub(crate) clients: AtomicUsize,
 }
 
 impl World {
-    /// The machines that there are, but for those that never start again.
+    /// Returns the machines that have not been retired.
     pub(crate) fn machines(&self) -> Vec<Arc<Machine>> {
         let machines = self.machines.lock().expect("nothing panics while it holds them");
         machines.iter().filter(|machine| !machine.is_gone()).cloned().collect()
     }
 
-    /// The clock of a machine.
     pub(crate) fn clock_of(&self, id: MachineId) -> Arc<MachineClock> {
         let machines = self.all_machines();
         let machine = machines.iter().find(|machine| machine.id == id);
         Arc::clone(&machine.expect("one of the world").clock)
     }
 
-    /// All machines that there ever were.
+    /// Returns all machines, including retired ones.
     pub(crate) fn all_machines(&self) -> Vec<Arc<Machine>> {
         self.machines.lock().expect("nothing panics while it holds them").clone()
     }
 
-    /// Another machine.
     pub(crate) fn add(&self, machine: Arc<Machine>) {
         self.machines.lock().expect("nothing panics while it holds them").push(machine);
     }
 
-    /// The processes that serve now.
+    /// Returns the serving processes with the given role.
     pub(crate) fn processes(&self, role: Role) -> Vec<Process> {
         let machines = self.machines();
         let machines = machines.iter().filter(|machine| machine.role == role);
         machines.filter_map(|machine| machine.process()).collect()
     }
 
-    /// Notes if a process holds more than it may.
+    /// Records a failure if a process exceeds a memory limit.
     pub(crate) fn check_limits(&self, process: &Process) {
         for memory in process.node.memory_report() {
             if memory.is_over_limit() {
@@ -88,7 +86,7 @@ impl World {
         }
     }
 
-    /// Has something done by a process; none if it dies meanwhile, or does not answer.
+    /// Runs `work` as a task of `process`. Returns `None` if the process dies or does not respond in time.
     pub(crate) async fn ask<T: Send + 'static>(
         &self,
         process: &Process,
@@ -96,14 +94,14 @@ impl World {
     ) -> Option<T> {
         let (reply, answer) = oneshot::channel();
         let task = async move {
-            // Whoever asked may have lost patience.
+            // The caller may have timed out.
             let _ = reply.send(work.await);
         };
         self.tasks.start(Some(process.life), task.boxed());
         tokio::time::timeout(PATIENCE, answer).await.ok()?.ok()
     }
 
-    /// Puts a statement to a process and notes what comes of it.
+    /// Executes a statement on a process and records the result.
     pub(crate) async fn execute(
         &self,
         random: &SeededRandom,
@@ -113,7 +111,7 @@ impl World {
         let transaction = random.uuid();
         let aggregates = statement.iter().map(|(id, _)| encoded(id)).collect();
         let events = workload::events(&statement);
-        // What there is from the beginning stays.
+        // The initial airports, airplanes and rotations must never be undone.
         let is_undoable = !workload::founds(&statement);
         let began = self.tasks.elapsed();
         let in_pieces = statement.len() > 1 && random.chance(200);
@@ -130,7 +128,7 @@ impl World {
         answer
     }
 
-    /// Has a process take back what somebody has done, and notes what comes of it.
+    /// Undoes a random recent change on a process and records the result.
     async fn undo(&self, random: &SeededRandom, process: &Process) -> Option<Answer> {
         let (change, requests) = self.undoable.undo(random, &process.projections.snapshot())?;
         let transaction = random.uuid();
@@ -161,7 +159,7 @@ impl World {
         self.heard((transaction, aggregates, Some(1)), began, answer)
     }
 
-    /// Sends statements without waiting for the answers between them, and notes what comes of them.
+    /// Sends pipelined statements and records their results.
     async fn send_series(&self, random: &SeededRandom, process: &Process) -> Positions {
         let series: Vec<(Uuid, Statement)> =
             self.workload.series(random).into_iter().map(|it| (random.uuid(), it)).collect();
@@ -181,7 +179,7 @@ impl World {
         written
     }
 
-    /// Has a process read some lists, and append to some of them.
+    /// Runs a transaction that reads several lists and appends to some of them.
     async fn transact(&self, random: &SeededRandom, process: &Process) -> Answer {
         let (transaction, lists) = (random.uuid(), &self.workload.lists);
         let plan = self.transactions.plan(random, lists);
@@ -194,7 +192,7 @@ impl World {
         self.heard((transaction, ids, events), began, Some(answer))
     }
 
-    /// Has a process read all lists.
+    /// Runs a read-only transaction over all lists.
     async fn look(&self, process: &Process) {
         let lists = self.workload.lists.clone();
         if let Some(Some(seen)) =
@@ -204,7 +202,7 @@ impl World {
         }
     }
 
-    /// Records a statement in the history. A missing answer is an unknown outcome.
+    /// Records a statement in the history. A missing response counts as an unknown outcome.
     pub(crate) fn heard(
         &self,
         (transaction, aggregates, events): (Uuid, Vec<Vec<u8>>, Option<usize>),
@@ -262,7 +260,7 @@ fn answer_of(executed: Result<Outcome, WriteError<Schedule>>) -> Answer {
     }
 }
 
-/// Puts each command on its own; `dropped` says whether to give up in the end.
+/// Decides the commands one at a time within one write. If `dropped` is set, abandons the write instead of committing.
 async fn in_pieces_of(
     process: Process,
     statement: Statement,
@@ -271,7 +269,7 @@ async fn in_pieces_of(
 ) -> Answer {
     let mut write = process.node.begin(metadata(transaction));
     let (mut versions, mut emitted) = (Vec::new(), 0);
-    // Those of a later shard may not wait for an earlier one: in any order, some are refused.
+    // Shards are reserved in arbitrary order here, so deadlock prevention rejects some of these writes.
     for request in requests(statement) {
         match write.decide(vec![request], DEADLINE).await {
             Ok(decided) => {
@@ -290,7 +288,7 @@ async fn in_pieces_of(
     }
 }
 
-/// Asks until everybody stops.
+/// Runs one client until the simulation stops.
 pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
     world.clients.fetch_add(1, Ordering::Relaxed);
     ask_on(&world, &random).await;
@@ -301,7 +299,7 @@ async fn ask_on(world: &World, random: &SeededRandom) {
     let mut written = Positions::default();
     let mut versions: Vec<(AggregateId, u64)> = Vec::new();
     while !world.stop.load(Ordering::Relaxed) {
-        // Some want to know at once.
+        // A short pause makes the next request follow the previous write closely.
         let pause = if random.chance(300) { 3 } else { 120 };
         tokio::time::sleep(random.milliseconds(1, pause)).await;
         let role = if random.chance(200) { Role::Replica } else { Role::Member };
@@ -363,7 +361,7 @@ async fn ask_on(world: &World, random: &SeededRandom) {
     }
 }
 
-/// A session reads what it has written, wherever it reads.
+/// Checks read-your-writes on any node, and that the snapshot shows no partial statement.
 async fn read_own(
     world: &World,
     random: &SeededRandom,
@@ -392,7 +390,7 @@ async fn read_own(
     }
 }
 
-/// A strong read covers all that was acknowledged before it.
+/// Checks that a read barrier covers every write acknowledged before it.
 async fn read_strongly(world: &World, process: &Process) {
     let acknowledged = world.history.acknowledged();
     let node = process.node.clone();

@@ -1,7 +1,8 @@
-//! Backups that are taken while everything goes wrong, and the databases that are made of them and of what is left.
+//! Simulates continuous backup under faults, followed by restore and disaster recovery.
 //!
-//! Whoever takes a copy is killed at any moment, and goes on with another node. At the end a database is made of the copy, up
-//! to an instant or to its end, and another one of the disk of a machine. Each has to have what it should, and to serve.
+//! The backup task is killed at random times and resumes from a random node. At the end, one database is restored from
+//! the backup, to a point in time or to its end. Another is recovered from one machine's disk. Each must serve and
+//! contain the expected events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,17 +25,17 @@ use crate::oracles::entries;
 use crate::random::SeededRandom;
 use rotabase_raft::type_config::MachineId;
 
-/// How long a database that was made may take until it serves.
+/// The time limit for a restored or recovered database to start serving.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// How long a node may take to say what there is.
+/// The timeout of a barrier request.
 const BARRIER: Duration = Duration::from_secs(1);
 
-/// Copies of the logs.
+/// The backup location of a simulation.
 #[derive(Debug)]
 pub(crate) struct Copies {
     place: Location,
-    /// Whether the clock was ahead that said up to when the newest has everything: what came later may have earlier times.
+    /// Whether the backup's end time came from a clock that was ahead. Later events may then have earlier timestamps.
     is_early: AtomicBool,
 }
 
@@ -45,7 +46,7 @@ impl Copies {
     }
 }
 
-/// Takes copies until everybody stops.
+/// Runs backups until the simulation stops.
 pub(crate) async fn copier(
     world: Arc<World>,
     conditions: Arc<Conditions>,
@@ -60,7 +61,7 @@ pub(crate) async fn copier(
         }
         let source = random.pick(&sources).clone();
         let taken = take(&world, &conditions, &copies, &source);
-        // It is killed in the middle, wherever that is.
+        // The timeout simulates killing the backup at an arbitrary point.
         let ended = tokio::time::timeout(random.milliseconds(50, 3000), taken).await;
         if let Ok(Err(error)) = ended {
             world.history.wrong(format!("a copy cannot be taken: {error}"));
@@ -100,7 +101,7 @@ async fn take(
     Ok(())
 }
 
-/// Makes databases of the copy and of the disk of a machine, and compares what they have with what has happened.
+/// Restores the backup and recovers one machine's disk, then compares both with the committed events.
 pub(crate) async fn check(world: &World, copies: &Copies, site: &Site, random: &SeededRandom) {
     let machines = world.machines();
     let sound = machines.iter().find_map(|machine| {
@@ -126,7 +127,7 @@ pub(crate) async fn check(world: &World, copies: &Copies, site: &Site, random: &
     }
 }
 
-/// What an event is, wherever it stands: a transaction that is concluded later stands elsewhere.
+/// An event without its log position, which changes if recovery resolves its transaction later.
 type Event = (ShardId, Vec<u8>, u64, Timestamp, Option<Uuid>);
 
 fn same(events: &[Happened]) -> BTreeSet<Event> {
@@ -213,7 +214,7 @@ fn compare(all: &[Happened], events: &[Happened], until: &Until, at: i64) -> Res
     }
 }
 
-/// Waits until a lone machine serves and has ended what was in doubt, and says what it tells.
+/// Boots a single node, waits until it has resolved all in-doubt transactions, and returns its events.
 async fn serve(machine: &Arc<Machine>) -> Result<Vec<Happened>, String> {
     machine.boot();
     let until = tokio::time::Instant::now() + PATIENCE;

@@ -1,4 +1,4 @@
-//! A number that all clients count up, each from what it has read: whoever loses sight of another's step makes the same one.
+//! A read-modify-write counter that all clients increment, to detect lost updates.
 
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
@@ -11,7 +11,7 @@ use crate::clients::{DEADLINE, failed, metadata};
 use crate::history::Answer;
 use crate::machine::{Process, wait_for};
 
-/// Adds one to the ground time of an airport, as `SET minimum_ground_time = minimum_ground_time + ...` does.
+/// Increments an airport's ground time, as `SET minimum_ground_time = minimum_ground_time + ...` does.
 pub(crate) async fn add_one(process: Process, counter: AirportCode, transaction: Uuid) -> Answer {
     let until = tokio::time::Instant::now() + DEADLINE;
     let node = process.node.clone();
@@ -103,7 +103,7 @@ impl Computed<Schedule> for Step {
     }
 }
 
-/// What says that a step was lost: each is an event, and has counted one up.
+/// Reports a lost update if the counter's value differs from its number of increment events.
 pub(crate) fn lost(seen: &Snapshot, counter: AirportCode) -> Option<String> {
     let version = seen.version(&AggregateId::Airport(counter)).ok()?;
     let (_, _, count) = seen.airport(counter).ok()??.minimum_ground_time.parts();

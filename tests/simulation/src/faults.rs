@@ -1,4 +1,4 @@
-//! What goes wrong: faults that come and go while clients ask.
+//! Injects network, disk, clock and membership faults while clients run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use crate::network_conditions::Conditions;
 use crate::operator::{Act, Operator};
 use crate::random::SeededRandom;
 
-/// The kinds of faults that a seed has, so that each gets its chance undisturbed.
+/// The number of fault kinds per seed. It is small so that faults do not mask each other.
 const KINDS: usize = 6;
 
-/// How long the power waits for a bad moment to fail.
+/// The maximum time that a crash is delayed to hit a vulnerable moment.
 const AMBUSH_MILLISECONDS: u32 = 300;
 
-/// How long after its process has ended by itself a machine is started again.
+/// The delay before a machine whose process failed is restarted.
 const RESTART: Duration = Duration::from_millis(300);
 
 /// A kind of fault.
@@ -30,25 +30,25 @@ pub enum Fault {
     Loss,
     /// Messages arrive twice.
     Duplication,
-    /// Messages take long, and overtake each other.
+    /// Messages are delayed and reordered.
     Delay,
-    /// A machine is not heard by another.
+    /// Messages from one machine to another are dropped.
     OneWayPartition,
     /// A machine is cut off from all others.
     Partition,
-    /// A process stops, and goes on later as if nothing had been.
+    /// A process is suspended and later resumed.
     Pause,
-    /// A clock is wrong.
+    /// A clock jumps by up to an hour.
     ClockJump,
-    /// A clock is years off, for a while.
+    /// A clock is temporarily off by years.
     ClockYears,
-    /// The power of a machine fails: some of what was not synced is lost, or all of it.
+    /// A machine loses power, and with it some or all unsynced writes.
     Crash,
-    /// The same, and the write that was under way is there in part.
+    /// A machine loses power, and the write in flight is partly stored.
     TornWrite,
-    /// The power fails everywhere.
+    /// All machines lose power.
     PowerCut,
-    /// Syncs take long.
+    /// Syncs are slow.
     SlowDisk,
     /// A sync fails.
     SyncError,
@@ -56,21 +56,21 @@ pub enum Fault {
     WriteError,
     /// A read fails.
     ReadError,
-    /// A stored bit is another one.
+    /// A bit flips in a stored log entry.
     BitFlip,
-    /// The storage engine writes its memory out at some moment of its own.
+    /// The storage engine flushes its memtables at random times.
     Flush,
-    /// A leader is told to hand over.
+    /// A shard's leadership is transferred.
     Transfer,
-    /// A machine becomes a member.
+    /// A new machine joins the cluster.
     Join,
-    /// A member is to vote nowhere.
+    /// A member is drained of its votes, or a drained member is restored.
     Drain,
-    /// A member is to vote in a shard in the place of another.
+    /// A shard's vote moves from one member to another.
     MoveShard,
-    /// A member is let go.
+    /// A member is removed.
     Remove,
-    /// A machine's disk is lost, and another machine takes its place.
+    /// A machine's disk is lost, and a new machine replaces it.
     DiskLoss,
 }
 
@@ -102,7 +102,7 @@ impl Fault {
         Self::DiskLoss,
     ];
 
-    /// Whether a lone node can get over it: it has no others to ask, and none to be cut off from.
+    /// Whether the fault applies to a single-node database, which has no peers and cannot repair its log.
     fn spares_lone_nodes(self) -> bool {
         matches!(
             self,
@@ -121,18 +121,18 @@ impl Fault {
     }
 }
 
-/// Lets things go wrong.
+/// Chooses and injects the faults of one run.
 #[derive(Debug)]
 pub(crate) struct FaultInjector {
     world: Arc<World>,
     conditions: Arc<Conditions>,
     operator: Arc<Operator>,
     random: SeededRandom,
-    /// How often each kind came.
+    /// The number of injected faults of each kind.
     counts: BTreeMap<Fault, u32>,
-    /// The machine with a bit that is another one; there is at most one, so that a majority is sound.
+    /// The machine with a flipped bit. There is at most one, so that a quorum stays intact.
     damaged: Option<MachineId>,
-    /// The machine whose clock is years off; there is at most one, so that the others know better.
+    /// The machine whose clock is off by years. There is at most one, so that the majority has the right time.
     out_of_time: Option<Arc<Machine>>,
 }
 
@@ -155,7 +155,7 @@ impl FaultInjector {
         self.damaged
     }
 
-    /// Brings one fault after the other for so many steps.
+    /// Injects `steps` faults in sequence.
     pub(crate) async fn make(&mut self, steps: u32) {
         let mut kinds = Fault::ALL.to_vec();
         if self.world.is_lone {
@@ -188,14 +188,14 @@ impl FaultInjector {
 
     fn machine(&self) -> Arc<Machine> {
         let machines = self.world.machines();
-        // The others are read replicas, of which less can go wrong.
+        // Prefer the single node over its read replicas, which have fewer failure modes.
         if self.world.is_lone && self.random.chance(600) {
             return Arc::clone(&machines[0]);
         }
         Arc::clone(self.random.pick(&machines))
     }
 
-    /// Brings a fault; false if there is no room for it now.
+    /// Injects a fault. Returns false if the current state does not allow it.
     async fn bring(&mut self, fault: Fault) -> bool {
         if fault == Fault::ClockYears {
             self.set_clock_right();
@@ -251,14 +251,14 @@ impl FaultInjector {
             Fault::Join => return self.operator.begin(Act::Join),
             Fault::Drain => return self.operator.begin(Act::Drain),
             Fault::MoveShard => return self.operator.begin(Act::Move),
-            // Nobody else may be missing meanwhile.
+            // Removing a member is safe only while no other member is corrupt.
             Fault::Remove => return self.damaged.is_none() && self.operator.begin(Act::Remove),
             Fault::DiskLoss => return self.lose_disk(machine),
         }
         true
     }
 
-    /// Ends partitions after a while.
+    /// Waits for a random time, then usually heals all partitions.
     async fn heal_later(&self) {
         tokio::time::sleep(self.random.milliseconds(50, 1800)).await;
         if self.random.chance(800) {
@@ -270,7 +270,7 @@ impl FaultInjector {
         self.lie_in_wait(machine).await;
         let all = self.random.chance(300);
         machine.kill(torn, |unsynced| if all { unsynced } else { self.random.index(unsynced + 1) });
-        // Sometimes it is back before anyone has noticed.
+        // Sometimes restart before the other nodes notice the crash.
         let away = if self.random.chance(500) { 20 } else { 1500 };
         tokio::time::sleep(self.random.milliseconds(1, away)).await;
         machine.boot();
@@ -287,7 +287,7 @@ impl FaultInjector {
         }
     }
 
-    /// Waits for a bad moment, or not.
+    /// Usually waits until the machine has unsynced writes or an open prepare.
     async fn lie_in_wait(&self, machine: &Arc<Machine>) {
         if self.random.chance(400) {
             return;
@@ -314,7 +314,7 @@ impl FaultInjector {
     }
 
     fn lose_disk(&mut self, machine: Arc<Machine>) -> bool {
-        // Of two machines that cannot vouch for what they had, no majority is left.
+        // Lose the corrupt disk if there is one, because two bad disks would destroy the quorum.
         let damaged = self.world.machines().into_iter().find(|it| self.damaged == Some(it.id));
         let machine = damaged.unwrap_or(machine);
         let lost = self.operator.is_settled() && self.operator.lose(&machine);
@@ -336,7 +336,7 @@ impl FaultInjector {
     }
 }
 
-/// Starts machines again whose process has ended, or does not work.
+/// Restarts machines whose process has failed or reports a shard error.
 pub(crate) fn restart_failed(world: &Arc<World>) {
     for machine in &world.machines() {
         machine.take_wrong().into_iter().for_each(|wrong| world.history.wrong(wrong));
@@ -344,7 +344,7 @@ pub(crate) fn restart_failed(world: &Arc<World>) {
         if let Some(why) = broken {
             world.tasks.note(why.clone());
             machine.note_failure(why);
-            // What was written is there: only the process has ended.
+            // Keep unsynced writes, because only the process ended, not the machine.
             machine.kill(false, |unsynced| unsynced);
             let (machine, world) = (Arc::clone(machine), Arc::clone(world));
             let tasks = Arc::clone(&world.tasks);

@@ -1,5 +1,5 @@
-//! Who follows the feed from elsewhere: read replicas, which copy rows, and subscribers, who are shown events. Both go on
-//! at another machine when theirs is gone.
+//! Simulated feed consumers: read replicas, which copy log entries, and subscribers, which receive events. Both resume
+//! from another node when their source fails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,13 +22,13 @@ use crate::machine::{Machine, Process, Role};
 use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
 
-/// How often a source says that it is there.
+/// The interval between a source's heartbeats.
 const HEARTBEAT: Duration = Duration::from_millis(100);
 
-/// How long nothing may come until another source is looked for.
+/// The time without messages after which a consumer switches sources.
 const PATIENCE: Duration = Duration::from_millis(700);
 
-/// What a source sends.
+/// A message from a source to a consumer.
 pub(super) enum Message {
     Rows(ShardId, Vec<LogRow>),
     Entries(Vec<CommittedEntry>),
@@ -37,7 +37,8 @@ pub(super) enum Message {
 
 pub(super) type Arriving = mpsc::Receiver<(Instant, Message)>;
 
-/// Has a source send what comes after some positions.
+/// Starts a stream from `source` after `positions`. It carries raw log entries if `rows` is set, and committed entries
+/// otherwise.
 pub(super) fn follow(
     world: &World,
     conditions: &Arc<Conditions>,
@@ -73,7 +74,7 @@ pub(super) fn follow(
                     Err(_) => return,
                 }
             };
-            // What is lost breaks the connection.
+            // A lost message breaks the connection.
             let fate = conditions.fate(process.life.machine, to);
             let Some(delay) = fate.first() else { return };
             last = last.max(Instant::now() + *delay);
@@ -92,7 +93,7 @@ pub(super) async fn next(arriving: &mut Arriving) -> Option<Message> {
     Some(message)
 }
 
-/// Keeps a replica's process fed for as long as it lives.
+/// Streams the log into a read replica, across its restarts.
 pub(crate) async fn feed_replica(
     world: Arc<World>,
     conditions: Arc<Conditions>,
@@ -104,7 +105,7 @@ pub(crate) async fn feed_replica(
         let Some(process) = machine.process() else { continue };
         let mut sources = world.processes(Role::Member);
         let replicas = world.processes(Role::Replica);
-        // Those before it may be followed, so that nobody follows itself.
+        // Follow only replicas with a lower id, which prevents cycles.
         sources.extend(replicas.into_iter().filter(|it| it.life.machine < machine.id));
         if sources.is_empty() {
             continue;
@@ -126,7 +127,7 @@ pub(crate) async fn feed_replica(
                 }
             }
         };
-        // On the replica, and no longer than it lives.
+        // Run the task as part of the replica's process, so that it ends with it.
         let Some(process) = machine.process() else { continue };
         let (ended, end) = tokio::sync::oneshot::channel::<()>();
         let task = async move {
@@ -143,14 +144,14 @@ pub(crate) async fn feed_replica(
     }
 }
 
-/// What a subscriber was shown.
+/// The events that a subscriber has received.
 #[derive(Debug, Default)]
 pub(crate) struct Shown {
     state: Mutex<BTreeMap<ShardId, Vec<Happened>>>,
 }
 
 impl Shown {
-    /// Up to where it was shown everything.
+    /// Returns the position of the last received event in each shard.
     pub(crate) fn positions(&self) -> Positions {
         let state = self.state.lock().expect("nothing panics while it holds what was shown");
         let mut positions = Positions::default();
@@ -162,7 +163,7 @@ impl Shown {
         positions
     }
 
-    /// Takes events; those that were shown before are recognised by their positions.
+    /// Records events, skipping duplicates by position.
     fn take(&self, events: Vec<Happened>) {
         let mut state = self.state.lock().expect("nothing panics while it holds what was shown");
         for event in events {
@@ -173,7 +174,7 @@ impl Shown {
         }
     }
 
-    /// What of the events of a shard was not shown, or shown though it is none of them, up to the newest that was.
+    /// Compares a shard's received events with `events`, up to the last one received. Returns the first difference.
     pub(crate) fn compare(&self, shard: ShardId, events: &[Happened]) -> Option<String> {
         let state = self.state.lock().expect("nothing panics while it holds what was shown");
         let shown = state.get(&shard).map_or(&[][..], Vec::as_slice);
@@ -196,7 +197,7 @@ impl Shown {
     }
 }
 
-/// Follows the feed, here and there, until everybody stops.
+/// Runs a subscriber that switches between random sources until the simulation stops.
 pub(crate) async fn subscriber(
     world: Arc<World>,
     conditions: Arc<Conditions>,
@@ -219,7 +220,7 @@ pub(crate) async fn subscriber(
                 Some(Message::Entries(entries)) => {
                     let mut events = happened(&entries);
                     if random.chance(50) {
-                        // It goes away in the middle.
+                        // Simulate a disconnect in the middle of a batch.
                         events.truncate(random.index(events.len()));
                         shown.take(events);
                         break;

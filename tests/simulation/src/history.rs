@@ -1,4 +1,4 @@
-//! What clients asked and heard, and what must be true of it at the end.
+//! Records the clients' statements and responses, and checks them against the committed events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard};
@@ -9,31 +9,31 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, Positions, ShardId, Version};
 use uuid::Uuid;
 
-/// What a client heard of a statement.
+/// The response that a client received for a statement.
 #[derive(Clone, Debug)]
 pub(crate) enum Answer {
-    /// It is stored: the versions of its aggregates, how many events it emitted, and where.
+    /// The statement committed, with these aggregate versions, event count and log positions.
     Stored { versions: Vec<Version>, emitted: u32, positions: Positions },
     /// Nothing was stored.
     Refused(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
-/// A statement.
+/// A recorded statement and its response.
 #[derive(Clone, Debug)]
 pub(crate) struct Asked {
     pub(crate) transaction: Uuid,
-    /// The encoded ids of its aggregates, command by command.
+    /// The encoded aggregate id of each command.
     pub(crate) aggregates: Vec<Vec<u8>>,
-    /// How many events it has if it happens, where that is known before.
+    /// The number of events that it emits on commit, if known in advance.
     pub(crate) events: Option<usize>,
     pub(crate) began: Duration,
     pub(crate) ended: Duration,
     pub(crate) answer: Answer,
 }
 
-/// An event, where it stands.
+/// A committed event and its position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Happened {
     pub(crate) shard: ShardId,
@@ -44,7 +44,7 @@ pub(crate) struct Happened {
     pub(crate) transaction: Option<Uuid>,
 }
 
-/// The events of entries.
+/// Returns the events in `entries`.
 pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<Happened> {
     let mut all = Vec::new();
     for entry in entries {
@@ -63,7 +63,7 @@ pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<Happened> {
     all
 }
 
-/// All that was asked, and what was found to be wrong.
+/// The recorded statements and the invariant violations found so far.
 #[derive(Debug, Default)]
 pub(crate) struct History {
     state: Mutex<HistoryState>,
@@ -72,7 +72,7 @@ pub(crate) struct History {
 #[derive(Debug, Default)]
 struct HistoryState {
     asked: Vec<Asked>,
-    /// The transactions of statements that were sent without waiting for the answers between them.
+    /// The transaction ids of each group of pipelined statements.
     series: Vec<Vec<Uuid>>,
     acknowledged: Positions,
     wrong: Vec<String>,
@@ -91,17 +91,17 @@ impl History {
         state.asked.push(asked);
     }
 
-    /// Notes which statements were sent without waiting for the answers between them.
+    /// Records that these statements were pipelined, in this order.
     pub(crate) fn record_series(&self, transactions: Vec<Uuid>) {
         self.state().series.push(transactions);
     }
 
-    /// Where everything stands that was acknowledged so far.
+    /// Returns positions that cover all writes acknowledged so far.
     pub(crate) fn acknowledged(&self) -> Positions {
         self.state().acknowledged.clone()
     }
 
-    /// Notes what is wrong.
+    /// Records an invariant violation.
     pub(crate) fn wrong(&self, what: String) {
         self.state().wrong.push(what);
     }
@@ -114,7 +114,7 @@ impl History {
         !self.state().wrong.is_empty()
     }
 
-    /// How many statements were stored, refused, and left unknown.
+    /// Returns the numbers of committed, rejected and unknown statements.
     pub(crate) fn counts(&self) -> [usize; 3] {
         let mut counts = [0; 3];
         for asked in &self.state().asked {
@@ -127,7 +127,7 @@ impl History {
         counts
     }
 
-    /// Compares what was heard with what has happened.
+    /// Checks the recorded responses against the committed events.
     pub(crate) fn check(&self, events: &[Happened]) {
         let (asked, series) = {
             let state = self.state();
@@ -155,7 +155,7 @@ impl History {
     }
 }
 
-/// Versions are 1, 2, 3 …, and times never go back.
+/// Checks that each aggregate's versions are consecutive from 1 and that its timestamps never decrease.
 fn check_versions(events: &[Happened]) -> Vec<String> {
     let mut wrong = Vec::new();
     let mut newest: BTreeMap<&[u8], (Version, Timestamp)> = BTreeMap::new();
@@ -208,7 +208,7 @@ fn check_statement(asked: &Asked, found: &[&Happened]) -> Vec<String> {
     wrong
 }
 
-/// Statements that are sent together end as if each had waited for the one before: none happens after one that was lost.
+/// Checks that no pipelined statement committed after an earlier one in its pipeline was lost.
 fn check_series(series: &[Vec<Uuid>], asked: &[Asked], events: &[Happened]) -> Vec<String> {
     let happened: BTreeSet<Uuid> = events.iter().filter_map(|event| event.transaction).collect();
     let unknown = asked.iter().filter(|asked| matches!(asked.answer, Answer::Unknown));
@@ -225,7 +225,7 @@ fn check_series(series: &[Vec<Uuid>], asked: &[Asked], events: &[Happened]) -> V
     wrong
 }
 
-/// What was asked after an answer comes after it.
+/// Checks real-time order: a statement that starts after another was acknowledged gets a higher version.
 fn check_order(asked: &[Asked]) -> Vec<String> {
     let mut stored: BTreeMap<&[u8], Vec<(Duration, Duration, Version)>> = BTreeMap::new();
     for asked in asked {
@@ -241,7 +241,7 @@ fn check_order(asked: &[Asked]) -> Vec<String> {
     for answers in stored.values_mut() {
         answers.sort_by_key(|(.., version)| *version);
         for (number, (_, ended, version)) in answers.iter().enumerate().rev() {
-            // Whoever has a lower version has not begun after this one had ended.
+            // No statement with a lower version may have started after this one ended.
             if let Some(late) = answers[..number].iter().find(|(began, ..)| began > ended) {
                 wrong.push(format!("version {version} was answered before {late:?} was asked"));
             }

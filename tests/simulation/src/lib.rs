@@ -1,4 +1,4 @@
-//! The whole stack below the wire protocol in one process, on simulated time, network and disks, under a seed.
+//! Deterministic simulation of the stack below the wire protocol, with simulated time, network and disks.
 //!
 //! ```text
 //! clients, subscribers ──▶ nodes ──▶ aggregates, shards, Raft, transactions ──▶ feed ──▶ projections
@@ -6,20 +6,19 @@
 //!     history ◀── oracles ───┴──────────────────────────────┴───────────────────────────┘
 //! ```
 //!
-//! Production's own are [`rotabase_raft::cluster::Cluster`] with its system shard and its placement,
+//! The simulation runs production code: [`rotabase_raft::cluster::Cluster`] with its system shard and placement,
 //! [`rotabase_raft::Node`] with its leader tasks and openraft, the engine's log, writer and index, and the projections.
-//! Network, clocks and disks are simulated ([`rotabase_engine::db::MemoryDisk`] in place of RocksDB). All of it runs on one
-//! thread with tokio's paused clock; [`tasks`] says in which order, so that a seed is a history: run again, it is the same
-//! to the last step.
+//! [`rotabase_engine::db::MemoryDisk`] replaces RocksDB. Everything runs on one thread with tokio's paused clock, in
+//! the order that [`tasks`] dictates, so a seed always reproduces the same run.
 //!
-//! 1. A cluster is founded, grows to three members and gets its schedule. One seed in four has a lone node instead
-//!    ([`Options::is_lone`]), which follows a protocol of its own, and clients that send statements without waiting for
-//!    the answers between them.
-//! 2. Clients ask while a few kinds of faults come and go, which the seed has chosen of all ([`faults`]), and while members
-//!    come and go and shards move, if those are among them ([`operator`]).
-//!    With [`Options::contention`], most clients compete for keys, references and row locks ([`contention`]).
-//! 3. The faults end. All machines come back, agree, have ended all transactions, and serve.
-//! 4. What clients heard is compared with what happened ([`history`]), and machines with each other ([`oracles`]).
+//! 1. A cluster is bootstrapped, grows to three members and loads a schedule. One seed in four uses a single node
+//!    instead ([`Options::is_lone`]), which has its own commit protocol, and its clients pipeline statements.
+//! 2. Clients run while a few kinds of faults, chosen by the seed, are injected ([`faults`]). These may include
+//!    membership changes and shard moves ([`operator`]). With [`Options::contention`], most clients compete for keys,
+//!    references and row locks ([`contention`]).
+//! 3. The faults stop. All machines must restart, converge, resolve their transactions and serve.
+//! 4. The clients' responses are checked against the log ([`history`]), and the machines against each other
+//!    ([`oracles`]).
 
 mod clients;
 mod contention;
@@ -70,44 +69,44 @@ use tasks::Tasks;
 use transactions::Transactions;
 use workload::{Statement, Workload};
 
-/// The faults that a seed brings if nothing else is asked for.
+/// The default number of faults per run.
 pub const STEPS_DEFAULT: u32 = 20;
 
-/// The members that the cluster begins with.
+/// The initial number of cluster members.
 const MEMBERS: usize = 3;
 
-/// The restarts that a report shows.
+/// The maximum number of restarts that a report prints.
 const RESTARTS_SHOWN: usize = 5;
 
-/// The read replicas.
+/// The number of read replicas.
 const REPLICAS: u32 = 2;
 
-/// The clients.
+/// The number of clients.
 const CLIENTS: usize = 5;
 
 /// How many of the clients run the contention workloads, if [`Options::contention`] is set.
 const CONTENDERS: usize = 4;
 
-/// How long it may take until everybody agrees once nothing goes wrong any more.
+/// The time limit for the nodes to converge after the faults stop.
 const CONVERGENCE: Duration = Duration::from_secs(60);
 
-/// What is simulated.
+/// The parameters of a simulation run.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Where all chance comes from.
+    /// The seed of all randomness.
     pub seed: u64,
-    /// How many faults it brings.
+    /// The number of faults to inject.
     pub steps: u32,
-    /// A bug that is to be found.
+    /// A deliberate bug to enable, which the oracles should detect.
     pub planted: Option<Bug>,
     /// Whether clients compete for unique keys, references and row locks.
     pub contention: bool,
-    /// Whether to say what has happened.
+    /// Whether to record a timeline in [`Report::notes`].
     pub notes: bool,
 }
 
 impl Options {
-    /// Whether there is a lone node in place of a cluster: one seed in four, in blocks of seven.
+    /// Whether this seed simulates a single node instead of a cluster. One seed in four does, in runs of seven.
     pub fn is_lone(&self) -> bool {
         self.seed / 7 % 4 == 1
     }
@@ -119,24 +118,24 @@ impl Default for Options {
     }
 }
 
-/// How a simulation went.
+/// The result of a simulation run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// What is wrong; nothing, if all is well.
+    /// The invariant violations. Empty if the run passed.
     pub wrong: Vec<String>,
-    /// All that happened, as a number.
+    /// A hash of the whole execution, for checking determinism.
     pub trace: u64,
-    /// In how many steps of tasks.
+    /// The number of task polls.
     pub steps: u64,
-    /// In how much simulated time.
+    /// The simulated duration.
     pub simulated: Duration,
-    /// The statements that were stored, refused, and left unknown.
+    /// The numbers of committed, rejected and unknown statements.
     pub statements: [usize; 3],
-    /// How often each kind of fault came.
+    /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
-    /// Why processes had to be restarted.
+    /// The errors that caused processes to restart.
     pub restarts: Vec<String>,
-    /// What has happened, if that is to be said.
+    /// The timeline, if [`Options::notes`] is set.
     pub notes: Vec<String>,
 }
 
@@ -164,7 +163,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Runs a seed, on a thread of its own.
+/// Runs one simulation on a new thread.
 pub fn run(options: Options) -> Report {
     let thread = std::thread::Builder::new()
         .name(format!("seed {}", options.seed))
@@ -192,7 +191,7 @@ fn run_here(options: Options) -> Report {
         let (on, path) = (Arc::clone(&tasks), home.path().to_owned());
         let simulation = async move {
             let simulation = Simulation::new(options, on, path);
-            // Whoever waits for it has nothing else to do.
+            // The receiver waits until this is sent.
             let _ = sender.send(simulation.run().await);
         };
         tasks.start(None, Box::pin(simulation));
@@ -213,7 +212,7 @@ fn run_here(options: Options) -> Report {
     report
 }
 
-/// A cluster or a lone node, its clients, and what goes wrong.
+/// The state of one run: nodes, clients and fault conditions.
 struct Simulation {
     options: Options,
     tasks: Arc<Tasks>,
@@ -221,7 +220,7 @@ struct Simulation {
     world: Arc<World>,
     operator: Arc<Operator>,
     shown: Vec<Arc<Shown>>,
-    /// Where the logs are copied to.
+    /// The backup location.
     copies: Arc<Copies>,
     site: Site,
     random: SeededRandom,
@@ -290,7 +289,7 @@ impl Simulation {
         }
     }
 
-    /// Starts all machines and gives them something to work on; whether that worked.
+    /// Boots all machines and loads the initial schedule. Returns whether that succeeded.
     async fn found(&self) -> bool {
         for machine in self.world.machines() {
             machine.boot();
@@ -314,7 +313,7 @@ impl Simulation {
         !self.world.history.has_wrong()
     }
 
-    /// Lets clients ask, and copies be taken.
+    /// Starts the clients, the subscribers and the backup task.
     fn begin(&self) {
         let (world, conditions) = (Arc::clone(&self.world), Arc::clone(&self.conditions));
         let task = copies::copier(world, conditions, Arc::clone(&self.copies), self.random.split());
@@ -334,7 +333,7 @@ impl Simulation {
         }
     }
 
-    /// Nothing goes wrong any more: everybody comes back, agrees and serves.
+    /// Stops all faults, waits for the nodes to recover and converge, and runs the oracles.
     async fn end(&mut self, damaged: Option<MachineId>) {
         self.conditions.clear();
         for machine in &self.world.machines() {
@@ -347,7 +346,7 @@ impl Simulation {
         if self.world.history.has_wrong() {
             return;
         }
-        // Who was asked has time to answer.
+        // Let requests in flight finish.
         tokio::time::sleep(Duration::from_secs(1)).await;
         self.world.stop.store(true, Ordering::Relaxed);
         let until = self.tasks.elapsed() + CONVERGENCE;
@@ -384,7 +383,7 @@ impl Simulation {
         true
     }
 
-    /// What keeps everybody from agreeing, if anything does.
+    /// Returns the reason why the nodes have not converged yet, if any.
     fn apart(&self, damaged: Option<MachineId>) -> Option<String> {
         restart_failed(&self.world);
         self.operator.retire_removed();
@@ -398,7 +397,7 @@ impl Simulation {
         oracles::apart(&self.world, damaged)
     }
 
-    /// Has a machine forget what it need not read from its disk.
+    /// Restarts a machine to empty its caches, so that it must read from disk.
     async fn start_anew(&self, machine: MachineId) {
         for machine in self.world.machines().iter().filter(|it| it.id == machine) {
             machine.kill(false, |unsynced| unsynced);
@@ -407,7 +406,7 @@ impl Simulation {
         tokio::time::sleep(Duration::from_secs(2)).await;
     }
 
-    /// Has a statement stored.
+    /// Retries a statement until it commits. Records a violation if it has not by `until`.
     async fn serve(&self, statement: Statement, until: Duration) {
         let mut last = None;
         loop {

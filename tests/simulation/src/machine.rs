@@ -1,5 +1,5 @@
-//! A simulated machine: a disk that outlives its process, a clock of its own, and the process: its part in the cluster, a
-//! node and its projections, on the storage that production has, driven step by step.
+//! A simulated machine: a disk, a clock and a restartable process. The process runs cluster membership, a node and its
+//! projections on production's storage code, driven step by step.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -30,31 +30,31 @@ use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
 use crate::tasks::{Life, Tasks};
 
-/// The cluster.
+/// The cluster ID.
 pub(super) const CLUSTER: Uuid = Uuid::from_u128(1);
 
-/// The shards of a simulated cluster.
+/// The number of shards.
 pub(crate) const SHARDS: u16 = 3;
 
-/// By how much clocks may differ: those that jump a little are up to two hours apart.
+/// The tolerated clock offset. Clocks that jump by an hour each can be two hours apart.
 const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(2 * 3600 + 60);
 
-/// When simulated time begins, in microseconds since 2000: in spring 2026.
+/// The start of simulated time, in microseconds since 2000: spring 2026.
 const BEGINNING: i64 = 827_000_000_000_000;
 
-/// Where a machine's log is, within its home.
+/// The log directory, relative to a machine's home.
 const LOG: &str = "log";
 
-/// The bytes of newest rows that are kept in memory: so few that older ones are read from the disk.
+/// The size of the in-memory log tail. It is small so that older entries are read from disk.
 const TAIL_BYTES: usize = 48 << 10;
 
-/// The bytes of newest entries that the feed keeps.
+/// The size of the feed's cache of recent entries.
 const FEED_BYTES: usize = 24 << 10;
 
-/// The bytes of aggregates that are kept in memory.
+/// The size of the aggregate cache.
 const AGGREGATE_BYTES: usize = 16 << 10;
 
-/// A machine's clock: simulated time, and by how much it is wrong.
+/// A machine's clock: simulated time plus an error in microseconds.
 #[derive(Debug)]
 pub(crate) struct MachineClock {
     tasks: Arc<Tasks>,
@@ -66,7 +66,7 @@ impl MachineClock {
         self.wrong_by.store(microseconds, Ordering::Relaxed);
     }
 
-    /// Whether it says that it is later than it is.
+    /// Whether the clock is ahead of simulated time.
     pub(crate) fn is_ahead(&self) -> bool {
         self.wrong_by.load(Ordering::Relaxed) > 0
     }
@@ -79,16 +79,16 @@ impl Clock for MachineClock {
     }
 }
 
-/// What a machine does.
+/// The role of a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
-    /// It has shards.
+    /// A cluster member, or the node of a single-node database.
     Member,
-    /// It keeps a copy of the logs of others.
+    /// A read replica.
     Replica,
 }
 
-/// A machine.
+/// A simulated host, whose disk and clock outlive its process.
 #[derive(Debug)]
 pub(crate) struct Machine {
     pub(crate) id: MachineId,
@@ -105,44 +105,44 @@ pub(crate) struct Machine {
 struct MachineState {
     life: Option<Life>,
     process: Option<Process>,
-    /// Why the process has ended by itself.
+    /// The error with which the process failed, until it is collected.
     failure: Option<String>,
-    /// Why it has before.
+    /// The errors that caused earlier restarts.
     failures: Vec<String>,
-    /// How slow the disk is, in milliseconds a sync.
+    /// The maximum extra latency of a sync.
     sync_milliseconds: u64,
-    /// After how many of a thousand syncs the storage engine writes some of its memory out.
+    /// The probability of a memtable flush after a sync, per thousand.
     flushes: u64,
-    /// The members that it was told of when it was admitted; none once it has a disk to start from.
+    /// The member list received on admission. It is used only for the first start.
     told: Members,
-    /// It never starts again.
+    /// Whether the machine is retired and never restarts.
     gone: bool,
-    /// The newest rows of its logs when its process ended; none if that was only starting.
+    /// The log's end positions when the process ended, or `None` if it was still starting.
     had: Option<Positions>,
-    /// The rows of its log of which a bit is another one, and what is there now.
+    /// The keys and corrupt values of log entries with a flipped bit.
     damages: Vec<(Vec<u8>, Bytes)>,
-    /// What is wrong with it.
+    /// The invariant violations found on this machine.
     wrong: Vec<String>,
 }
 
-/// A process that serves.
+/// A running process that serves requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Process {
     pub(crate) life: Life,
     pub(crate) node: Node<Schedule>,
     pub(crate) projections: Arc<Projections>,
     pub(crate) store: Arc<DirectoryStore>,
-    /// Its part in the cluster, if it is a member.
+    /// Its cluster membership, if it is a member.
     pub(crate) cluster: Option<Cluster>,
 }
 
 impl Process {
-    /// Whether it serves as a member.
+    /// Whether it is a cluster member that has not been removed.
     pub(crate) fn is_member(&self) -> bool {
         self.cluster.as_ref().is_some_and(|cluster| !cluster.is_removed())
     }
 
-    /// Why a shard of it does not work, if one does not.
+    /// Returns the error of a failed shard, if any.
     fn error(&self) -> Option<String> {
         let system = self.cluster.as_ref().map(|cluster| cluster.status().system);
         let shards = system.into_iter().flatten().chain(self.node.status());
@@ -154,19 +154,19 @@ pub(crate) fn address(id: MachineId) -> Address {
     Address { id, address: format!("machine{id}") }
 }
 
-/// What machines have in common.
+/// The environment shared by all machines.
 #[derive(Clone, Debug)]
 pub(crate) struct Site {
     pub(crate) tasks: Arc<Tasks>,
     pub(crate) network: Arc<SimulatedNetwork>,
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) home: PathBuf,
-    /// Whether the only member is a lone node, and in no cluster.
+    /// Whether the database is single-node.
     pub(crate) is_lone: bool,
 }
 
 impl Machine {
-    /// A machine with an empty disk; `members` is what it was told when it was admitted.
+    /// Creates a machine with an empty disk. `members` is the member list received on admission.
     pub(crate) fn new(
         (id, role): (MachineId, Role),
         members: Members,
@@ -186,7 +186,7 @@ impl Machine {
         })
     }
 
-    /// A lone machine with the disk of another one that is gone, or with an empty one.
+    /// Creates a single-node machine with the disk of `left`, or with an empty disk.
     pub(crate) fn alone(left: Option<&Self>, site: &Site, random: SeededRandom) -> Arc<Self> {
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&site.conditions));
         let site = Site { network, is_lone: true, ..site.clone() };
@@ -198,7 +198,7 @@ impl Machine {
         Arc::new(machine)
     }
 
-    /// Makes its logs those of a lone database, once `fill` has written into them.
+    /// Lets `fill` write to the log, then converts it into a single-node database with a new cluster ID.
     pub(crate) async fn found_anew(
         self: &Arc<Self>,
         fill: impl FnOnce(Arc<DirectoryStore>) -> BoxFuture<'static, Result<(), String>>,
@@ -213,7 +213,7 @@ impl Machine {
         store.close();
         drop(store);
         self.site.tasks.end_life(life);
-        // As when a process ends: what it held is free again.
+        // Simulate a process exit, which releases the disk.
         self.disk.crash(false, |unsynced| unsynced);
         Ok(())
     }
@@ -222,48 +222,48 @@ impl Machine {
         self.state.lock().expect("nothing panics while it holds a machine")
     }
 
-    /// The process, once it serves.
+    /// Returns the process, once it is serving.
     pub(crate) fn process(&self) -> Option<Process> {
         self.state().process.clone()
     }
 
-    /// Whether there is a process, or one that starts.
+    /// Whether a process is running or starting.
     pub(crate) fn is_up(&self) -> bool {
         self.state().life.is_some()
     }
 
-    /// Why the process has ended by itself, or does not work, since it was asked last.
+    /// Takes the error with which the process failed, or returns the error of a failed shard.
     pub(crate) fn take_failure(&self) -> Option<String> {
         let failure = self.state().failure.take();
         failure.or_else(|| self.process()?.error())
     }
 
-    /// What is wrong with it, since it was asked last.
+    /// Takes the invariant violations found since the last call.
     pub(crate) fn take_wrong(&self) -> Vec<String> {
         std::mem::take(&mut self.state().wrong)
     }
 
-    /// Remembers why it had to be restarted.
+    /// Records the reason for a restart.
     pub(crate) fn note_failure(&self, why: String) {
         self.state().failures.push(why);
     }
 
-    /// Why it had to be restarted.
+    /// Returns the reasons for all restarts.
     pub(crate) fn failures(&self) -> Vec<String> {
         self.state().failures.clone()
     }
 
-    /// How slow the disk is from now on.
+    /// Sets the maximum extra latency of a sync.
     pub(crate) fn slow_down(&self, sync_milliseconds: u64) {
         self.state().sync_milliseconds = sync_milliseconds;
     }
 
-    /// How often the storage engine writes some of its memory out from now on, of a thousand syncs.
+    /// Sets the probability of a memtable flush after a sync, per thousand.
     pub(crate) fn flush_often(&self, of_thousand: u64) {
         self.state().flushes = of_thousand;
     }
 
-    /// Whether it is a bad moment for the power to fail: something is not synced, or a transaction not ended.
+    /// Whether a crash now would hit an open prepare (with `within_transaction`) or unsynced writes (without).
     pub(crate) fn is_vulnerable(&self, within_transaction: bool) -> bool {
         if within_transaction {
             self.process().is_some_and(|process| process.node.open_prepares() > 0)
@@ -272,7 +272,7 @@ impl Machine {
         }
     }
 
-    /// Flips a bit of a row of its log; whether there was one.
+    /// Flips a bit in a log entry. Returns false if the log has no entry.
     pub(crate) fn flip_bit(&self, pick: usize) -> bool {
         let Some(key) = self.disk.flip_bit(LOG, "log", pick) else { return false };
         let rows = self.disk.rows(LOG, "log");
@@ -281,24 +281,24 @@ impl Machine {
         true
     }
 
-    /// Whether a row with a bit that is another one is still on its disk.
+    /// Whether an entry with a flipped bit is still on disk.
     pub(crate) fn is_damaged(&self) -> bool {
         let rows = self.disk.rows(LOG, "log");
         self.state().damages.iter().any(|damaged| rows.contains(damaged))
     }
 
-    /// The process ends at once, and never starts again.
+    /// Kills the process permanently.
     pub(crate) fn retire(&self) {
         self.kill(false, |_| 0);
         self.state().gone = true;
     }
 
-    /// Whether it never starts again.
+    /// Whether the machine has been retired.
     pub(crate) fn is_gone(&self) -> bool {
         self.state().gone
     }
 
-    /// Starts the process, if there is none.
+    /// Starts the process, unless it is running or the machine is retired.
     pub(crate) fn boot(self: &Arc<Self>) {
         if self.is_up() || self.is_gone() {
             return;
@@ -315,8 +315,8 @@ impl Machine {
         self.site.tasks.start(Some(life), Box::pin(boot));
     }
 
-    /// The process is gone at once. `survivors` says how much of what was not synced the disk keeps; `torn` whether the
-    /// write after that is there in part.
+    /// Kills the process. `survivors` maps the number of unsynced writes to the number that the disk keeps. With
+    /// `torn`, the next write is partly kept.
     pub(crate) fn kill(&self, torn: bool, survivors: impl FnMut(usize) -> usize) {
         let (life, process) = {
             let mut state = self.state();
@@ -330,11 +330,11 @@ impl Machine {
         self.site.tasks.end_life(life);
         self.site.network.remove(self.id);
         self.disk.crash(torn, survivors);
-        // Whatever it still holds is of no use to anyone.
+        // Drop the process only after the crash, so that its destructors have no effect.
         drop(process);
     }
 
-    /// The process ends itself, as production does when its storage has failed.
+    /// Ends the process, as production does after a storage failure.
     fn fail(&self, life: Life, why: &str) {
         if self.site.tasks.is_alive(life) {
             self.site.tasks.end_life(life);
@@ -419,7 +419,7 @@ impl Machine {
         Environment { store, transport, clock, random }
     }
 
-    /// A log that is opened again has nothing that it did not have.
+    /// Checks that the reopened log has no entries beyond those that the previous process knew.
     fn check_log(&self, store: &DirectoryStore) {
         let Some(had) = self.state().had.take() else { return };
         for shard in (0..SHARDS).map(ShardId) {
@@ -434,7 +434,7 @@ impl Machine {
         }
     }
 
-    /// A process that has just started knows of what the one before it has promised.
+    /// Checks that a restarted process has not forgotten a vote or a prepare.
     fn check_promises(&self, process: &Process) {
         let mut wrong = Vec::new();
         let system = process.cluster.as_ref().map(|cluster| cluster.status().system);
@@ -451,7 +451,7 @@ impl Machine {
             }
         }
         match process.node.forgotten_prepares() {
-            // What cannot be read is an error of its own.
+            // A read error is reported elsewhere.
             Ok(0) | Err(_) => {}
             Ok(forgotten) => {
                 wrong.push(format!("machine {} has forgotten {forgotten} prepares", self.id));
@@ -491,7 +491,7 @@ impl Machine {
     }
 }
 
-/// The disk's work: writes what has gathered, syncs what was written.
+/// Drives the log writer: writes each batch, waits for the simulated latency, and syncs.
 async fn write(machine: Arc<Machine>, writer: Arc<LogWriter>, due: Arc<Notify>) {
     loop {
         due.notified().await;
@@ -507,7 +507,7 @@ async fn write(machine: Arc<Machine>, writer: Arc<LogWriter>, due: Arc<Notify>) 
     }
 }
 
-/// Folds what comes.
+/// Applies newly committed entries to the projections.
 async fn fold(machine: Arc<Machine>, life: Life, node: Node<Schedule>, mut stepped: Stepped) {
     let mut changes = node.subscribe(&node.applied());
     loop {
@@ -525,7 +525,7 @@ async fn fold(machine: Arc<Machine>, life: Life, node: Node<Schedule>, mut stepp
     }
 }
 
-/// Waits until projections have reached what is asked for; false if that takes too long.
+/// Waits until the projections reach `positions`. Returns false on timeout.
 pub(crate) async fn wait_for(process: &Process, positions: &Positions, patience: Duration) -> bool {
     let until = tokio::time::Instant::now() + patience;
     let mut pause = Duration::from_millis(1);
@@ -534,7 +534,7 @@ pub(crate) async fn wait_for(process: &Process, positions: &Positions, patience:
             return false;
         }
         tokio::time::sleep(pause).await;
-        // Who waits long need not know at once.
+        // Back off, to keep long waits cheap.
         pause = (pause + Duration::from_micros(250)).min(Duration::from_millis(20));
     }
     true

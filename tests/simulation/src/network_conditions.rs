@@ -1,4 +1,4 @@
-//! What becomes of messages: how long they take, which are lost, doubled or overtaken, and which ways are cut.
+//! The simulated network's faults: delay, loss, duplication, reordering and partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,23 +12,23 @@ use rotabase_raft::type_config::MachineId;
 use crate::random::SeededRandom;
 use crate::tasks::Tasks;
 
-/// What the simulated network does with messages.
+/// Decides the delivery of each message in the simulated network.
 #[derive(Debug)]
 pub(crate) struct Conditions {
     tasks: Arc<Tasks>,
     random: SeededRandom,
     state: Mutex<MessageFates>,
-    /// The newest terms that machines have voted in, of the shards of each of their nodes.
+    /// The highest term that each machine has voted in, by shard space and shard.
     promises: Mutex<BTreeMap<(MachineId, u8, ShardId), u64>>,
 }
 
 #[derive(Debug, Default)]
 struct MessageFates {
-    /// Of a thousand messages, how many are lost, doubled, and much later than others.
+    /// The rates of lost, duplicated and late messages, per thousand.
     lost: u64,
     doubled: u64,
     late: u64,
-    /// Ways that carry nothing, from the first machine to the second.
+    /// The directed links that drop all messages, as (sender, receiver).
     cut: BTreeSet<(MachineId, MachineId)>,
 }
 
@@ -57,18 +57,18 @@ impl Conditions {
         self.state().cut.insert((from, to));
     }
 
-    /// The newest term that a machine has said it voted in.
+    /// Returns the highest term in which a machine has sent a vote.
     pub(crate) fn promised_term(&self, machine: MachineId, (node, shard): (u8, ShardId)) -> u64 {
         let promises = self.promises.lock().expect("nothing panics while it holds them");
         promises.get(&(machine, node, shard)).copied().unwrap_or_default()
     }
 
-    /// All ways carry again, and nothing is lost.
+    /// Removes all network faults.
     pub(crate) fn clear(&self) {
         *self.state() = MessageFates::default();
     }
 
-    /// All ways carry again.
+    /// Removes all partitions.
     pub(crate) fn heal(&self) {
         self.state().cut.clear();
     }

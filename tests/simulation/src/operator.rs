@@ -1,5 +1,5 @@
-//! An operator: adds members and lets some go, moves shards, and replaces machines whose disk is lost, one thing at a time
-//! and by asking any member, as `rotabase cluster` does.
+//! A simulated operator, who adds and removes members, moves shards and replaces machines with lost disks. Like
+//! `rotabase cluster`, it sends one request at a time to any member.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,32 +15,32 @@ use crate::clients::World;
 use crate::machine::{Machine, Process, Role, Site, address};
 use crate::random::SeededRandom;
 
-/// The members that a cluster has at most, and below which none is taken away.
+/// The number of members at which the operator stops adding more.
 const MEMBERS_MAX: usize = 5;
 
-/// The voters of each shard.
+/// The number of voters per shard.
 const VOTERS: usize = 3;
 
-/// How long an answer may take before another member is asked.
+/// The timeout of an admin request.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// How often somebody is asked to let a member go that is alive.
+/// The number of attempts to remove a live member.
 const ATTEMPTS: u32 = 3;
 
-/// What an operator does.
+/// An administrative operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
     /// Adds a member.
     Join,
-    /// Has a member vote nowhere, or one that does not vote again.
+    /// Drains a member, or restores a drained one.
     Drain,
-    /// Has a member vote in a shard in the place of another.
+    /// Moves a shard's vote from one member to another.
     Move,
-    /// Lets a member go.
+    /// Removes a member.
     Remove,
 }
 
-/// The operator.
+/// Runs one administrative operation at a time.
 #[derive(Debug)]
 pub(crate) struct Operator {
     world: Arc<World>,
@@ -54,7 +54,7 @@ impl Operator {
         Arc::new(Self { world, site, random, busy: AtomicBool::new(false) })
     }
 
-    /// Adds members until there are so many, and waits until all of them vote.
+    /// Adds members until there are `count`, and waits until the placement has settled.
     pub(crate) async fn grow(&self, count: usize) {
         while self.members().is_empty() {
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -67,18 +67,18 @@ impl Operator {
         }
     }
 
-    /// Whether something is being done.
+    /// Whether an operation is in progress.
     pub(crate) fn is_busy(&self) -> bool {
         self.busy.load(Ordering::Relaxed)
     }
 
-    /// Begins to do something, unless something else is being done; whether it has begun.
+    /// Starts an operation. Returns false if another one is in progress.
     pub(crate) fn begin(self: &Arc<Self>, act: Act) -> bool {
         let operator = Arc::clone(self);
         self.start(async move { operator.act(act).await })
     }
 
-    /// A machine's disk is lost; it is replaced by another machine. Whether it could be spared.
+    /// Retires a member whose disk is lost and starts to replace it. Returns false if that is not possible now.
     pub(crate) fn lose(self: &Arc<Self>, machine: &Arc<Machine>) -> bool {
         let (operator, lost) = (Arc::clone(self), machine.id);
         if self.is_busy() || machine.role != Role::Member {
@@ -104,14 +104,14 @@ impl Operator {
         true
     }
 
-    /// The members that serve.
+    /// Returns the serving members.
     fn members(&self) -> Vec<Process> {
         let processes = self.world.processes(Role::Member);
         processes.into_iter().filter(Process::is_member).collect()
     }
 
-    /// Whether any one machine may be lost without more than a minority of a shard's voters: all are there and agree on
-    /// who votes, and there are enough.
+    /// Whether every shard would keep its quorum after losing any one machine: all members are up, agree on the
+    /// placement, and each shard has enough voters.
     pub(crate) fn is_settled(&self) -> bool {
         let machines = self.world.machines();
         let members = machines.iter().filter(|machine| machine.role == Role::Member).count();
@@ -146,11 +146,11 @@ impl Operator {
             Act::Remove if members.len() > VOTERS => self.let_go(machine).await,
             Act::Drain if members.len() > VOTERS => {
                 let question = draining.map_or(Admin::Drain(machine), Admin::Restore);
-                // If it is refused, something else was done meanwhile.
+                // Ignore a rejection, which means that the cluster changed meanwhile.
                 self.ask(&question).await;
             }
             Act::Move if members.len() > VOTERS => self.move_shard(&status).await,
-            // There have to be more first.
+            // The other operations need more members, so add one.
             _ => self.join().await,
         }
     }
@@ -170,7 +170,7 @@ impl Operator {
         self.ask(&Admin::Move { shard, from, to }).await;
     }
 
-    /// Adds a member; it is asked for until it is one.
+    /// Adds a member, retrying until it is admitted or the cluster is full.
     async fn join(&self) {
         let token = self.random.below(u64::MAX);
         let machine = loop {
@@ -191,7 +191,7 @@ impl Operator {
         Machine::new((machine, Role::Member), members, &self.site, self.random.split())
     }
 
-    /// Lets a member go, if the others can do without it, and ends its process some time later.
+    /// Tries to remove a member, and on success retires its machine after a random delay.
     async fn let_go(&self, machine: MachineId) {
         for _ in 0..ATTEMPTS {
             if self.remove(machine).await {
@@ -202,7 +202,7 @@ impl Operator {
         }
     }
 
-    /// Asks once for a member to be let go; whether it is, as far as is known.
+    /// Sends one request to remove a member. Returns whether the member is known to be removed.
     async fn remove(&self, machine: MachineId) -> bool {
         match self.ask(&Admin::Remove(machine)).await {
             Some(Ok(_)) => true,
@@ -221,7 +221,7 @@ impl Operator {
         }
     }
 
-    /// Ends the processes of machines that are no members any more, as the cluster's state says.
+    /// Retires the machines that the cluster state lists as removed.
     pub(crate) fn retire_removed(&self) {
         let processes = self.world.processes(Role::Member);
         let clusters = processes.iter().filter_map(|process| process.cluster.as_ref());
@@ -236,7 +236,7 @@ impl Operator {
         }
     }
 
-    /// Asks a member; none if it does not answer.
+    /// Sends an admin request to a random member. Returns `None` if there is no response.
     async fn ask(&self, question: &Admin) -> Option<Result<AdminAnswer, String>> {
         let members = self.members();
         if members.is_empty() {

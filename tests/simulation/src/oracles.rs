@@ -1,4 +1,4 @@
-//! What must be true when nothing goes wrong any more: machines agree with each other, and each with itself.
+//! The final checks of a run: all machines agree with each other, and each is internally consistent.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ use crate::following::Shown;
 use crate::history::happened;
 use crate::machine::{Machine, Process, Role, SHARDS};
 
-/// What keeps machines from agreeing, if anything does. A damaged machine need not agree: it may be unable to serve.
+/// Returns the reason why the machines have not converged, if any. The corrupt machine is exempt, because it may be
+/// unable to serve.
 pub(crate) fn apart(world: &World, damaged: Option<MachineId>) -> Option<String> {
     let machines = world.machines();
     let sound = |machine: &&Arc<Machine>| damaged != Some(machine.id);
@@ -74,7 +75,8 @@ pub(crate) fn apart(world: &World, damaged: Option<MachineId>) -> Option<String>
 /// Keys and values of projections, as they are stored.
 type StoredRows = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// Compares everything with everything.
+/// Compares the machines' logs and projections with each other, the client history, the subscribers and a fresh
+/// rebuild.
 pub(crate) fn check(world: &World, shown: &[Arc<Shown>], damaged: Option<MachineId>) {
     let history = &world.history;
     let mut first: Option<(MachineId, Vec<CommittedEntry>, StoredRows)> = None;
@@ -138,7 +140,7 @@ pub(crate) fn check(world: &World, shown: &[Arc<Shown>], damaged: Option<Machine
     }
 }
 
-/// What one machine has must be right in itself.
+/// Checks the internal consistency of one machine's log and projections.
 fn check_alone(world: &World, process: &Process) {
     let (history, id) = (&world.history, process.life.machine);
     match verify(&process.projections.snapshot()) {
@@ -166,10 +168,10 @@ fn check_alone(world: &World, process: &Process) {
     }
 }
 
-/// What a damaged machine tells is true all the same, and it sees its damage when it is told to look.
+/// Checks that a corrupt machine serves no wrong entry, and that verification detects the corruption.
 fn check_damaged(world: &World, machine: &Machine, entries: &[CommittedEntry]) {
     let (history, id) = (&world.history, machine.id);
-    // One that does not even start has seen it.
+    // A machine that fails to start has detected the corruption.
     let Some(process) = machine.process() else { return };
     let feed = process.node.feed();
     for shard in (0..SHARDS).map(ShardId) {
@@ -222,7 +224,7 @@ fn difference(one: &[(Vec<u8>, Vec<u8>)], other: &[(Vec<u8>, Vec<u8>)]) -> Strin
     )
 }
 
-/// The rows that the whole feed is folded to by somebody who begins now.
+/// Rebuilds the projections from the whole feed and returns their rows.
 fn fold_anew(feed: Arc<dyn Feed>) -> Result<StoredRows, String> {
     let disk = MemoryDisk::new();
     let home = tempfile::tempdir().map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! Assertions that fail within a simulation: tokio catches them, and they must not go unnoticed.
+//! Records panics in simulated tasks, which tokio would otherwise catch and hide.
 
 use std::cell::RefCell;
 use std::sync::Once;
@@ -9,7 +9,7 @@ thread_local! {
 
 static HOOK: Once = Once::new();
 
-/// Notes all panics of this thread from now on.
+/// Starts recording the panics of this thread.
 pub(super) fn listen() {
     HOOK.call_once(|| {
         let before = std::panic::take_hook();
@@ -28,7 +28,7 @@ pub(super) fn listen() {
     HEARD.with(|heard| *heard.borrow_mut() = Some(Vec::new()));
 }
 
-/// What was noted.
+/// Stops recording and returns the recorded panics.
 pub(super) fn heard() -> Vec<String> {
     HEARD.with(|heard| heard.borrow_mut().take()).unwrap_or_default()
 }

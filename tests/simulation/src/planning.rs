@@ -1,5 +1,4 @@
-//! What planners do with many legs at once: they move whole lines, have rotations change places, and take back what they or
-//! others have done.
+//! Workloads that change many legs at once: shifting a rotation, swapping legs between rotations, and undo.
 
 use std::sync::Mutex;
 
@@ -14,13 +13,13 @@ use uuid::Uuid;
 use crate::random::SeededRandom;
 use crate::workload::Statement;
 
-/// The last statements that may be taken back.
+/// The number of recent statements that are candidates for undo.
 const REMEMBERED_MAX: usize = 16;
 
 const MINUTE: i64 = 60_000_000;
 
-/// Moves all legs of a rotation by some minutes, or has two rotations change places from an hour on; nothing if they have no
-/// legs.
+/// Builds a statement that shifts all legs of a rotation, or swaps the legs of two rotations from a given time. It is
+/// empty if no leg is affected.
 pub(crate) fn move_line(
     random: &SeededRandom,
     rotations: [RotationId; 2],
@@ -38,7 +37,7 @@ pub(crate) fn move_line(
         [(one, other), (other, one)].into_iter().flat_map(swap).collect()
     } else {
         let moved = |row: &LegRow| change_leg(&row.leg, Some(one), &later(&row.leg, by), Some(one));
-        // One that stays where it is would have no event.
+        // A shift by zero would emit no event.
         legs(one).iter().filter(|_| by != 0).map(moved).collect()
     };
     let order = arrange(&mut rows.iter_mut().collect::<Vec<_>>());
@@ -59,12 +58,12 @@ fn later(leg: &Leg, by: i64) -> Leg {
     Leg { block: BlockTime::new(departure, arrival).expect("it arrives later"), ..*leg }
 }
 
-/// The statements that were stored last, whoever has made them.
+/// The most recently committed statements of all clients.
 #[derive(Debug, Default)]
 pub(crate) struct Undoable(Mutex<Vec<Uuid>>);
 
 impl Undoable {
-    /// Notes that a statement was stored.
+    /// Records a committed statement.
     pub(crate) fn note(&self, transaction: Uuid) {
         let mut last = self.0.lock().expect("nothing panics while it holds them");
         if last.len() == REMEMBERED_MAX {
@@ -73,7 +72,7 @@ impl Undoable {
         last.push(transaction);
     }
 
-    /// One of them, with the commands that take it back in a state; none if it cannot be.
+    /// Picks a recent statement and returns its id with the requests that undo it, or `None` if it cannot be undone.
     pub(crate) fn undo(
         &self,
         random: &SeededRandom,
@@ -92,7 +91,7 @@ impl Undoable {
     }
 }
 
-/// The aggregates that requests are for.
+/// Returns the aggregate id of each request.
 pub(crate) fn aggregates(requests: &[Request<Schedule>]) -> Vec<AggregateId> {
     requests.iter().map(|request| request.id).collect()
 }

@@ -1,11 +1,11 @@
-//! When tasks go on: the order of everything in a simulation.
+//! The deterministic task scheduler of the simulation.
 //!
-//! All tasks run on one thread, on tokio's paused clock. But tokio wakes those who wait for the same thing in an order that
-//! is not the seed's. So a task that is woken only says that it is ready; when all have, those that may go on do, in the
-//! order in which they were started. Time goes on when nobody is ready.
+//! All tasks run on one thread with tokio's paused clock, but tokio's wake-up order is not determined by the seed. A
+//! woken task therefore only marks itself ready. The scheduler then releases the ready tasks in the order of their
+//! creation. Time advances when no task is ready.
 //!
-//! Each task belongs to a life of a machine, or to the outside. A machine that is paused has tasks that are ready and do
-//! not go on; one whose life has ended has tasks that never do again, as if its process had been killed.
+//! Each task belongs to one run of a machine's process (a [`Life`]) or to no machine. The tasks of a paused machine
+//! stay ready without running. The tasks of an ended life never run again, as if the process had been killed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -26,7 +26,7 @@ pub(crate) struct Life {
     number: u64,
 }
 
-/// Says when tasks go on.
+/// The task scheduler.
 #[derive(Default)]
 pub(crate) struct Tasks {
     state: Mutex<TasksState>,
@@ -34,7 +34,7 @@ pub(crate) struct Tasks {
 
 #[derive(Default)]
 struct TasksState {
-    /// The life of the task that goes on now.
+    /// The life of the running task.
     current: Option<Life>,
     next_task: u64,
     tasks: BTreeMap<u64, Task>,
@@ -46,7 +46,7 @@ struct TasksState {
     opened: Option<Instant>,
     trace: DefaultHasher,
     steps: u64,
-    /// What has happened, for those who look at one history.
+    /// The timeline of the run, if it is being recorded.
     notes: Option<Vec<String>>,
 }
 
@@ -71,7 +71,7 @@ impl Tasks {
         self.state.lock().expect("nothing panics while it holds the tasks")
     }
 
-    /// Has the tasks of this thread go on when this says so, from now on.
+    /// Takes control of scheduling the tasks on this thread.
     pub(crate) fn open(self: &Arc<Self>) {
         self.state().opened = Some(Instant::now());
         runtime::control_tasks(Some(Arc::new(TaskOrder(Arc::clone(self)))));
@@ -114,12 +114,12 @@ impl Tasks {
         self.state().opened.map_or(Duration::ZERO, |opened| opened.elapsed())
     }
 
-    /// Keeps what is noted from now on.
+    /// Starts recording notes in the timeline.
     pub(crate) fn keep_notes(&self) {
         self.state().notes = Some(Vec::new());
     }
 
-    /// Notes something in the trace.
+    /// Adds a note to the trace hash, and to the timeline if it is recorded.
     pub(crate) fn note(&self, what: impl Into<String>) {
         let (at, what) = (self.elapsed(), what.into());
         let mut state = self.state();
@@ -129,18 +129,18 @@ impl Tasks {
         }
     }
 
-    /// What was kept.
+    /// Takes the recorded timeline.
     pub(crate) fn take_notes(&self) -> Vec<String> {
         self.state().notes.take().unwrap_or_default()
     }
 
-    /// What has happened, as a number, and in how many steps.
+    /// Returns the hash of the execution so far and the number of task polls.
     pub(crate) fn trace(&self) -> (u64, u64) {
         let state = self.state();
         (state.trace.clone().finish(), state.steps)
     }
 
-    /// A machine begins a new life.
+    /// Registers a new run of a machine's process.
     pub(crate) fn begin_life(&self, machine: MachineId) -> Life {
         let mut state = self.state();
         let number = state.lives.entry(machine).or_default();
@@ -150,7 +150,7 @@ impl Tasks {
         life
     }
 
-    /// Nothing of a life happens any more.
+    /// Ends a life, so that its tasks never run again.
     pub(crate) fn end_life(&self, life: Life) {
         let mut state = self.state();
         state.alive.remove(&life);
@@ -173,14 +173,14 @@ impl Tasks {
         }
     }
 
-    /// Starts a task of a life, or of the outside.
+    /// Spawns a task that belongs to `life`, or to no machine.
     pub(crate) fn start(&self, life: Option<Life>, task: BoxFuture<'static, ()>) {
         let before = std::mem::replace(&mut self.state().current, life);
         runtime::spawn(task);
         self.state().current = before;
     }
 
-    /// Starts a task of a machine's life as it is now; if it has none, nothing happens.
+    /// Spawns a task in a machine's current life. Does nothing if the machine is down.
     pub(crate) fn start_on(&self, machine: MachineId, task: BoxFuture<'static, ()>) {
         let life = {
             let state = self.state();
@@ -241,7 +241,7 @@ impl TaskPermit for OrderedTask {
 
 impl Drop for OrderedTask {
     fn drop(&mut self) {
-        // Within a panic of a task that held the tasks there is nothing to tidy up.
+        // Skip the cleanup if a panicking task poisoned the lock.
         if let Ok(mut state) = self.tasks.state.lock() {
             state.tasks.remove(&self.id);
             state.ready.remove(&self.id);

@@ -1,7 +1,7 @@
-//! Transactions that read lists and append to some, over all shards: is there an order that explains what they saw?
+//! A list-append workload across all shards, checked for serializability.
 //!
-//! A list is the name of a rotation. Who writes is held to the versions that it has read, and who only reads does so as of
-//! an instant that is closed in all shards, as blocks of a session do.
+//! A list is stored as the name of a rotation. Writers commit only if the versions that they read are still current.
+//! Read-only transactions read as of a timestamp that is closed in all shards, as a session's transactions do.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -18,26 +18,26 @@ use crate::machine::{Process, wait_for};
 use crate::random::SeededRandom;
 use rotabase_tests::isolation::{End, Forbids, History, Operation, Transaction, Value};
 
-/// What all transactions did.
+/// The recorded operations and outcomes of all list transactions.
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
     transactions: Mutex<Vec<Transaction>>,
     last: AtomicU32,
 }
 
-/// What a transaction is to do.
+/// The planned reads and appends of a transaction.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     /// The lists that it reads.
     pub(crate) lists: Vec<(usize, RotationId)>,
-    /// What it appends to the first of them.
+    /// The values to append, one each to the first lists.
     pub(crate) values: Vec<Value>,
-    /// Whether it holds them before it reads, and so cannot be too late.
+    /// Whether it reserves the lists before reading, which rules out version conflicts.
     holds: bool,
 }
 
 impl Transactions {
-    /// Thinks of a transaction.
+    /// Generates a random transaction.
     pub(crate) fn plan(&self, random: &SeededRandom, lists: &[RotationId]) -> Plan {
         let mut chosen: Vec<(usize, RotationId)> = lists.iter().copied().enumerate().collect();
         while chosen.len() > 3 {
@@ -50,7 +50,7 @@ impl Transactions {
         Plan { lists: chosen, values, holds: random.chance(300) }
     }
 
-    /// Notes what came of one.
+    /// Records a writing transaction and its outcome.
     pub(crate) fn record(&self, operations: Vec<Operation>, answer: &Answer) {
         let end = match answer {
             Answer::Stored { .. } => End::Committed,
@@ -60,7 +60,7 @@ impl Transactions {
         self.push(Transaction { operations, end });
     }
 
-    /// Notes what one has seen that writes nothing.
+    /// Records a read-only transaction.
     pub(crate) fn record_reader(&self, operations: Vec<Operation>) {
         self.push(Transaction { operations, end: End::Committed });
     }
@@ -69,7 +69,7 @@ impl Transactions {
         self.transactions.lock().expect("nothing panics while it holds them").push(transaction);
     }
 
-    /// Why no order explains them, if none does; `seen` is what is there at the end.
+    /// Checks that the recorded transactions are serializable. `seen` is the final state.
     pub(crate) fn check(&self, lists: &[RotationId], seen: &Snapshot) -> Result<(), String> {
         let transactions = self.transactions.lock().expect("nothing panics while it holds them");
         let history = History {
@@ -82,13 +82,13 @@ impl Transactions {
 }
 
 impl Plan {
-    /// What it has done, if it has read nothing: enough to know who wrote what.
+    /// Returns only the appends. They identify the writer of each value when the reads are unknown.
     pub(crate) fn appends(&self) -> Vec<Operation> {
         let lists = self.lists.iter().zip(&self.values);
         lists.map(|((list, _), value)| Operation::Append(*list, *value)).collect()
     }
 
-    /// Its commands on a state, and what it reads there.
+    /// Reads the lists from a snapshot, and returns the resulting requests and operations.
     fn on(&self, seen: &Snapshot) -> Result<(Vec<Request<Schedule>>, Vec<Operation>), String> {
         let (mut requests, mut operations) = (Vec::new(), Vec::new());
         for (place, (list, id)) in self.lists.iter().enumerate() {
@@ -161,11 +161,11 @@ async fn try_write(
     Ok((operations, Answer::Stored { versions: decided.versions, emitted, positions }))
 }
 
-/// Reads lists as of an instant; none if nobody can say that it is closed.
+/// Reads all lists as of one timestamp. Returns `None` if that timestamp cannot be closed in time.
 pub(crate) async fn look(process: Process, lists: Vec<RotationId>) -> Option<Vec<Operation>> {
     let at = process.projections.snapshot().newest();
     if process.node.is_to_come(at) {
-        // A clock that was wrong has left it.
+        // The timestamp came from a clock that was ahead.
         return None;
     }
     let closed = process.node.instant_barrier(at, DEADLINE).await.ok()?;

@@ -1,7 +1,7 @@
-//! What clients ask: commands to a few airports, airplanes, rotations and flights, so that they meet.
+//! Generates statements on a few airports, airplanes, rotations and flights, so that clients conflict.
 //!
-//! Almost each command that is accepted emits exactly one event, and rotations of one group are always renamed together:
-//! so it can be said how many events a statement has, and of each state whether it holds half of one.
+//! Almost every accepted command emits exactly one event, so a statement's event count is predictable. The rotations of
+//! a group are always renamed together, so differing names reveal a partially visible statement.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -17,21 +17,21 @@ use crate::machine::SHARDS;
 use crate::planning::move_line;
 use crate::random::SeededRandom;
 
-/// The rotations that are renamed together, by the shards that they are in.
+/// The shards of each group of rotations that are renamed together.
 const GROUPS: [&[u16]; 3] = [&[0, 1], &[0, 1, 2], &[2, 1]];
 
-/// The lists that transactions append to.
+/// The number of lists that transactions append to.
 const LISTS: u16 = 4;
 
-/// The statements that a client sends without waiting for the answers between them.
+/// The maximum number of statements in one pipeline.
 const SERIES_MAX: usize = 6;
 
 const HOUR: i64 = 3_600_000_000;
 
-/// A statement: commands that happen together.
+/// A list of commands that commit atomically.
 pub(crate) type Statement = Vec<(AggregateId, Command)>;
 
-/// Thinks of statements.
+/// Generates random statements.
 #[derive(Debug)]
 pub(crate) struct Workload {
     airports: Vec<AirportCode>,
@@ -39,11 +39,11 @@ pub(crate) struct Workload {
     /// Rotations in different shards that are renamed together.
     groups: Vec<Vec<RotationId>>,
     rotations: Vec<RotationId>,
-    /// Rotations whose names are lists, and that nobody else renames.
+    /// The rotations whose names hold the lists. Only list transactions rename them.
     pub(crate) lists: Vec<RotationId>,
-    /// An airport whose ground time clients count up, and nobody else changes.
+    /// The airport whose ground time is the shared counter. Only increments change it.
     pub(crate) counter: AirportCode,
-    /// Makes names and ground times that were not there before.
+    /// The source of unique names and ground times.
     next: AtomicI64,
 }
 
@@ -86,7 +86,7 @@ impl Workload {
         Some(format!("R{}", self.next()))
     }
 
-    /// What there is before anything goes wrong.
+    /// Returns the statements that create the initial schedule.
     pub(crate) fn foundation(&self) -> Vec<Statement> {
         let mut statements: Vec<Statement> = Vec::new();
         for airport in &self.airports {
@@ -116,7 +116,7 @@ impl Workload {
         statements
     }
 
-    /// Statements that together change everything, and have to succeed when nothing is wrong.
+    /// Returns statements that write to every shard. They must succeed once the faults have stopped.
     pub(crate) fn everything(&self) -> Vec<Statement> {
         let rename = |id: &RotationId, name: Option<String>| {
             (AggregateId::Rotation(*id), Command::RenameRotation(name))
@@ -144,7 +144,7 @@ impl Workload {
         (AggregateId::Airplane(airplane), command)
     }
 
-    /// Any statement; what is removed is looked up in `seen`.
+    /// Generates a random statement. Existing legs are picked from `seen`.
     pub(crate) fn any(&self, random: &SeededRandom, seen: &Snapshot) -> Statement {
         match random.below(14) {
             0..4 => self.rename_group(random),
@@ -173,8 +173,8 @@ impl Workload {
         }
     }
 
-    /// Statements to be sent without waiting for the answers between them. None of them is refused by a rule, and most go
-    /// to another shard than the one before.
+    /// Generates statements to pipeline. No domain rule rejects them, and consecutive ones usually go to different
+    /// shards.
     pub(crate) fn series(&self, random: &SeededRandom) -> Vec<Statement> {
         let rename = |_| {
             let id = AggregateId::Rotation(*random.pick(&self.rotations));
@@ -183,7 +183,7 @@ impl Workload {
         (0..2 + random.index(SERIES_MAX - 1)).map(rename).collect()
     }
 
-    /// Renames all rotations but one, so that statements of a series have to wait for some of them and not for others.
+    /// Renames all rotations but one, so that some pipelined statements must wait for it and others need not.
     pub(crate) fn rename_most(&self, random: &SeededRandom) -> Statement {
         let spared = *random.pick(&self.rotations);
         let renamed = self.rotations.iter().filter(|id| **id != spared);
@@ -192,7 +192,7 @@ impl Workload {
         renamed.map(rename).collect()
     }
 
-    /// Renames the rotations of a group, and perhaps of several.
+    /// Renames the rotations of one group, or sometimes of all groups.
     pub(crate) fn rename_group(&self, random: &SeededRandom) -> Statement {
         let mut statement = Vec::new();
         let first = random.index(self.groups.len());
@@ -266,7 +266,7 @@ impl Workload {
         }
     }
 
-    /// What of a state is half of a statement, if anything is.
+    /// Reports a partially visible statement: a group whose rotations have different names.
     pub(crate) fn half(&self, seen: &Snapshot) -> Option<String> {
         let name = |id: &RotationId| {
             let row = seen.rotation(*id).map_err(|error| error.to_string());
@@ -280,7 +280,7 @@ impl Workload {
     }
 }
 
-/// Whether a statement makes what all others are about.
+/// Whether a statement creates an airport, airplane or rotation of the initial schedule.
 pub(crate) fn founds(statement: &Statement) -> bool {
     statement.iter().any(|(_, command)| {
         matches!(
@@ -292,9 +292,9 @@ pub(crate) fn founds(statement: &Statement) -> bool {
     })
 }
 
-/// How many events a statement has if it happens, if that is certain.
+/// Returns the number of events that a statement emits on commit, if it is predictable.
 pub(crate) fn events(statement: &Statement) -> Option<usize> {
-    // An airplane that has a rotation already gives it up first, or gets nothing new.
+    // The event count of these commands depends on the airplane's current rotations.
     let is_certain = |command: &Command| {
         !matches!(
             command,

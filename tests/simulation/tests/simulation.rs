@@ -1,16 +1,16 @@
-//! The simulation, seed by seed. A failure is replayed by `cargo simulate --seed N`.
+//! Runs the simulation over a range of seeds. Replay a failure with `cargo simulate --seed N`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rotabase_simulation::{Bug, CONTENTION_BUGS, Fault, Options, Report, run};
 
-/// The seeds that are run each time.
+/// The number of seeds to run.
 const SEEDS: u64 = 200;
 
-/// The seeds that also run with the contention workloads.
+/// The number of seeds that also run with the contention workloads.
 const CONTENTION_SEEDS: u64 = 56;
 
-/// Does work for many on all processors.
+/// Maps `work` over `items` on all cores, preserving their order.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
     let next = AtomicUsize::new(0);
     let work = || {
@@ -54,7 +54,7 @@ fn keys_references_and_row_locks_hold_under_faults() {
 }
 
 #[test]
-fn whatever_goes_wrong_nothing_is_lost_and_everybody_agrees() {
+fn nodes_converge_without_data_loss_under_all_faults() {
     let reports = run_all(SEEDS, false);
     for fault in Fault::ALL {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
@@ -67,7 +67,7 @@ fn whatever_goes_wrong_nothing_is_lost_and_everybody_agrees() {
 }
 
 #[test]
-fn a_seed_is_the_same_history_each_time() {
+fn same_seed_reproduces_the_same_run() {
     for seed in [1, 4, 11] {
         let options = Options { seed, ..Options::default() };
         assert_eq!(run(options), run(options), "seed {seed}");
@@ -78,8 +78,8 @@ fn a_seed_is_the_same_history_each_time() {
     assert_ne!(run(Options { seed: 1, ..Options::default() }).trace, other.trace);
 }
 
-/// Bugs that are planted, and for each the seed that is tried first: others follow, since every change of the tree makes
-/// another history of a seed.
+/// The planted bugs, each with the seed to try first. Other seeds follow, because any code change alters a seed's
+/// execution.
 const PLANTED: &[(Bug, u64)] = &[
     (Bug::AckBeforeSync, 3),
     (Bug::VoteNotSynced, 26),
@@ -116,7 +116,7 @@ const PLANTED: &[(Bug, u64)] = &[
 ];
 
 #[test]
-fn bugs_that_are_planted_are_found() {
+fn planted_bugs_are_detected() {
     let found = for_all(PLANTED, |(bug, hint)| {
         let finds = |seed: &u64| {
             let contention = CONTENTION_BUGS.contains(bug);

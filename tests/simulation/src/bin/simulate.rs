@@ -1,6 +1,9 @@
-//! Runs simulations: `simulate --seed N` one, step by step the same each time; `simulate --seeds A..B` many. With
-//! `--planted NAME`, or `all`, says which seed finds that bug first; with `--notes yes` says what happens, and when.
-//! `--contention yes` makes clients compete for unique keys, references and row locks.
+//! The command line of the simulation.
+//!
+//! - `--seed N` runs one seed deterministically, and `--seeds A..B` runs a range.
+//! - `--planted NAME` (or `all`) enables a planted bug and prints the first seed that detects it.
+//! - `--notes yes` prints a timeline of the run.
+//! - `--contention yes` makes clients compete for unique keys, references and row locks.
 
 use std::process::ExitCode;
 
