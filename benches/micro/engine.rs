@@ -1,4 +1,4 @@
-//! Deciding, evolving, encoding and decoding: what the engine does to a command and to what comes of it.
+//! Microbenchmarks of the engine: deciding commands, applying events, and encoding and decoding log entries.
 
 use bytes::Bytes;
 use divan::counter::{BytesCount, ItemsCount};
@@ -13,13 +13,13 @@ use rotabase_engine::schedule::{
 };
 use uuid::Uuid;
 
-/// The legs that a rotation has: none, those of a week, those of a season.
+/// The rotation sizes in legs: empty, a week and a season.
 const ROTATION_LEGS: [u32; 3] = [0, 40, 1000];
 
-/// The events of an entry: one command alone, and those that come together at 64 clients and in a load.
+/// The entry sizes in events: a single command, a typical batch with 64 clients, and a bulk load.
 const ENTRY_EVENTS: [u32; 3] = [1, 30, 1000];
 
-/// A leg of an hour; the next one begins half an hour later.
+/// Returns the `number`th leg of a rotation of one-hour legs with half an hour between them.
 fn leg(number: u32) -> Leg {
     let airports = ["FRA", "MUC"];
     let (from, to) = if number.is_multiple_of(2) { (0, 1) } else { (1, 0) };
@@ -54,7 +54,7 @@ fn rotation_id() -> AggregateId {
     AggregateId::Rotation(RotationId(Uuid::from_u128(1)))
 }
 
-/// A rotation with that many legs, and the events that made it.
+/// Returns a rotation with `legs` legs, and the events that built it.
 fn rotation(legs: u32) -> (AggregateState, Vec<Event>) {
     let id = rotation_id();
     let mut state = Schedule::initial(&id);
@@ -69,7 +69,7 @@ fn rotation(legs: u32) -> (AggregateState, Vec<Event>) {
     (state, history)
 }
 
-/// Adding a leg after the last one.
+/// Decides a command that appends a leg.
 #[divan::bench(args = ROTATION_LEGS)]
 fn decide_add_leg(bencher: Bencher<'_, '_>, legs: u32) {
     let (id, (state, _)) = (rotation_id(), rotation(legs));
@@ -77,7 +77,7 @@ fn decide_add_leg(bencher: Bencher<'_, '_>, legs: u32) {
     bencher.bench_local(|| Schedule::decide(&id, black_box(&state), black_box(&command)));
 }
 
-/// Moving the leg in the middle by a minute.
+/// Decides a command that moves the middle leg by a minute.
 #[divan::bench(args = &ROTATION_LEGS[1..])]
 fn decide_reschedule_leg(bencher: Bencher<'_, '_>, legs: u32) {
     let (id, (state, _)) = (rotation_id(), rotation(legs));
@@ -90,7 +90,7 @@ fn decide_reschedule_leg(bencher: Bencher<'_, '_>, legs: u32) {
     bencher.bench_local(|| Schedule::decide(&id, black_box(&state), black_box(&command)));
 }
 
-/// Folding all events of a rotation.
+/// Applies all events of a rotation to an empty state.
 #[divan::bench(args = &ROTATION_LEGS[1..])]
 fn evolve_rotation(bencher: Bencher<'_, '_>, legs: u32) {
     let (id, (_, history)) = (rotation_id(), rotation(legs));
@@ -118,7 +118,7 @@ fn encoded(events: u32) -> Bytes {
     entry.finish(Timestamp::from_microseconds(1), 1)
 }
 
-/// Making an entry of events, checksums included.
+/// Encodes a log entry, including checksums.
 #[divan::bench(args = ENTRY_EVENTS)]
 fn encode_entry(bencher: Bencher<'_, '_>, events: u32) {
     bencher
@@ -127,7 +127,7 @@ fn encode_entry(bencher: Bencher<'_, '_>, events: u32) {
         .bench_local(|| encoded(black_box(events)));
 }
 
-/// Reading it back.
+/// Decodes a log entry and its events.
 #[divan::bench(args = ENTRY_EVENTS)]
 fn decode_entry(bencher: Bencher<'_, '_>, events: u32) {
     let bytes = encoded(events);

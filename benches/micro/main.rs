@@ -1,9 +1,9 @@
-//! What single steps of the work cost, without a server, a disk or a client: for finding out what a change does.
+//! Microbenchmarks of single operations, without a server or a client, to measure the effect of a code change.
 //!
-//! `cargo bench --profile dev -p rotabase-benches [-- FILTER]`; with the profile `dev` nothing but this program is
-//! compiled, RocksDB least of all.
+//! Run them with `cargo bench --profile dev -p rotabase-benches [-- FILTER]`. The `dev` profile reuses the compiled
+//! dependencies, including RocksDB.
 //!
-//! What a user waits for is measured by the program beside this one, `cargo run -p rotabase-benches`.
+//! `cargo run -p rotabase-benches` runs the end-to-end benchmarks.
 
 mod engine;
 mod sql;

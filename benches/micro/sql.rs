@@ -1,4 +1,4 @@
-//! Statements until they can run: what a client pays who does not prepare them.
+//! Microbenchmarks of parsing, binding and optimising: the overhead of an unprepared statement.
 
 use std::sync::LazyLock;
 
@@ -10,7 +10,7 @@ use rotabase_queries::optimize::optimize;
 use rotabase_queries::plan::Plan;
 use rotabase_queries::sql::{self, Bound};
 
-/// A look-up, a maintained check, a check as plain SQL, and a join; by name.
+/// Named queries: a lookup, a count of maintained violations, a check in plain SQL, and a join.
 const QUERIES: [(&str, &str); 4] = [
     ("look_up", "SELECT id, name, legs FROM rotations WHERE id = $1"),
     ("verdict", "SELECT count(*) FROM ground_time_violations WHERE rotation_id = $1"),
@@ -28,17 +28,17 @@ const QUERIES: [(&str, &str); 4] = [
     ),
 ];
 
-/// A command of a client that does not prepare it.
+/// An unprepared INSERT with literal values.
 const INSERT: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
     arrival_airport, departure_time, arrival_time) VALUES ('00000000-0000-4000-8000-000000000001', 'LH', 400, \
     '2026-01-01', 'FRA', 'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z')";
 
-/// The names of a database, and the database and its directory, which stay until the end.
+/// The catalog to bind against, with the database and the directory that must outlive it.
 static CATALOG: LazyLock<(Catalog, Database, tempfile::TempDir)> = LazyLock::new(|| {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let database = runtime.block_on(Database::open(directory.path())).expect("it opens");
-    // Its tasks go on for as long as the program.
+    // The database's tasks must run until the program exits.
     std::mem::forget(runtime);
     let catalog =
         with_system_relations(rotabase_queries::tables::relations(database.projections()));
@@ -65,21 +65,21 @@ fn plan(text: &str) -> Plan {
     }
 }
 
-/// From text to a tree of syntax.
+/// Parses a query into a syntax tree.
 #[divan::bench(args = names())]
 fn parse(bencher: Bencher<'_, '_>, name: &str) {
     let text = query(name);
     bencher.bench_local(|| sql::parse(black_box(text)));
 }
 
-/// From text to a plan that can run.
+/// Turns a query's text into an executable plan.
 #[divan::bench(args = names())]
 fn parse_bind_optimise(bencher: Bencher<'_, '_>, name: &str) {
     let text = query(name);
     bencher.bench_local(|| optimize(plan(text)));
 }
 
-/// From text to a command.
+/// Parses and binds an INSERT.
 #[divan::bench]
 fn parse_bind_insert(bencher: Bencher<'_, '_>) {
     bencher.bench_local(|| bind(INSERT));

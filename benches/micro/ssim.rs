@@ -1,11 +1,11 @@
-//! Reading SSIM files.
+//! Microbenchmark of the SSIM reader.
 
 use divan::counter::{BytesCount, ItemsCount};
 use divan::{Bencher, black_box};
 use rotabase::ssim::{SsimOptions, SsimReader};
 use rotabase_engine::schedule::Leg;
 
-/// The piece that is given to the reader at a time, as COPY does.
+/// The size of the chunks that are fed to the reader, as in COPY.
 const PIECE_BYTES: usize = 64 << 10;
 
 fn file(name: &str) -> Vec<u8> {
@@ -23,7 +23,7 @@ fn read(file: &[u8], sink: &mut impl FnMut(Leg)) -> u64 {
     reader.finish(sink).expect("a file without faults").legs
 }
 
-/// From the bytes to dated legs.
+/// Parses a file and expands it into dated legs.
 #[divan::bench(args = ["example_local.ssim", "example_utc.ssim"])]
 fn parse_ssim(bencher: Bencher<'_, '_>, name: &str) {
     let file = file(name);

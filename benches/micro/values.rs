@@ -1,4 +1,4 @@
-//! Rows in the forms that the protocol sends them in.
+//! Microbenchmarks of encoding rows in the protocol's text and binary formats.
 
 use divan::counter::{BytesCount, ItemsCount};
 use divan::{Bencher, black_box};
@@ -6,7 +6,7 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::types::{Datum, PgType, binary, text};
 use uuid::Uuid;
 
-/// The rows of a batch.
+/// The number of rows per batch.
 const ROWS: i32 = 1024;
 
 /// The types of a leg's first columns.
@@ -39,7 +39,7 @@ fn rows() -> Vec<[Datum; 8]> {
     (0..ROWS).map(row).collect()
 }
 
-/// Writes each value with its length before it, as DataRow has it.
+/// Writes each value with a length prefix, as in a DataRow message.
 fn encode(rows: &[[Datum; 8]], out: &mut Vec<u8>, write: impl Fn(&Datum, PgType, &mut Vec<u8>)) {
     for row in rows {
         for (value, ty) in row.iter().zip(TYPES) {
@@ -65,14 +65,14 @@ fn measure(bencher: Bencher<'_, '_>, write: impl Fn(&Datum, PgType, &mut Vec<u8>
     );
 }
 
-/// As text.
+/// Encodes rows in text format.
 #[divan::bench]
 fn encode_rows_text(bencher: Bencher<'_, '_>) {
     let settings = Settings::default();
     measure(bencher, |value, ty, out| text::write(value, ty, &settings, out));
 }
 
-/// In binary.
+/// Encodes rows in binary format.
 #[divan::bench]
 fn encode_rows_binary(bencher: Bencher<'_, '_>) {
     measure(bencher, binary::write);

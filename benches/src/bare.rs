@@ -1,9 +1,8 @@
-//! The least that a server does whom pgbench or a driver speaks to: it takes the messages apart and gives the answer
-//! that is always the same. One that is durable writes the messages to a file first, those of all connections that have
-//! come meanwhile together, and syncs it.
+//! A stub PostgreSQL server that gives an upper bound for throughput. It splits the input into messages and sends fixed
+//! responses. For commands, it first appends the messages to a file and syncs it, with group commit across connections.
 //!
-//! It knows no SQL and keeps nothing, so no database can be faster on the same machine: what stands between its figures
-//! and Rotabase's is what could be gained at all, and what stands between them and a target, whether one can be reached.
+//! It runs no SQL and keeps no state, so no database can be faster on the same host. Its figures show how much Rotabase
+//! could gain at most, and whether a target is reachable.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -15,36 +14,36 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::runtime::Runtime;
 use tokio::sync::{Notify, watch};
 
-/// What it is asked, over and over.
+/// The statement that the stub pretends to execute.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Asked {
-    /// A rotation by its id: three columns, one row.
+    /// A lookup of a rotation by id, which returns one row of three columns.
     LookUp,
-    /// To add a leg, of a rotation (`text`) and a minute (`bigint`): it is durable before the answer goes out.
+    /// An insert of a leg, with a rotation (`text`) and a minute (`bigint`). It is synced before the response.
     Command,
 }
 
-/// One that runs until it is dropped.
+/// A running stub server, which stops when dropped.
 #[derive(Debug)]
 pub(crate) struct Bare {
     directory: TempDir,
-    /// Ends its connections with it.
+    /// Dropping the runtime closes all connections.
     _runtime: Runtime,
 }
 
-/// What connections share.
+/// The group commit state shared by all connections.
 #[derive(Debug)]
 struct Log {
-    /// What is to be written next, and which write that will be.
+    /// The bytes of the next write, and its sequence number.
     next: Mutex<(Vec<u8>, u64)>,
     /// Wakes the writer.
     came: Notify,
-    /// The last write that is durable.
+    /// The sequence number of the last durable write.
     durable: watch::Sender<u64>,
 }
 
 impl Bare {
-    /// Starts one.
+    /// Starts a stub server on a Unix socket.
     pub(crate) fn start(asked: Asked) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -64,14 +63,14 @@ impl Bare {
         runtime.spawn(write_and_sync(Arc::clone(&log), file));
         runtime.spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                // A connection that fails is one whose client has gone.
+                // Ignore errors, which only mean that the client disconnected.
                 tokio::spawn(answer(client, asked, Arc::clone(&log)));
             }
         });
         Self { directory, _runtime: runtime }
     }
 
-    /// A connection string of libpq.
+    /// Returns a libpq connection string.
     pub(crate) fn conninfo(&self) -> String {
         let directory = self.directory.path().display();
         format!("host={directory} port=5432 user=rotabase dbname=rotabase")
@@ -79,7 +78,7 @@ impl Bare {
 }
 
 impl Log {
-    /// Returns once the bytes are durable.
+    /// Appends bytes and waits until they are durable.
     async fn append(&self, bytes: &[u8], durable: &mut watch::Receiver<u64>) {
         let write = {
             let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
@@ -91,7 +90,7 @@ impl Log {
     }
 }
 
-/// Writes what has come while the last write was under way, and syncs it.
+/// Repeatedly writes and syncs the bytes that arrived during the previous write.
 async fn write_and_sync(log: Arc<Log>, mut file: File) {
     let mut bytes = Vec::new();
     loop {
@@ -144,8 +143,8 @@ async fn answer(mut client: UnixStream, asked: Asked, log: Arc<Log>) -> std::io:
     Ok(())
 }
 
-/// The kind and the length of the first message, if all of it is there. To describe a statement is of a kind of its own
-/// here, `d`, since the answer is another one than for a portal.
+/// Returns the type and length of the first message, if it is complete. A Describe of a statement gets the type `d`,
+/// because its response differs from that for a portal.
 fn message(input: &[u8]) -> Option<(u8, usize)> {
     let (kind, rest) = input.split_first()?;
     let length = usize::try_from(u32::from_be_bytes(*rest.first_chunk()?)).expect("fits") + 1;
@@ -153,7 +152,7 @@ fn message(input: &[u8]) -> Option<(u8, usize)> {
     Some((if (*kind, body.first()) == (b'D', Some(&b'S')) { b'd' } else { *kind }, length))
 }
 
-/// The answer to each kind of message that has one.
+/// Returns the fixed response for each message type that has one.
 fn answers_to(asked: Asked) -> Vec<(u8, Vec<u8>)> {
     let answer = |kind, body: &[u8]| {
         let mut answer = Vec::new();
@@ -163,7 +162,7 @@ fn answers_to(asked: Asked) -> Vec<(u8, Vec<u8>)> {
     let (described, executed) = match asked {
         Asked::Command => (answer(b'n', b""), answer(b'C', b"INSERT 0 1\0")),
         Asked::LookUp => {
-            // Of no table; text, of variable length, without modifier, sent as text.
+            // A column of no table, of type text, with variable length, no modifier and text format.
             let column = |name: &[u8]| [name, &[0; 7], &[0, 0, 0, 25], &[255; 6], &[0; 2]].concat();
             let columns =
                 [&[0, 3][..], &column(b"id"), &column(b"name"), &column(b"legs")].concat();

@@ -1,4 +1,4 @@
-//! Durable one-leg commands and look-ups by key, at several numbers of clients.
+//! Measures durable one-leg commands and lookups by key, with varying numbers of clients.
 
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
@@ -8,19 +8,19 @@ use crate::process::own_file;
 use crate::report::Report;
 use crate::{Options, pgbench};
 
-/// The numbers of clients whose commands are measured.
+/// The client counts for the command benchmark.
 const COMMANDS: [u32; 3] = [1, 16, 64];
 
-/// The numbers of clients whose look-ups are measured.
+/// The client counts for the lookup benchmark.
 const LOOK_UPS: [u32; 4] = [1, 8, 16, 32];
 
-/// What stands beside the figures of [`Bare`].
+/// The report label for the figures of [`Bare`].
 pub(crate) const MOST: &str = "  the most that any server could do";
 
-/// The rotations of each client.
+/// The number of rotations per client.
 const ROTATIONS: u64 = 1000;
 
-/// Measures both.
+/// Runs the selected command and lookup benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     if !pgbench::is_installed() {
         report.note("commands and look-ups", "left out: no pgbench");
@@ -35,7 +35,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
              time (pgbench/add_leg.sql); PostgreSQL stores the event, refuses overlaps and keeps the current state \
              in one transaction (postgres/schema.sql)",
         );
-        // A clock per client that never goes back, over all runs.
+        // The next free time slot. It increases across runs, so that legs never overlap.
         let mut slot = 0;
         for clients in COMMANDS {
             commands(options, report, &server, postgres.as_ref(), clients, &mut slot);

@@ -1,5 +1,5 @@
-//! The console over a season, in a browser: what a planner waits for, and what a frame costs. Everything runs on this
-//! machine, the browser's drawing included, which others leave to their graphics card.
+//! Measures the console's response times and frame costs on a season's schedule. Everything runs on one host, and the
+//! browser renders without a GPU.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -16,29 +16,29 @@ use crate::report::Report;
 
 const BOARD: &str = "document.querySelector('#board').board";
 
-/// A window in which 40 lines have place.
+/// A viewport that fits 40 lines.
 const WINDOW: (u32, u32) = (1600, 1480);
 
-/// What is asked of 40 lines: its name, its address, and its days.
+/// The requests for 40 lines: report label, API path and number of days.
 const QUESTIONS: [(&str, &str, u32); 3] = [
     ("legs of a week", "legs", 7),
     ("legs of five weeks", "legs", 35),
     ("sums of a season", "days", 210),
 ];
 
-/// How long the browser is left to finish one thing before another is timed.
+/// The pause that lets the browser become idle before a measurement.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The frames that are measured of a movement.
+/// The number of frames measured per movement.
 const FRAMES: u32 = 240;
 
-/// How long a board is left alone.
+/// The observation time for an idle board.
 const REST: Duration = Duration::from_secs(5);
 
-/// The boards that a server has at once.
+/// The number of concurrent boards in the server memory measurement.
 const BOARDS: u32 = 50;
 
-/// Measures all of it.
+/// Runs all console benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.define(
         "console",
@@ -83,7 +83,7 @@ impl<'a> Bench<'a> {
         ));
     }
 
-    /// From an address to something that can be read, and what that takes.
+    /// Measures the time until the board shows legs, and the number and size of its assets.
     fn opening(&self, options: &Options, report: &mut Report) {
         let (mut painted, mut shown) = (Vec::new(), Vec::new());
         let mut files = Value::Null;
@@ -112,7 +112,8 @@ impl<'a> Bench<'a> {
         report.cost("  the second time", "kB", vec![float(&files[4]) / 1e3], None);
     }
 
-    /// How long the server takes for 40 lines from all over the fleet: others in each round, and the same once more.
+    /// Measures the server's response time for 40 lines spread over the fleet. Each round requests different lines,
+    /// twice.
     fn question(
         &self,
         options: &Options,
@@ -145,7 +146,7 @@ impl<'a> Bench<'a> {
         report.cost("  the answer", "kB", bytes, None);
     }
 
-    /// The work of frames while the view moves, and the time from one to the next.
+    /// Measures the rendering time per frame and the frame interval while the view moves.
     fn frames(&self, options: &Options, report: &mut Report, movement: &str) {
         let (mut work, mut gaps, mut means, mut bars) =
             (Vec::new(), Vec::new(), Vec::new(), Vec::new());
@@ -184,14 +185,14 @@ impl<'a> Bench<'a> {
         report.cost("  bars in view at first", "", bars, None);
     }
 
-    /// A leg is taken 5 minutes further and dropped, while another planner looks at the same line.
+    /// Measures dragging a leg by 5 minutes and dropping it, while a second browser shows the same line.
     fn drops(&self, options: &Options, report: &mut Report) {
         let other = enter(self.server);
         let (mut tried, mut stored, mut seen) = (Vec::new(), Vec::new(), Vec::new());
         for browser in [&self.browser, &other] {
             self.look(browser, "60");
         }
-        // The last leg in view has room behind it more often than others.
+        // The last visible leg is the most likely to have free time after it.
         let leg = format!(
             "(() => {{ const legs = {BOARD}.drawn().legs.filter(it => it.x > 300 && it.x + it.width < 1400 && it.y < 900);
                 return legs.at(-1); }})()"
@@ -214,7 +215,7 @@ impl<'a> Bench<'a> {
                     if (said.textContent.includes('saved')) {{ observer.disconnect(); done({now}); }}
                  }}).observe(said, {{ childList: true, characterData: true, subtree: true }})); return 0"
             ));
-            // There and back again.
+            // Alternate the direction, so that the leg returns to its original time.
             let by = if round % 2 == 0 { 5.0 } else { -5.0 };
             self.browser.grab(&[place, (place.0 + by, place.1), (place.0 + by * 1.4, place.1)]);
             std::thread::sleep(Duration::from_millis(400));
@@ -233,7 +234,7 @@ impl<'a> Bench<'a> {
         report.cost("  until others see it", "ms", seen, None);
     }
 
-    /// What a board does that nobody touches, and the memory that it has taken by now.
+    /// Measures the frames, requests and memory of an idle board.
     fn rest(&self, report: &mut Report) {
         self.look(&self.browser, "26");
         std::thread::sleep(Duration::from_secs(2));
@@ -253,7 +254,7 @@ impl<'a> Bench<'a> {
     }
 }
 
-/// What many boards cost the server.
+/// Measures the server's memory use for many open boards.
 fn boards(report: &mut Report, server: &Server, day: &str) {
     let (address, port) = server.console();
     let key = address.split_once("key=").expect("a key").1;
@@ -264,7 +265,7 @@ fn boards(report: &mut Report, server: &Server, day: &str) {
     drop(boards);
 }
 
-/// Somebody who has logged in, has asked for the lines, and listens to what changes.
+/// Simulates one board: logs in, requests the lines and opens the connection for live updates.
 fn board(port: u16, key: &str, day: &str) -> TcpStream {
     let form = ("Content-Type", "application/x-www-form-urlencoded");
     let own = ("Sec-Fetch-Site", "same-origin");
@@ -299,7 +300,7 @@ fn enter(server: &Server) -> Browser {
     browser
 }
 
-/// What JavaScript has allocated for the page.
+/// Returns the used size of the page's JavaScript heap.
 fn tab_mib(browser: &Browser) -> f64 {
     browser.devtools("Performance.enable", &json!({}));
     let metrics = browser.devtools("Performance.getMetrics", &json!({}));
@@ -309,7 +310,7 @@ fn tab_mib(browser: &Browser) -> f64 {
     heap.unwrap_or(0.0) / f64::from(1 << 20)
 }
 
-/// What 95 of 100 values are below.
+/// Returns the 95th percentile.
 fn most(values: &Value) -> f64 {
     let mut values: Vec<f64> = values.as_array().into_iter().flatten().map(float).collect();
     values.sort_by(f64::total_cmp);

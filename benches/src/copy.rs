@@ -1,5 +1,5 @@
-//! A season: loading it by COPY, what it costs to have it ([`growth`]), the verdict over it
-//! ([`verdict`]), questions of a pool ([`pool`]), plain SQL over it ([`scans`]), starting with it, and folding all its events anew.
+//! Benchmarks on a season's schedule: loading it with COPY, its footprint ([`growth`]), violation counts ([`verdict`]),
+//! read consistency ([`pool`]), analytical SQL ([`scans`]), restart, and rebuilding the projections.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,13 +13,13 @@ use crate::process::own_file;
 use crate::report::Report;
 use crate::{Options, console, growth, pool, process, scans, verdict};
 
-/// The columns that the others have too.
+/// The columns that are exported to PostgreSQL and DuckDB.
 const COLUMNS: &str = "id, rotation_id, carrier, flight_number, suffix, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time";
 
-/// The form in which they get them.
+/// The COPY options for that export.
 const CSV: &str = "with (format csv)";
 
-/// Measures both.
+/// Loads a season and runs the selected benchmarks on it.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let schedule = directory.path().join("schedule");
@@ -74,7 +74,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     }
 }
 
-/// Makes the files of a season; whether there is a program for it.
+/// Generates the files of a season. Returns false if the generator is missing or fails.
 pub(crate) fn generate(options: &Options, schedule: &Path) -> bool {
     let mut generator = Command::new(tool::python());
     generator.arg(&options.generator).args(["--legs", &options.legs.to_string()]);
@@ -83,7 +83,7 @@ pub(crate) fn generate(options: &Options, schedule: &Path) -> bool {
     generator.output().is_ok_and(|output| output.status.success())
 }
 
-/// What loading took: seconds until a COPY was acknowledged and until all of it was there, of CPU too, and memory.
+/// The cost of a load: seconds for each COPY and for the projections to catch up, CPU seconds, and peak memory in MiB.
 struct Cost {
     ssim: f64,
     rotations: f64,
@@ -114,7 +114,7 @@ fn load(server: &Server, schedule: &Path) -> Cost {
     Cost { ssim, rotations, caught_up, cpu, memory: process::peak_mib(server.pid()) }
 }
 
-/// Kills the server and starts it again: from then until a strong SELECT is answered.
+/// Kills and restarts the server, and measures the time until it answers a strong SELECT.
 fn restart(report: &mut Report, mut server: Server) -> Server {
     let legs = |server: &Server| server.psql("SELECT count(*) FROM legs").expect_success();
     let before = legs(&server);
@@ -132,7 +132,7 @@ fn restart(report: &mut Report, mut server: Server) -> Server {
     again
 }
 
-/// Throws away everything that follows from the log and starts: from then until all projections are there.
+/// Deletes all derived data, and measures how fast a starting server rebuilds the projections.
 fn replay(options: &Options, report: &mut Report, server: &mut Server) {
     let count = |server: &Server, relation: &str| -> u32 {
         let count = server.psql(&format!("SELECT count(*) FROM {relation}")).expect_success();
@@ -158,7 +158,8 @@ fn replay(options: &Options, report: &mut Report, server: &mut Server) {
     report.rate("replay for each second of CPU", "events/s", per_core, None);
 }
 
-/// The same legs as bare rows of one table with one index; then as legs, for the queries.
+/// Returns the seconds that PostgreSQL needs to COPY the legs into a table with one index. Then fills `legs` for the
+/// query benchmarks.
 fn postgres_copy(postgres: &Postgres, csv: &Path) -> f64 {
     let schema = own_file("postgres/schema.sql");
     postgres.psql(&std::fs::read_to_string(schema).expect("a script")).expect_success();

@@ -1,4 +1,4 @@
-//! What the disk does at the moment: without it no durable figure means anything.
+//! Measures the host's current sync latency and load, which are needed to interpret figures for durable writes.
 
 use std::fs::File;
 use std::io::Write as _;

@@ -1,4 +1,4 @@
-//! DuckDB beside the scans, in a process of Python: used where it is installed, left out where not.
+//! Runs DuckDB in a Python process, for comparison in the scan benchmarks. It is skipped if not installed.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::process::own_file;
 
-/// A DuckDB with the rows of a schedule in memory.
+/// A DuckDB process with a schedule in memory.
 #[derive(Debug)]
 pub(crate) struct DuckDb {
     process: Child,
@@ -19,7 +19,8 @@ pub(crate) struct DuckDb {
 }
 
 impl DuckDb {
-    /// Loads `legs.csv`, `airports.csv` and `airplanes.csv` of a directory; none if this Python has no DuckDB.
+    /// Starts DuckDB and loads `legs.csv`, `airports.csv` and `airplanes.csv` from a directory. Returns `None` if this
+    /// Python has no DuckDB.
     pub(crate) fn find(python: &Path, directory: &Path) -> Option<Self> {
         let mut probe = Command::new(python);
         let found =
@@ -42,7 +43,7 @@ impl DuckDb {
         Some(duckdb)
     }
 
-    /// The milliseconds that a query takes, and its rows as psql prints them.
+    /// Runs a query and returns its duration in milliseconds and its rows in psql's format.
     pub(crate) fn query(&mut self, query: &str) -> (f64, Vec<String>) {
         writeln!(self.queries, "{query}").expect("it runs");
         let answer = self.answer();

@@ -1,4 +1,4 @@
-//! What a server takes that has nothing to do.
+//! Measures the startup time and memory use of an idle server.
 
 use std::time::{Duration, Instant};
 
@@ -8,10 +8,10 @@ use rotabase_tests::server::Server;
 use crate::report::Report;
 use crate::{Options, process};
 
-/// How long it is left alone before its memory is looked at.
+/// The idle time before memory is measured.
 const REST: Duration = Duration::from_secs(1);
 
-/// Measures start and rest, on a directory that is new and on one that is not.
+/// Measures startup on a new and on an existing directory, and idle memory.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let (mut first, mut again, mut memory) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..options.rounds {
@@ -40,7 +40,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     report.cost("memory at rest", "MiB", memory, postgres);
 }
 
-/// A server, and the milliseconds until it said where it listens.
+/// Starts a server and returns it with the milliseconds until it was listening.
 fn start(data: &std::path::Path) -> (Server, f64) {
     let start = Instant::now();
     let server = Server::start_on(data, &[]);

@@ -1,4 +1,4 @@
-//! What a season costs in memory and on disk, and whether a command takes longer because of it.
+//! Measures memory and disk use per leg, and whether command latency grows with the schedule.
 
 use rotabase_tests::server::Server;
 
@@ -7,18 +7,18 @@ use crate::report::Report;
 use crate::scenarios::ROTABASE;
 use crate::{Options, process};
 
-/// The legs of the small schedule.
+/// The number of legs in the small schedule.
 const SMALL: u32 = 1000;
 
-/// The commands of a run, by one client.
+/// The number of commands per run, from one client.
 const COMMANDS: i64 = 1000;
 
-/// A rotation that is not the generator's.
+/// Returns a rotation id that does not collide with the generated schedule.
 fn rotation(number: u32) -> String {
     format!("90000000-0000-4000-8000-{number:012x}")
 }
 
-/// Measures `server`, which holds a season, and beside it one that holds [`SMALL`] legs.
+/// Compares `server`, which holds a season, with a server that holds [`SMALL`] legs.
 pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.define(
         "growth",
@@ -61,7 +61,7 @@ pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.cost(&format!("p50 of a command at {} legs", options.legs), "ms", many, None);
 }
 
-/// Makes the small schedule.
+/// Loads the small schedule.
 async fn fill(worker: Worker) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     for number in 0..SMALL / 100 {
@@ -72,7 +72,7 @@ async fn fill(worker: Worker) -> Worker {
     worker
 }
 
-/// Adds legs to a rotation of the run.
+/// Adds legs one by one to a new rotation, timing each command.
 async fn command(mut worker: Worker, run: usize) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     let rotation = rotation(SMALL + u32::try_from(run).expect("few"));
@@ -85,7 +85,7 @@ async fn command(mut worker: Worker, run: usize) -> Worker {
     worker
 }
 
-/// What the server says a metric without labels is.
+/// Returns the value of a metric without labels.
 fn metric(server: &Server, name: &str) -> f64 {
     let (_, page) = server.http("/metrics");
     let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));

@@ -1,7 +1,7 @@
-//! Load from a driver: clients that each do one thing after another for some seconds, and how long each took.
+//! A closed-loop load generator on tokio-postgres that records the latency of each step.
 //!
-//! pgbench cannot keep several statements of one connection under way, each in a transaction of its own, nor follow a
-//! story of many steps. This does both, in one process, so it takes its share of the machine like pgbench does.
+//! Unlike pgbench, it can pipeline separate transactions on one connection and run multi-step scenarios. Like pgbench,
+//! it shares the host's CPU with the server.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -9,46 +9,46 @@ use std::time::{Duration, Instant};
 
 use tokio_postgres::{Client, NoTls};
 
-/// What came of a load.
+/// The measurements of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Load {
-    /// The seconds that each step took.
+    /// The duration of each step, in seconds.
     latencies: Vec<f64>,
     legs: u32,
     seconds: f64,
 }
 
 impl Load {
-    /// Steps per second.
+    /// Returns the steps per second.
     pub(crate) fn rate(&self) -> f64 {
         f64::from(u32::try_from(self.latencies.len()).expect("fewer than 2^32 steps"))
             / self.seconds
     }
 
-    /// The steps that were done.
+    /// Returns the number of completed steps.
     pub(crate) fn steps(&self) -> usize {
         self.latencies.len()
     }
 
-    /// The legs that were acknowledged.
+    /// Returns the number of acknowledged legs.
     pub(crate) fn legs(&self) -> i64 {
         i64::from(self.legs)
     }
 
-    /// The milliseconds that this percentage of the steps did not exceed.
+    /// Returns a percentile of the step latency, in milliseconds.
     pub(crate) fn percentile(&self, percent: usize) -> f64 {
         percentile(self.latencies.clone(), percent)
     }
 }
 
-/// The milliseconds that this percentage of some times, in seconds, did not exceed.
+/// Returns a percentile of `seconds`, in milliseconds.
 pub(crate) fn percentile(mut seconds: Vec<f64>, percent: usize) -> f64 {
     seconds.sort_by(f64::total_cmp);
     let place = (seconds.len() * percent / 100).min(seconds.len().saturating_sub(1));
     seconds.get(place).copied().unwrap_or_default() * 1000.0
 }
 
-/// A connection, driven by the current runtime.
+/// Opens a connection on the current runtime.
 pub(crate) async fn connect(conninfo: &str) -> Client {
     let (client, connection) =
         tokio_postgres::connect(conninfo, NoTls).await.expect("a connection");
@@ -56,12 +56,12 @@ pub(crate) async fn connect(conninfo: &str) -> Client {
     client
 }
 
-/// One client: its connection, its number, and the time at which it shall stop.
+/// One simulated client, with its connection, deadline and measurements.
 #[derive(Clone)]
 pub(crate) struct Worker {
     pub(crate) client: Arc<Client>,
     pub(crate) number: u32,
-    /// The legs whose statement was acknowledged.
+    /// The number of acknowledged legs.
     pub(crate) legs: u32,
     until: Instant,
     latencies: Vec<f64>,
@@ -73,7 +73,7 @@ impl Worker {
         Instant::now() < self.until
     }
 
-    /// Does a step and notes how long it took.
+    /// Runs a step and records its latency.
     pub(crate) async fn step<T>(&mut self, step: impl Future<Output = T>) -> T {
         let start = Instant::now();
         let answer = step.await;
@@ -82,7 +82,7 @@ impl Worker {
     }
 }
 
-/// What a query that gives one `bigint` gives.
+/// Runs a query that returns one `bigint`.
 pub(crate) fn number(conninfo: &str, query: &str) -> i64 {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async {
@@ -90,8 +90,8 @@ pub(crate) fn number(conninfo: &str, query: &str) -> i64 {
     })
 }
 
-/// Runs `work` for some seconds with as many connections, spread over servers, and on each with as many workers at a
-/// time.
+/// Runs `work` for `seconds` on `connections` connections spread over `servers`, with `at_once` concurrent workers per
+/// connection.
 pub(crate) fn run<W, F>(
     servers: &[String],
     (connections, at_once): (u32, u32),

@@ -1,14 +1,15 @@
-//! Measures Rotabase beside PostgreSQL 15: the same work, in one run, on one machine, durable on both sides.
+//! Compares Rotabase with PostgreSQL 15 on the same workloads, in one run on one host, with durable writes on both.
 //!
-//! `cargo run -p rotabase-benches -- [--seconds 5] [--rounds 5] [--legs 1500000] [--only commands,copy,…] [--json FILE]`
+//! `cargo run -p rotabase-benches -- [--seconds 5] [--rounds 5] [--legs 1500000] [--only commands,copy,…] [--json
+//! FILE]`
 //!
-//! PostgreSQL is started where it is installed, and DuckDB is put beside the scans where a Python has it (`--duckdb`);
-//! without them their columns are empty. psql has to be there, and pgbench for `commands` and `lookup`.
+//! PostgreSQL is measured if it is installed. DuckDB is measured for the scans if the Python given by `--duckdb` has
+//! it. Otherwise their columns are empty. All parts need psql, and `commands` and `lookup` need pgbench.
 //!
-//! `--only cluster,failover` measures clusters and read replicas, without PostgreSQL beside them ([`cluster`]).
+//! `--only cluster,failover` measures clusters and read replicas, without PostgreSQL ([`cluster`]).
 //!
-//! Figures are ratios, since machines differ and are noisy; the fsync latency and the load average of the moment
-//! stand beside them. What was written is counted after each run: a figure whose data is not there is an error.
+//! The report gives ratios, because hosts differ and are noisy, along with the current fsync latency and load average.
+//! Written rows are counted after each run, and a mismatch is an error.
 
 #![expect(clippy::print_stdout, reason = "the table is what it is for")]
 
@@ -38,7 +39,7 @@ use report::Report;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
-/// All parts, in the order in which they are measured.
+/// The names of all benchmarks, in the order in which they run.
 const PARTS: [&str; 17] = [
     "footprint",
     "commands",
@@ -105,17 +106,17 @@ struct Options {
 }
 
 impl Options {
-    /// A server for clients of this machine.
+    /// Starts a server that also listens on a Unix socket.
     fn start_server(&self) -> Server {
         Server::start_with(&SOCKET_IN_DATA)
     }
 
-    /// How clients of this machine reach it.
+    /// Returns the connection string for Rotabase: TCP with `--tcp`, otherwise the Unix socket.
     fn conninfo(&self, server: &Server) -> String {
         if self.tcp { server.conninfo() } else { server.local_conninfo() }
     }
 
-    /// And how they reach PostgreSQL.
+    /// Returns the connection string for PostgreSQL: TCP with `--tcp`, otherwise the Unix socket.
     fn conninfo_of(&self, postgres: &Postgres) -> String {
         if self.tcp { postgres.conninfo() } else { postgres.local_conninfo() }
     }

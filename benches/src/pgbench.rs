@@ -1,26 +1,25 @@
-//! Runs pgbench and reads what it says.
+//! Runs pgbench and parses its output.
 
 use std::path::Path;
 use std::process::Command;
 
 use rotabase_tests::tool;
 
-/// What a run of pgbench says.
+/// The result of a pgbench run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run {
-    /// Transactions per second, without connecting.
+    /// Transactions per second, excluding connection time.
     pub(crate) tps: f64,
-    /// Transactions that were done.
+    /// The number of completed transactions.
     pub(crate) transactions: u64,
 }
 
-/// Whether it is there.
 pub(crate) fn is_installed() -> bool {
     let mut pgbench = Command::new(tool::postgres_program("pgbench"));
     pgbench.arg("--version").output().is_ok_and(|it| it.status.success())
 }
 
-/// Runs a script with some clients for some seconds.
+/// Runs a script in prepared mode with the given clients, duration and variables.
 pub(crate) fn run(
     conninfo: &str,
     script: &Path,

@@ -1,4 +1,4 @@
-//! What it costs that every session sees what any other one was told: users ask while others plan.
+//! Measures the cost of each read consistency level under concurrent writes.
 
 use std::sync::Arc;
 
@@ -9,16 +9,16 @@ use crate::load::{self, Worker};
 use crate::report::Report;
 use crate::verdict::{PLANNERS, plan};
 
-/// The users who ask.
+/// The number of reading clients.
 const ASKING: u32 = 8;
 
-/// The legs that are looked up.
+/// The number of distinct legs that are looked up.
 const LEGS: i64 = 1000;
 
-/// What the sessions of those who ask have set.
+/// The readers' values of `rotabase.consistency`.
 const CONSISTENCIES: [&str; 3] = ["eventual", "session", "strong"];
 
-/// Measures each consistency, alternating.
+/// Measures the consistency levels in turn within each round.
 pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.define(
         "questions while others plan",

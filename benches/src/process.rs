@@ -1,26 +1,26 @@
-//! What the kernel says about processes, what is on disk about directories, and where this crate's files are.
+//! Measures the memory and CPU time of processes and the size of directories, and locates this crate's files.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A file of this crate. Where it stands is said when the program runs: several checkouts may share a target
-/// directory, and with it the program. Without cargo, the current directory has to be the tree's root.
+/// Returns the path of a file of this crate. It is resolved at run time, because several checkouts may share one target
+/// directory. Without cargo, the current directory must be the repository root.
 pub(crate) fn own_file(name: &str) -> PathBuf {
     let directory = std::env::var_os("CARGO_MANIFEST_DIR");
     directory.map_or_else(|| PathBuf::from("benches"), PathBuf::from).join(name)
 }
 
-/// The memory that a process has resident, in MiB.
+/// Returns the resident set size of a process, in MiB.
 pub(crate) fn resident_mib(pid: u32) -> f64 {
     kilobytes(pid, "status", "VmRSS:") / 1024.0
 }
 
-/// The most that it has had resident, in MiB.
+/// Returns the peak resident set size of a process, in MiB.
 pub(crate) fn peak_mib(pid: u32) -> f64 {
     kilobytes(pid, "status", "VmHWM:") / 1024.0
 }
 
-/// The memory of a process and of those that it has started, in MiB, what several share being shared out among them.
+/// Returns the total proportional set size of a process and its children, in MiB.
 pub(crate) fn proportional_mib(pid: u32) -> f64 {
     let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
     let children = children.unwrap_or_default();
@@ -29,16 +29,16 @@ pub(crate) fn proportional_mib(pid: u32) -> f64 {
     all.map(|pid| kilobytes(pid, "smaps_rollup", "Pss:") / 1024.0).sum()
 }
 
-/// The CPU time that a process has taken, in all its threads.
+/// Returns the CPU time of a process, summed over its threads.
 pub(crate) fn cpu_seconds(pid: u32) -> f64 {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let after_name = stat.rsplit(')').next().unwrap_or_default();
-    // The 14th and 15th field; the kernel counts in hundredths.
+    // Fields 14 and 15 are the user and system time, in hundredths of a second.
     let ticks = after_name.split_whitespace().skip(11).take(2);
     ticks.filter_map(|it| it.parse::<f64>().ok()).sum::<f64>() / 100.0
 }
 
-/// Waits until a process has hardly anything to do, such as files to merge; a minute at most.
+/// Waits up to a minute until a process is nearly idle, for example after compactions.
 pub(crate) fn settle(pid: u32) {
     for _ in 0..60 {
         let before = cpu_seconds(pid);
@@ -49,15 +49,15 @@ pub(crate) fn settle(pid: u32) {
     }
 }
 
-/// The bytes of the files below a directory, as they are allocated.
+/// Returns the allocated size of all files below a directory.
 pub(crate) fn disk_bytes(directory: &Path) -> f64 {
     use std::os::unix::fs::MetadataExt as _;
     let Ok(entries) = std::fs::read_dir(directory) else { return 0.0 };
     let sizes = entries.flatten().map(|entry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => disk_bytes(&entry.path()),
-        // In blocks of 512 bytes, whatever those of the file system are.
+        // `blocks` counts 512-byte units on every file system.
         Ok(metadata) => crate::report::number(metadata.blocks()) * 512.0,
-        // Deleted meanwhile.
+        // The file was deleted meanwhile.
         Err(_) => 0.0,
     });
     sizes.sum()

@@ -1,10 +1,10 @@
-//! The figures of a run, as a table and as JSON.
+//! Collects benchmark results and formats them as a table or as JSON.
 
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-/// All figures.
+/// The results of all benchmarks that were run.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     notes: Vec<(String, String)>,
@@ -24,7 +24,7 @@ struct Row {
     higher_is_better: bool,
 }
 
-/// The median and the worst of some runs.
+/// The median and the worst value of several runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Figure {
     median: f64,
@@ -32,7 +32,7 @@ pub(crate) struct Figure {
 }
 
 impl Figure {
-    /// Of runs whose higher values are better, or lower.
+    /// Summarises the values of several runs.
     pub(crate) fn of(mut runs: Vec<f64>, higher_is_better: bool) -> Self {
         assert!(!runs.is_empty(), "there was a run");
         runs.sort_by(f64::total_cmp);
@@ -46,7 +46,7 @@ impl Figure {
 }
 
 impl Report {
-    /// Something to know about the run.
+    /// Adds a labelled note above the table.
     pub(crate) fn note(&mut self, what: &str, value: &str) {
         self.notes.push((what.to_owned(), value.to_owned()));
     }
@@ -56,12 +56,12 @@ impl Report {
         self.other = Some(other);
     }
 
-    /// What a named workload is, and what is measured of it.
+    /// Adds the definition of a workload below the table.
     pub(crate) fn define(&mut self, workload: &'static str, definition: &'static str) {
         self.definitions.push((workload, definition));
     }
 
-    /// A figure where more is better.
+    /// Adds a figure for which higher is better.
     pub(crate) fn rate(
         &mut self,
         what: &str,
@@ -72,7 +72,7 @@ impl Report {
         self.push(what, unit, rotabase, postgres, true);
     }
 
-    /// A figure where less is better.
+    /// Adds a figure for which lower is better.
     pub(crate) fn cost(
         &mut self,
         what: &str,
@@ -98,13 +98,13 @@ impl Report {
         self.rows.push(Row { what, unit, rotabase, postgres, duckdb, higher_is_better });
     }
 
-    /// What DuckDB took for the figure that was given last.
+    /// Adds DuckDB's results to the most recently added figure.
     pub(crate) fn beside_duckdb(&mut self, runs: Vec<f64>) {
         let row = self.rows.last_mut().expect("there is a figure");
         row.duckdb = Some(Figure::of(runs, row.higher_is_better));
     }
 
-    /// The table for people.
+    /// Formats the report as a text table.
     pub(crate) fn table(&self) -> String {
         let mut table = String::new();
         for (what, value) in &self.notes {
@@ -146,7 +146,7 @@ impl Report {
         table
     }
 
-    /// The figures for programs.
+    /// Formats the report as JSON.
     pub(crate) fn json(&self) -> String {
         let rows: Vec<Value> = self
             .rows
@@ -171,7 +171,7 @@ impl Report {
 }
 
 impl Row {
-    /// How many times better than PostgreSQL.
+    /// Returns the factor by which Rotabase is better than the compared system.
     fn ratio(&self) -> Option<f64> {
         let postgres = self.postgres?.median;
         let ours = self.rotabase.median;
@@ -179,14 +179,14 @@ impl Row {
     }
 }
 
-/// The runs of something that may not have run at all.
+/// Returns `None` if there are no runs.
 pub(crate) fn some(runs: Vec<f64>) -> Option<Vec<f64>> {
     Some(runs).filter(|runs| !runs.is_empty())
 }
 
-/// A count as a figure.
+/// Converts a count to `f64`.
 pub(crate) fn number(count: u64) -> f64 {
-    // Exact up to 2^53, and in two halves without a cast.
+    // Convert in two halves to avoid a cast. The result is exact up to 2^53.
     let high = u32::try_from(count >> 32).expect("32 bits");
     let low = u32::try_from(count & u64::from(u32::MAX)).expect("32 bits");
     f64::from(high) * 4_294_967_296.0 + f64::from(low)

@@ -1,4 +1,5 @@
-//! Whole schedules read by plain SQL: the three checks without projections for them, counts, groups and joins.
+//! Measures analytical queries over a whole schedule: the three validation checks in plain SQL, counts, groupings and
+//! joins.
 
 use std::path::Path;
 use std::time::Instant;
@@ -11,7 +12,7 @@ use crate::duckdb::DuckDb;
 use crate::report::{Report, some};
 use crate::{Options, load};
 
-/// What is asked, with its name in the report. The answers of both sides have to be the same.
+/// The queries with their report labels. All systems must return the same results.
 const QUERIES: [(&str, &str); 8] = [
     (
         "continuity as SQL",
@@ -47,7 +48,7 @@ const QUERIES: [(&str, &str); 8] = [
     ),
 ];
 
-/// Measures them over the legs that all sides have. `schedule` is the directory with `legs.csv`.
+/// Runs the queries on each available system. `schedule` is the directory with `legs.csv`.
 pub(crate) fn run(
     options: &Options,
     report: &mut Report,
@@ -92,7 +93,7 @@ pub(crate) fn run(
     }
 }
 
-/// Gives the others what they need beside the legs.
+/// Exports airports and airplanes as CSV for DuckDB, and loads them into PostgreSQL.
 pub(crate) fn share(server: &Server, postgres: Option<&Postgres>, schedule: &Path) {
     for table in [
         "airports (code, minimum_ground_time)",
@@ -113,7 +114,7 @@ pub(crate) fn share(server: &Server, postgres: Option<&Postgres>, schedule: &Pat
     }
 }
 
-/// The milliseconds until a connection has all rows, and the rows as psql prints them.
+/// Runs a query and returns the milliseconds until all rows arrived, and the rows in psql's format.
 async fn timed(client: &Client, query: &str) -> (f64, Vec<String>) {
     let start = Instant::now();
     let messages = client.simple_query(query).await.expect("an answer");

@@ -1,14 +1,13 @@
-//! What planners do, as named workloads, from a driver.
+//! Named planning workloads, run through a driver.
 //!
-//! * `rows`: a statement adds 100 legs to a rotation. 8 clients.
-//! * `pipelined`: a statement adds one leg and is a transaction of its own; each of 4 connections has 32 of them under
-//!   way.
-//! * `plan` (the thesis's write scenario): users who each create a rotation, add 300 legs to it one by one, create an
-//!   airplane and assign it, and begin again. 16 users.
-//! * `validate` (the thesis's read scenario): the three checks in equal parts, over what was planned before. 8 users.
+//! * `rows`: 8 clients add 100 legs per statement.
+//! * `pipelined`: 4 connections each keep 32 one-leg inserts in flight. Each insert is its own transaction.
+//! * `plan` (the thesis's write scenario): 16 users each repeatedly create a rotation, add 300 legs one by one, create
+//!   an airplane and assign it.
+//! * `validate` (the thesis's read scenario): 8 users run the three checks in turn on the schedule written before.
 //!
-//! PostgreSQL does the same through functions that store the event and the current state in one transaction
-//! (`postgres/schema.sql`), for 100 legs at once with one statement over all of them.
+//! PostgreSQL does the same work through functions that store the event and the current state in one transaction
+//! (`postgres/schema.sql`). It also inserts 100 legs with one set-based statement.
 
 use rotabase_tests::postgres::Postgres;
 
@@ -19,24 +18,24 @@ use crate::load::{self, Worker};
 use crate::process::own_file;
 use crate::report::{Report, some};
 
-/// The legs that a user of the scenario `plan` adds to a rotation.
+/// The number of legs per rotation in the `plan` scenario.
 const LEGS_OF_PLAN: i64 = 300;
 
-/// The legs that a statement of the scenario `rows` adds.
+/// The number of legs per statement in the `rows` scenario.
 const LEGS_AT_ONCE: u32 = 100;
 
-/// One side: where it is, and its words for what is done.
+/// The SQL statements that one system uses for the workloads.
 #[derive(Clone, Copy)]
 pub(crate) struct Side {
-    /// `$1` rotation, `$2` number of the first leg's minute.
+    /// Adds 100 legs to rotation `$1`, starting after minute `$2`.
     pub(crate) add_legs: &'static str,
-    /// The same for one leg.
+    /// Adds one leg to rotation `$1` at minute `$2`.
     pub(crate) add_leg: &'static str,
-    /// `$1` rotation.
+    /// Creates rotation `$1`.
     pub(crate) create_rotation: &'static str,
-    /// `$1` registration.
+    /// Creates the airplane with registration `$1`.
     create_airplane: &'static str,
-    /// `$1` registration, `$2` rotation.
+    /// Assigns airplane `$1` to rotation `$2`.
     assign: &'static str,
 }
 
@@ -74,7 +73,7 @@ pub(crate) const CHECKS: [&str; 3] = [
     "SELECT count(*) FROM designator_violations",
 ];
 
-/// The parts, their names in the report, and what they are.
+/// The name, report label and definition of each scenario.
 const DEFINITIONS: [(&str, &str, &str); 4] = [
     ("rows", "100 legs in a statement", "8 clients, each statement adds 100 legs to a rotation"),
     (
@@ -96,7 +95,7 @@ const DEFINITIONS: [(&str, &str, &str); 4] = [
     ),
 ];
 
-/// Measures those that are wanted.
+/// Runs the selected scenarios.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let (server, postgres) = (options.start_server(), Postgres::find());
     let mut sides = vec![(options.conninfo(&server), ROTABASE)];
@@ -146,7 +145,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     }
 }
 
-/// Measures both sides at something that adds `legs_of_step` legs with each step; gives PostgreSQL's rates.
+/// Measures a workload that adds `legs_of_step` legs per step on both systems. Returns PostgreSQL's rates.
 fn writing<F>(
     options: &Options,
     report: &mut Report,
@@ -183,12 +182,12 @@ where
     theirs
 }
 
-/// A UUID of a user's own, in a run.
+/// Returns a UUID that is unique to a workload, run, user and number.
 fn id(kind: u8, run: usize, user: u32, number: i64) -> String {
     format!("{kind:08x}-{run:04x}-4000-8000-{:012x}", i64::from(user) << 24 | number)
 }
 
-/// Adds legs to a rotation of its own, with each statement one or [`LEGS_AT_ONCE`].
+/// Adds legs to the worker's own rotations, one or [`LEGS_AT_ONCE`] per statement.
 async fn add_legs(mut worker: Worker, side: Side, run: usize, legs: u32) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     let (statement, kind) = if legs == 1 { (side.add_leg, 1) } else { (side.add_legs, 2) };
@@ -197,7 +196,7 @@ async fn add_legs(mut worker: Worker, side: Side, run: usize, legs: u32) -> Work
     let mut rotation = String::new();
     while worker.goes_on() {
         if minute % 3000 == 0 {
-            // Not one that grows without end.
+            // Start a new rotation, to bound the rotation size.
             rotation = id(kind, run, worker.number, minute);
             client.execute(side.create_rotation, &[&rotation]).await.expect("a rotation");
         }
@@ -208,7 +207,7 @@ async fn add_legs(mut worker: Worker, side: Side, run: usize, legs: u32) -> Work
     worker
 }
 
-/// Says that it adds legs, to a server that keeps nothing.
+/// Sends one-leg inserts to the stub server.
 async fn add_to_nothing(mut worker: Worker) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     let add = client.prepare(ROTABASE.add_leg).await.expect("a statement");
@@ -218,7 +217,7 @@ async fn add_to_nothing(mut worker: Worker) -> Worker {
     worker
 }
 
-/// Creates a rotation, fills it, creates an airplane, assigns it, and begins again.
+/// Repeatedly creates a rotation, fills it, creates an airplane and assigns it.
 pub(crate) async fn plan(mut worker: Worker, side: Side, run: usize) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     let prepare = async |statement: &str| client.prepare(statement).await.expect("a statement");
@@ -261,7 +260,7 @@ fn validate(options: &Options, report: &mut Report, sides: &[(String, Side)]) {
     report.cost("  p99 of a check", "ms", ours, some(theirs));
 }
 
-/// Makes the checks one after the other.
+/// Runs the three checks in turn until the time is up.
 pub(crate) async fn check(mut worker: Worker) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     let mut checks = Vec::new();

@@ -1,4 +1,4 @@
-//! Is the schedule good, and is this rotation: asked while others plan.
+//! Measures violation counts for the whole schedule and for one rotation, under concurrent writes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,27 +13,27 @@ use crate::load::{self, Worker};
 use crate::report::{Report, some};
 use crate::scenarios::ROTABASE;
 
-/// The three checks over all of the schedule.
+/// Counts the violations of the three checks in the whole schedule.
 const VERDICT: &str = "SELECT (SELECT count(*) FROM continuity_violations), \
     (SELECT count(*) FROM ground_time_violations), (SELECT count(*) FROM designator_violations)";
 
-/// Two of them over one rotation; designators are not a rotation's.
+/// Counts the violations of one rotation. Designator violations do not belong to a rotation.
 const OF_ROTATION: &str = "SELECT (SELECT count(*) FROM continuity_violations WHERE rotation_id = $1), \
     (SELECT count(*) FROM ground_time_violations WHERE rotation_id = $1)";
 
-/// The users who plan meanwhile.
+/// The number of concurrent writers.
 pub(crate) const PLANNERS: u32 = 16;
 
-/// The commands that each of them gives in a second: 2,000 altogether.
+/// The commands per second of each writer, for a total of 2,000.
 const COMMANDS: u32 = 125;
 
-/// The rotations that are asked about in turn.
+/// The number of rotations that are queried in turn.
 const ROTATIONS: i64 = 1000;
 
-/// How often PostgreSQL is asked: each time takes it seconds.
+/// The number of queries sent to PostgreSQL, which needs seconds for each.
 const POSTGRES_QUERIES: usize = 3;
 
-/// Measures both sides, PostgreSQL without planners.
+/// Measures both systems. PostgreSQL runs without concurrent writers.
 pub(crate) fn run(
     options: &Options,
     report: &mut Report,
@@ -47,7 +47,7 @@ pub(crate) fn run(
          its views, and nobody writes meanwhile",
     );
     if let Some(postgres) = postgres {
-        // Of designators Rotabase has each leg, the view only each designator.
+        // Skip designators: Rotabase has one row per leg, and PostgreSQL's view has one per designator.
         let pairs = "SELECT (SELECT count(*) FROM continuity_violations), (SELECT count(*) FROM ground_time_violations)";
         let counts = (server.psql(pairs), postgres.psql(pairs));
         assert_eq!(counts.0.expect_success(), counts.1.expect_success(), "both find the same");
@@ -81,7 +81,7 @@ pub(crate) fn run(
     report.rate("  planned meanwhile", "commands/s", rates, None);
 }
 
-/// Adds legs to a rotation of its own, as many in a second as [`COMMANDS`] says.
+/// Adds legs to the worker's own rotation, at [`COMMANDS`] per second.
 pub(crate) async fn plan(mut worker: Worker, run: u32) -> Worker {
     let client = Arc::clone(&worker.client);
     let rotation = format!("91000000-{run:04x}-4000-8000-{:012x}", worker.number);
@@ -98,7 +98,7 @@ pub(crate) async fn plan(mut worker: Worker, run: u32) -> Worker {
     worker
 }
 
-/// Asks one time after the other.
+/// Runs the query repeatedly until the time is up.
 async fn ask(mut worker: Worker, query: &str, of_rotation: bool) -> Worker {
     let client = Arc::clone(&worker.client);
     let rotations = rotations(&client).await;
@@ -114,7 +114,7 @@ async fn ask(mut worker: Worker, query: &str, of_rotation: bool) -> Worker {
     worker
 }
 
-/// The milliseconds that PostgreSQL takes.
+/// Returns PostgreSQL's query times in milliseconds.
 fn asked_of(postgres: &Postgres, query: &str, of_rotation: bool) -> Vec<f64> {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async {

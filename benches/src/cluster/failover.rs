@@ -1,8 +1,8 @@
-//! Failover: nodes are killed with `kill -9` while clients of the others write, one after the other and started again.
+//! Measures failover. Each node in turn is killed with `kill -9` and restarted, while clients write to the other nodes.
 //!
-//! Each client inserts rotations one after the other, every third time a few in a block, so that within a few statements
-//! it has needed every shard. The figure is the longest time that any of them waited from one acknowledgement to the
-//! next. Beside it stands the same without a kill: what the machine's load makes of it.
+//! Each client inserts rotations in a loop. Every third write is a cross-shard transaction, so a client needs every
+//! shard within a few statements. The figure is the longest time between two acknowledgements of any client. The same
+//! measurement without a kill shows the effect of the host's load.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,13 +13,13 @@ use rotabase_tests::load::Told;
 use crate::Options;
 use crate::report::Report;
 
-/// The clients, spread over the nodes that stay.
+/// The number of clients, spread over the surviving nodes.
 const CLIENTS: usize = 6;
 
-/// How long is looked at before and after a kill.
+/// The observation time before and after a kill.
 const LOOK: Duration = Duration::from_secs(3);
 
-/// Kills each node in turn, as many times as there are rounds.
+/// Kills each node once per round.
 pub(super) fn run(options: &Options, report: &mut Report, nodes: usize) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let mut cluster = Cluster::start(nodes);
@@ -44,7 +44,7 @@ pub(super) fn run(options: &Options, report: &mut Report, nodes: usize) {
         });
         let start = Instant::now();
         cluster.restart(victim);
-        // It has to get what it has missed.
+        // A strong read waits until the node has caught up.
         cluster.node(victim).psql("SELECT count(*) FROM rotations").expect_success();
         serves.push(start.elapsed().as_secs_f64());
         cluster.wait_for_voters(&all);

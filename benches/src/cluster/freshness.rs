@@ -1,9 +1,9 @@
-//! Freshness: how long after a write was acknowledged a read replica shows it to somebody who waits for nothing.
+//! Measures the time from a write's acknowledgement until an eventually consistent read on a replica returns it.
 //!
-//! While users plan, a rotation is inserted at a node; from its acknowledgement on each replica is asked for it, with
-//! `rotabase.consistency = eventual`, until it is there. Before each time it is asked for its lag: as long as it does not
-//! show the write, it must not say that it is newer than that. Heartbeats come ten times a second, so that the lag that
-//! is said is mostly more than the one that is.
+//! Under a planning workload, one client inserts a rotation on a node. Each replica is then polled with
+//! `rotabase.consistency = eventual` until it returns the rotation. Before each poll, the replica's reported lag is
+//! read: while the write is invisible, the lag must be at least the write's age. Heartbeats arrive ten times per
+//! second, so the reported lag usually exceeds the real one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,27 +17,27 @@ use crate::load;
 use crate::report::Report;
 use crate::scenarios::{ROTABASE, plan};
 
-/// How long a write may take to show.
+/// The time limit for a write to become visible.
 const SHOWN_WITHIN: Duration = Duration::from_secs(60);
 
-/// The pause after each write, so that it is not the writes that are measured.
+/// The pause after each probe write, so that the probes add little load.
 const PAUSE: Duration = Duration::from_millis(20);
 
 const INSERT: &str = "INSERT INTO rotations (id, name) VALUES ($1::text::uuid, 'fresh')";
 const SHOWS: &str = "SELECT count(*) FROM rotations WHERE id = $1::text::uuid";
 const LAG: &str = "SELECT extract(epoch FROM max(lag))::float8 FROM rotabase.projections";
 
-/// What was seen of one write at one replica.
+/// The observation of one write on one replica.
 struct Seen {
-    /// From the acknowledgement to the answer that had it.
+    /// The time from the acknowledgement to the first response that contained the write.
     shown_after: Duration,
-    /// The most that the replica said of its lag meanwhile.
+    /// The highest lag that the replica reported meanwhile.
     said: Duration,
-    /// Whether it said once that it is newer than what it did not show.
+    /// Whether the replica ever reported less lag than the age of the still invisible write.
     boasted: bool,
 }
 
-/// Measures it while others plan.
+/// Measures freshness under a planning workload.
 pub(super) fn measure(options: &Options, report: &mut Report, stage: &mut Stage, place: &str) {
     let (mut halves, mut tails, mut said) = (Vec::new(), Vec::new(), Vec::new());
     let (mut boasted, mut all) = (0, 0);
@@ -59,7 +59,7 @@ pub(super) fn measure(options: &Options, report: &mut Report, stage: &mut Stage,
     report.note(&what, &format!("{boasted} of {all}"));
 }
 
-/// Writes for a run's time, beside users who plan.
+/// Runs the probe writes and the planning workload for one round.
 fn observe(options: &Options, stage: &Stage) -> Vec<Seen> {
     let (run, writable) = (stage.plans, stage.writable());
     let (node, replicas) = (stage.first().conninfo(), stage.readable());
@@ -69,7 +69,7 @@ fn observe(options: &Options, stage: &Stage) -> Vec<Seen> {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         runtime.block_on(write_and_watch(run, &node, &replicas, &watching))
     });
-    // A quarter of the users: what is measured is not how the machine is overloaded.
+    // Use a quarter of the users, so that the host is not overloaded.
     load::run(&writable, (PLANNERS / 4, 1), options.seconds, |worker| plan(worker, ROTABASE, run));
     ended.store(true, Ordering::Release);
     observer.join().expect("it ends")
@@ -106,7 +106,7 @@ async fn write_and_watch(
     all
 }
 
-/// Asks a replica for a rotation until it is there.
+/// Polls a replica until it returns the rotation.
 async fn watch(replica: Arc<Client>, id: String, acknowledged: Instant) -> Seen {
     let shows = replica.prepare(SHOWS).await.expect("a statement");
     let lag = replica.prepare(LAG).await.expect("a statement");

@@ -1,16 +1,16 @@
-//! Nodes and read replicas, all processes of this machine: what more of them give, and what they cost each other.
+//! Benchmarks clusters and read replicas, with all processes on one host.
 //!
-//! For each number of nodes a cluster is started and given a schedule; read replicas are added one by one. With each
-//! number of them that is asked for:
+//! For each number of nodes, a cluster is started and loaded with a schedule. Read replicas are then added one by one.
+//! Each requested number of replicas is measured with:
 //!
-//! * planning (the thesis's write scenario), its users spread over the nodes;
-//! * validating (the thesis's read scenario), its users spread over the replicas, or over the nodes if there are none;
+//! * planning (the thesis's write scenario), with users spread over the nodes;
+//! * validating (the thesis's read scenario), with users spread over the replicas, or over the nodes if there are none;
 //! * freshness ([`freshness`]).
 //!
-//! Then nodes of a cluster of its own are killed under load ([`failover`]).
+//! Finally, nodes of a separate cluster are killed under load ([`failover`]).
 //!
-//! All of them share the machine's cores, and with them this program. So the figures say what a cluster costs on one
-//! machine; not what one gains on several.
+//! All processes share the host's cores with this program. The figures therefore show the overhead of a cluster, not
+//! the gain from more hosts.
 
 mod failover;
 mod freshness;
@@ -26,23 +26,23 @@ use crate::load::{self, Worker};
 use crate::report::Report;
 use crate::scenarios::{CHECKS, ROTABASE, check, plan};
 
-/// The users that plan.
+/// The number of users in the planning workload.
 const PLANNERS: u32 = 16;
 
-/// The users that validate.
+/// The number of users in the validating workload.
 const VALIDATORS: u32 = 8;
 
-/// The legs of a rotation of the schedule that is there at the beginning.
+/// The number of legs per rotation in the initial schedule.
 const LEGS_OF_ROTATION: u32 = 400;
 
-/// The legs that a statement adds to it.
+/// The number of legs per statement when loading the initial schedule.
 const LEGS_OF_STATEMENT: usize = 200;
 
-/// The connections over which it is loaded.
+/// The number of connections that load the initial schedule.
 const LOADERS: u32 = 4;
 
-/// `$1` rotation, `$2` number of the first leg in the schedule, `$3` in the rotation. A leg takes an hour and the ground
-/// half of one; every fortieth begins where the one before it has not ended.
+/// Inserts 200 legs into rotation `$1`. `$2` and `$3` are the first leg's number in the schedule and in the rotation.
+/// Legs take an hour, with half an hour between them. Every fortieth leg breaks continuity.
 const ADD_LEGS: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
     arrival_airport, departure_time, arrival_time) \
     SELECT $1::text::uuid, 'LH', 1 + ($2::bigint + g) % 9000, date '2026-01-01' + (($2::bigint + g) / 9000)::int, \
@@ -51,7 +51,7 @@ const ADD_LEGS: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, d
     timestamptz '2026-01-01 01:00Z' + interval '90 minutes' * ($3::bigint + g) \
     FROM generate_series(0, 199) g";
 
-/// Measures all of it.
+/// Runs the selected cluster and failover benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
     report.note("cores, which all processes share", &cores.to_string());
@@ -66,14 +66,14 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     }
 }
 
-/// Nodes, and replicas that follow them.
+/// A cluster and its read replicas.
 struct Stage {
-    // In this order: processes end before their directories do.
+    // Field order matters: processes must be dropped before their directories.
     replicas: Vec<Server>,
     cluster: Cluster,
     directory: TempDir,
     nodes: usize,
-    /// The measurements of planning so far, which have rotations of their own.
+    /// The number of planning runs so far. Each run uses its own rotation ids.
     plans: usize,
 }
 
@@ -111,12 +111,12 @@ impl Stage {
         self.cluster.node(1)
     }
 
-    /// Where those connect who write.
+    /// Returns the connection strings for writers.
     fn writable(&self) -> Vec<String> {
         (1..=self.nodes).map(|node| self.cluster.node(node).conninfo()).collect()
     }
 
-    /// Where those connect who only read.
+    /// Returns the connection strings for readers: the replicas, or the nodes if there are none.
     fn readable(&self) -> Vec<String> {
         if self.replicas.is_empty() {
             return self.writable();
@@ -124,7 +124,7 @@ impl Stage {
         self.replicas.iter().map(Server::conninfo).collect()
     }
 
-    /// Makes a schedule of as many legs, or a few more.
+    /// Loads a schedule of at least `legs` legs.
     fn load(&self, legs: u32) {
         let airports = "INSERT INTO airports (code) VALUES ('FRA'), ('MUC')";
         self.first().psql(airports).expect_success();
@@ -133,10 +133,10 @@ impl Stage {
         load::run(&self.writable(), (LOADERS, 1), no_end, |worker| load_part(worker, rotations));
     }
 
-    /// Starts one more replica on an empty directory; the seconds until it says that it is ready.
+    /// Starts a replica on an empty directory and returns the seconds until it is ready.
     fn add_replica(&mut self, number: usize) -> f64 {
         let data = self.directory.path().join(format!("replica{number}"));
-        // Each follows another node as long as that is there.
+        // Give each replica a different preferred node.
         let nodes = (0..self.nodes).map(|it| self.cluster.node((number + it) % self.nodes + 1));
         let nodes: Vec<String> = nodes.map(Server::address).collect();
         let start = Instant::now();
@@ -156,7 +156,7 @@ impl Stage {
     }
 }
 
-/// The part of a loader: every so many rotations.
+/// Loads one loader's share of the rotations.
 async fn load_part(worker: Worker, rotations: u32) -> Worker {
     let client = std::sync::Arc::clone(&worker.client);
     let add = client.prepare(ADD_LEGS).await.expect("a statement");
@@ -172,17 +172,17 @@ async fn load_part(worker: Worker, rotations: u32) -> Worker {
     worker
 }
 
-/// A connection whose session waits for nothing.
+/// Adds eventual consistency to a connection string.
 fn eventual(conninfo: &str) -> String {
     format!("{conninfo} options='-c rotabase.consistency=eventual'")
 }
 
-/// A connection whose session sees everything that was acknowledged.
+/// Adds strong consistency to a connection string.
 fn strong(conninfo: &str) -> String {
     format!("{conninfo} options='-c rotabase.consistency=strong'")
 }
 
-/// The write scenario: commands a second, and how long each takes.
+/// Measures the throughput and latency of the write scenario.
 fn planning(options: &Options, report: &mut Report, stage: &mut Stage, place: &str) {
     let count = |stage: &Stage| {
         load::number(&strong(&stage.first().conninfo()), "SELECT count(*) FROM legs")
@@ -205,7 +205,7 @@ fn planning(options: &Options, report: &mut Report, stage: &mut Stage, place: &s
     report.cost("  p99 of a command", "ms", tails, None);
 }
 
-/// The read scenario: checks a second, and how long each takes. All places give the same numbers.
+/// Measures the throughput and latency of the read scenario, and asserts that all servers return the same counts.
 fn validating(options: &Options, report: &mut Report, stage: &Stage, place: &str) {
     let places = stage.readable();
     let (mut rates, mut halves, mut tails) = (Vec::new(), Vec::new(), Vec::new());
@@ -227,7 +227,7 @@ fn validating(options: &Options, report: &mut Report, stage: &Stage, place: &str
     report.cost("  p99 of a check", "ms", tails, None);
 }
 
-/// The middle one, and the one that 99 of 100 do not exceed.
+/// Returns p50 and p99 in milliseconds.
 fn percentiles(values: impl Iterator<Item = Duration>) -> (f64, f64) {
     let seconds: Vec<f64> = values.map(|it| it.as_secs_f64()).collect();
     (load::percentile(seconds.clone(), 50), load::percentile(seconds, 99))
