@@ -1,36 +1,36 @@
-//! Advisory locks as functions and `pg_locks` speak of them. Who holds which is the running system's business.
+//! The advisory lock types shared by the lock functions and `pg_locks`. The server's `SystemState` manages the locks.
 
 /// The key of a lock: `pg_locks.classid`, `objid` and `objsubid`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AdvisoryKey {
-    /// The upper half of a key of 64 bits, or the first of two keys.
+    /// The high half of a 64-bit key, or the first of two 32-bit keys.
     pub class: u32,
-    /// The lower half, or the second of two keys.
+    /// The low half of a 64-bit key, or the second of two 32-bit keys.
     pub object: u32,
-    /// 1 for a key of 64 bits, 2 for two keys.
+    /// 1 for a 64-bit key, or 2 for two 32-bit keys.
     pub kind: i16,
 }
 
-/// A lock that is asked for.
+/// A request for an advisory lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AdvisoryLock {
-    /// Its key.
+    /// The key to lock.
     pub key: AdvisoryKey,
-    /// Whether others may hold it too, if they share it as well.
+    /// Whether the lock is shared rather than exclusive.
     pub shared: bool,
-    /// Whether it is given back at the end of the transaction, rather than of the session.
+    /// Whether the lock is released at the end of the transaction rather than the session.
     pub transaction: bool,
 }
 
-/// A lock that is held or waited for.
+/// An advisory lock that a session holds or waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AdvisoryRow {
-    /// The session.
+    /// The session's process id.
     pub pid: i32,
-    /// The lock.
+    /// The lock's key.
     pub key: AdvisoryKey,
-    /// Whether it is shared.
+    /// Whether the lock is shared rather than exclusive.
     pub shared: bool,
-    /// Whether it is held.
+    /// Whether the lock is held rather than awaited.
     pub granted: bool,
 }

@@ -1,5 +1,5 @@
-//! What there is without a database: every catalog has the functions and the virtual relations, and statements that
-//! belong to no running system see these alone.
+//! Constructs catalogs, and provides the fallback catalog of built-in objects for statements that run without a
+//! database.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -14,15 +14,16 @@ use super::system::System;
 use crate::relation::Relation;
 use crate::types::context::Settings;
 
-/// A catalog of these relations, of all virtual ones and of the views that every database has. What those show they find in the [`System`] behind the
-/// session's settings: whoever builds a catalog publishes it there.
+/// Builds a catalog of `relations`, all virtual relations and the built-in views.
+///
+/// The virtual relations read the [`System`] in the session's settings, so the caller must publish the catalog there.
 pub fn with_system_relations(relations: Vec<Arc<dyn Relation>>) -> Catalog {
     let mut all = relations;
     all.extend(relation::all());
     Catalog::new(all).with_views(planning_views())
 }
 
-/// No relations.
+/// A catalog with all functions and no relations.
 impl Default for Catalog {
     fn default() -> Self {
         let (schemas, covered) = (BTreeMap::new(), BTreeMap::new());
@@ -31,7 +32,7 @@ impl Default for Catalog {
 }
 
 impl Catalog {
-    /// A catalog of these relations and no views.
+    /// Creates a catalog of the given relations, without virtual relations or views.
     pub fn new(relations: Vec<Arc<dyn Relation>>) -> Self {
         let mut catalog = Self::default();
         catalog.schemas.entry(PUBLIC.to_owned()).or_default();
@@ -48,7 +49,7 @@ impl Catalog {
     }
 }
 
-/// What statements outside a database see: built-in names alone.
+/// The fallback for statements that run without a database. It has only the built-in objects.
 static BUILT_IN: LazyLock<System> = LazyLock::new(|| {
     let system = System::new(Arc::new(NoState));
     system.publish(Arc::new(with_system_relations(Vec::new())));
@@ -56,7 +57,7 @@ static BUILT_IN: LazyLock<System> = LazyLock::new(|| {
 });
 
 impl System {
-    /// The system behind a session's settings.
+    /// Returns the system that `settings` refers to, or the built-in fallback if there is none.
     pub fn of(settings: &Settings) -> &Self {
         let names: &dyn Any = &*settings.objects;
         names.downcast_ref().unwrap_or(&BUILT_IN)

@@ -1,4 +1,4 @@
-//! The values that catalog rows are made of.
+//! Constructors for the column values of catalog rows.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ pub(crate) fn oid(oid: u32) -> Datum {
     Datum::Oid(oid)
 }
 
-/// A string type.
+/// A value of a string type.
 pub(crate) fn text(text: impl AsRef<str>) -> Datum {
     Datum::text(text)
 }
 
-/// A string type, or null.
+/// A value of a string type, or null.
 pub(crate) fn text_or_null(value: Option<impl AsRef<str>>) -> Datum {
     value.map_or(Datum::Null, text)
 }
 
-/// An `inet`, from the text of an address, or null.
+/// An `inet` parsed from text, or null if the address is absent or invalid.
 pub(crate) fn inet(address: Option<&str>) -> Datum {
     let settings = Settings::default();
     let context = ReadContext { settings: &settings, now: 0 };
@@ -39,17 +39,17 @@ pub(crate) fn bool(value: bool) -> Datum {
     Datum::Bool(value)
 }
 
-/// `YES` or `NO`, as `information_schema` says it.
+/// `YES` or `NO`, the boolean format of `information_schema`.
 pub(crate) fn yes_or_no(value: bool) -> Datum {
     text(if value { "YES" } else { "NO" })
 }
 
-/// An `int2`, from any place or length.
+/// An `int2` from any integer. A value that does not fit becomes the maximum.
 pub(crate) fn int2(value: impl TryInto<i16>) -> Datum {
     Datum::Int2(value.try_into().unwrap_or(i16::MAX))
 }
 
-/// An `int4`, from any number.
+/// An `int4` from any integer. A value that does not fit becomes the maximum.
 pub(crate) fn int4(value: impl TryInto<i32>) -> Datum {
     Datum::Int4(value.try_into().unwrap_or(i32::MAX))
 }
@@ -64,7 +64,7 @@ pub(crate) fn time(value: Option<i64>) -> Datum {
     value.map_or(Datum::Null, Datum::TimestampTz)
 }
 
-/// An array of one dimension.
+/// A one-dimensional array.
 pub(crate) fn array(element: PgType, elements: Vec<Datum>) -> Datum {
     list(element, elements, 1)
 }
@@ -74,12 +74,12 @@ pub(crate) fn oids(values: impl IntoIterator<Item = u32>) -> Datum {
     list(PgType::Oid, values.into_iter().map(oid).collect(), 0)
 }
 
-/// An `int2vector` of column numbers, from places.
+/// An `int2vector` of 1-based column numbers, from 0-based column indexes.
 pub(crate) fn column_vector(places: &[usize]) -> Datum {
     list(PgType::Int2, places.iter().map(|place| int2(place + 1)).collect(), 0)
 }
 
-/// An `int2[]` of column numbers, from places.
+/// An `int2[]` of 1-based column numbers, from 0-based column indexes.
 pub(crate) fn column_numbers(places: &[usize]) -> Datum {
     array(PgType::Int2, places.iter().map(|place| int2(place + 1)).collect())
 }
@@ -89,7 +89,7 @@ fn list(element: PgType, elements: Vec<Datum>, lower: i32) -> Datum {
     Datum::Array(Arc::new(ArrayValue { element, dimensions, elements }))
 }
 
-/// What a column that is never null holds where nothing is said of it.
+/// Returns the zero or empty value of a type, which fills NOT NULL columns that have no explicit value.
 pub(crate) fn nothing(ty: PgType) -> Datum {
     match ty {
         PgType::Bool => bool(false),

@@ -1,4 +1,4 @@
-//! Objects as the SQL that would make them: what `pg_get_indexdef` and its kin give.
+//! Generates the SQL definitions of objects, for functions such as `pg_get_indexdef`.
 
 use super::names;
 use super::objects::{Class, Found, Objects};
@@ -7,7 +7,7 @@ use crate::types::PgType;
 use crate::types::context::Settings;
 use crate::types::text;
 
-/// `CREATE INDEX ...` of an index.
+/// Returns the `CREATE INDEX` statement of an index.
 pub(crate) fn index(objects: &Objects, oid: u32) -> Option<String> {
     let Some(Found::Index(class, index)) = objects.found(oid) else { return None };
     let unique = if index.unique { "UNIQUE " } else { "" };
@@ -17,14 +17,14 @@ pub(crate) fn index(objects: &Objects, oid: u32) -> Option<String> {
     Some(format!("CREATE {unique}INDEX {name} ON {table} USING btree ({columns})"))
 }
 
-/// A column of an index, from 1.
+/// Returns the quoted name of an index's column. `number` is 1-based.
 pub(crate) fn index_column(objects: &Objects, oid: u32, number: usize) -> Option<String> {
     let Some(Found::Index(class, index)) = objects.found(oid) else { return None };
     let column = *index.columns.get(number.checked_sub(1)?)?;
     Some(names::quote(&objects.attributes(class)[column].name))
 }
 
-/// A constraint.
+/// A primary or foreign key constraint, with its table.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Constraint<'a> {
     PrimaryKey(&'a Class, &'a Index),
@@ -40,7 +40,7 @@ pub(crate) fn constraints(objects: &Objects) -> impl Iterator<Item = Constraint<
     })
 }
 
-/// The constraint with an OID, as `ALTER TABLE ... ADD CONSTRAINT name` would continue.
+/// Returns a constraint's definition: the text that follows `ALTER TABLE ... ADD CONSTRAINT name`.
 pub(crate) fn constraint(objects: &Objects, oid: u32, searched: &[String]) -> Option<String> {
     constraints(objects).find_map(|constraint| match constraint {
         Constraint::PrimaryKey(class, index) if index.oid == oid => {
@@ -60,7 +60,7 @@ pub(crate) fn constraint(objects: &Objects, oid: u32, searched: &[String]) -> Op
     })
 }
 
-/// A relation's name, with its schema if that is not searched.
+/// Returns a relation's name, schema-qualified unless its schema is on the search path.
 fn shown_name(class: &Class, searched: &[String]) -> String {
     if searched.contains(&class.schema) {
         names::quote(&class.name)
@@ -69,7 +69,7 @@ fn shown_name(class: &Class, searched: &[String]) -> String {
     }
 }
 
-/// The query of a view. A relation that is maintained has none; what it shows is said as far as SQL can say it.
+/// Returns a view's query. A projection that appears as a view has no query, so it gets a `SELECT` of its own columns.
 pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> String {
     if let Some(view) = class.view() {
         let query = objects.view_query(view, searched);
@@ -77,7 +77,7 @@ pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> Str
         if view.columns.is_empty() {
             return format!(" {query};");
         }
-        // Names that the view gives its columns are no part of its query.
+        // The view's column names are not part of its query, so apply them with an alias.
         let columns = names::list(view.columns.iter().map(String::as_str));
         return format!(" SELECT *\n   FROM ({query}) {}({columns});", names::quote(&view.name));
     }
@@ -91,7 +91,7 @@ fn columns(objects: &Objects, class: &Class, places: &[usize]) -> String {
     names::list(places.iter().map(|place| attributes[*place].name.as_str()))
 }
 
-/// A stored expression as a session is shown it: a constant interval follows `IntervalStyle`.
+/// Formats a stored expression for a session. An interval constant follows the session's `IntervalStyle`.
 pub(crate) fn expression(stored: &str, settings: &Settings) -> String {
     let constant = stored.strip_suffix("'::interval").and_then(|it| it.strip_prefix('\''));
     let context = text::ReadContext { settings, now: 0 };

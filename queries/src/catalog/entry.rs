@@ -1,4 +1,4 @@
-//! The names of one catalog, and what they stand for.
+//! The `Catalog` type, which maps schema-qualified names to relations and views.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,29 +9,29 @@ use crate::types::functions::Functions;
 
 /// The schema of user-visible projections and of views.
 pub const PUBLIC: &str = "public";
-/// The schema that is searched first unless the search path says otherwise.
+/// The system catalog schema, which is searched first unless the search path lists it.
 pub const PG_CATALOG: &str = "pg_catalog";
 
-/// A view: a name for a query's text, which is bound anew wherever the view is used.
+/// A view: a named query text that is bound again on each use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {
-    /// Its OID.
+    /// The view's OID.
     pub oid: u32,
-    /// Its schema.
+    /// The schema that contains the view.
     pub schema: String,
-    /// Its name.
+    /// The view's name.
     pub name: String,
-    /// The names of its columns in order, where they were given; the query's own names follow.
+    /// The explicit column names, in order. Any further columns keep their names from the query.
     pub columns: Vec<String>,
-    /// The query, as it was written.
+    /// The query text, as written.
     pub query: String,
-    /// The role that created it.
+    /// The role that created the view.
     pub owner: String,
-    /// What there is to say of a view that every database has.
+    /// The definition of a built-in view, or `None` for a user's view.
     pub built_in: Option<&'static PlanningView>,
 }
 
-/// What a name stands for.
+/// The object that a name refers to.
 #[derive(Clone, Debug)]
 pub enum Entry {
     /// A projection or a virtual table.
@@ -44,14 +44,14 @@ pub enum Entry {
 #[derive(Clone, Debug)]
 pub struct Catalog {
     pub(super) schemas: BTreeMap<String, BTreeMap<String, Entry>>,
-    /// What is built in, and has a user's view of its name before it.
+    /// The built-in objects that are shadowed by a user's view of the same name.
     pub(super) covered: BTreeMap<String, Entry>,
-    /// What calls find their functions in.
+    /// The functions available to calls.
     pub(super) functions: &'static Functions,
 }
 
 impl Catalog {
-    /// The same catalog with these views too.
+    /// Adds views, replacing any entries of the same name.
     #[must_use]
     pub fn with_views(mut self, views: impl IntoIterator<Item = Arc<View>>) -> Self {
         for view in views {
@@ -66,7 +66,7 @@ impl Catalog {
         self
     }
 
-    /// The same catalog without a view.
+    /// Removes a view, if it exists.
     #[must_use]
     pub fn without_view(mut self, schema: &str, name: &str) -> Self {
         if let Some(entries) = self.schemas.get_mut(schema)
@@ -82,28 +82,28 @@ impl Catalog {
         self.functions
     }
 
-    /// Whether names without a schema are looked up in this one.
+    /// Whether unqualified names are looked up in `schema`.
     pub fn is_searched(schema: &str, search_path: &[String]) -> bool {
         schema == PG_CATALOG || search_path.iter().any(|searched| searched == schema)
     }
 
-    /// Whether there is such a schema.
+    /// Whether the schema exists.
     pub fn has_schema(&self, schema: &str) -> bool {
         self.schemas.contains_key(schema)
     }
 
-    /// The names of the schemas, in order.
+    /// Returns the schema names in sorted order.
     pub fn schemas(&self) -> impl Iterator<Item = &str> {
         self.schemas.keys().map(String::as_str)
     }
 
-    /// Everything in a schema, in the order of names.
+    /// Returns the entries of a schema, sorted by name.
     pub fn entries(&self, schema: &str) -> impl Iterator<Item = &Entry> {
         self.schemas.get(schema).into_iter().flat_map(BTreeMap::values)
     }
 
-    /// Finds what a name stands for: in its schema if one is given, else along the search path, `pg_catalog`
-    /// before all others unless the path names it.
+    /// Looks up a name in the given schema, or else along the search path. `pg_catalog` is searched first unless the
+    /// path lists it.
     pub fn find(&self, schema: Option<&str>, name: &str, search_path: &[String]) -> Option<&Entry> {
         let within = |schema: &str| self.schemas.get(schema).and_then(|entries| entries.get(name));
         if let Some(schema) = schema {
@@ -116,7 +116,7 @@ impl Catalog {
 }
 
 impl Catalog {
-    /// The same for what is built in alone.
+    /// Like `find`, but returns the built-in object if a user's view shadows it.
     pub(crate) fn find_built_in(
         &self,
         schema: Option<&str>,
@@ -128,7 +128,7 @@ impl Catalog {
 }
 
 impl Entry {
-    /// Whether every database has it.
+    /// Whether the entry is built in, as opposed to a user's view.
     pub fn is_built_in(&self) -> bool {
         match self {
             Self::Relation(_) => true,
@@ -136,7 +136,7 @@ impl Entry {
         }
     }
 
-    /// Its schema.
+    /// Returns the name of the entry's schema.
     pub fn schema(&self) -> &str {
         match self {
             Self::Relation(relation) => relation.schema().schema,
@@ -144,7 +144,7 @@ impl Entry {
         }
     }
 
-    /// Its name.
+    /// Returns the entry's name.
     pub fn name(&self) -> &str {
         match self {
             Self::Relation(relation) => relation.schema().name,
@@ -152,7 +152,7 @@ impl Entry {
         }
     }
 
-    /// Its OID.
+    /// Returns the entry's OID.
     pub fn oid(&self) -> u32 {
         match self {
             Self::Relation(relation) => relation.schema().oid,

@@ -1,43 +1,43 @@
-//! What makes the rows of a virtual relation.
+//! Row generators for virtual relations.
 
 use super::objects::Objects;
 use super::state::SystemState;
 use super::table::Rows;
 use crate::types::context::{EvalContext, Settings};
 
-/// What rows that change from statement to statement are made from.
+/// The inputs of a generator that runs on every scan.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Scope<'a> {
     /// The objects of the current catalog.
     pub(crate) objects: &'a Objects,
-    /// The running system.
+    /// The server's current state.
     pub(crate) state: &'a dyn SystemState,
     /// The session's settings.
     pub(crate) settings: &'a Settings,
-    /// The running statement.
+    /// The context of the running statement.
     pub(crate) context: &'a EvalContext,
 }
 
-/// What makes the rows of one relation.
+/// The row generator of one virtual relation.
 #[derive(Debug)]
 pub(crate) struct Maker {
-    /// The relation.
+    /// The relation's name.
     pub(super) name: &'static str,
-    /// The columns that it gives values for.
+    /// The columns that the generator supplies, in the order of its values.
     pub(super) columns: &'static [&'static str],
     pub(super) source: Source,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Source {
-    /// From the names alone: kept until they change.
+    /// The rows depend only on the catalog, and are cached until it changes.
     Names(fn(&Objects, &mut Rows<'_>)),
-    /// Made for every scan.
+    /// The rows are generated on every scan.
     Live(fn(&Scope<'_>, &mut Rows<'_>)),
 }
 
 impl Maker {
-    /// Rows that depend on the names alone.
+    /// Defines a generator whose rows depend only on the catalog.
     pub(crate) const fn of_names(
         name: &'static str,
         columns: &'static [&'static str],
@@ -46,7 +46,7 @@ impl Maker {
         Self { name, columns, source: Source::Names(rows) }
     }
 
-    /// Rows that depend on the session or on what is running.
+    /// Defines a generator whose rows depend on the session or the server's state.
     pub(crate) const fn live(
         name: &'static str,
         columns: &'static [&'static str],

@@ -1,13 +1,11 @@
-//! The names that SQL finds relations by: projections, virtual tables and views.
+//! The catalog: name lookup for projections, virtual tables and views, and the system relations that describe them.
 //!
-//! A [`Catalog`] is an immutable list of what there is. Creating or dropping a view makes a new one, so a statement
-//! that is being bound never sees half a change. The virtual tables of `pg_catalog`, `information_schema` and
-//! `rotabase` are relations like all others.
+//! A [`Catalog`] is immutable. Creating or dropping a view builds a new one, so the binder never sees a partial change.
+//! The virtual tables of `pg_catalog`, `information_schema` and `rotabase` are ordinary relations.
 //!
-//! The virtual tables find the current names, and what is running, in the [`System`] behind a session's settings;
-//! their rows are made when they are looked at. [`SystemState`] is what a running system tells of itself.
-//!
-//! It must never know sessions, shards or nodes: of these it has plain rows.
+//! Virtual tables generate their rows on demand from the [`System`] that the session's settings refer to. It holds the
+//! current catalog and a [`SystemState`], through which the server supplies its sessions, shards and nodes as plain
+//! rows.
 
 mod advisory;
 mod built_in;

@@ -1,23 +1,23 @@
-//! Names as SQL writes them: quoting, and taking qualified names apart.
+//! SQL identifiers: keywords, quoting, and parsing of qualified names.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 static KEYWORDS_TEXT: &str = include_str!("data/keywords.txt");
 
-/// A key word of PostgreSQL's grammar.
+/// A keyword of PostgreSQL's grammar.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Keyword {
     /// The word, in lower case.
     pub(crate) word: &'static str,
-    /// `U` unreserved, `C` unreserved but no function or type, `T` reserved but for functions and types,
-    /// `R` reserved.
+    /// The category: `U` unreserved, `C` unreserved except as a function or type name, `T` reserved except as a
+    /// function or type name, or `R` reserved.
     pub(crate) category: u8,
-    /// Whether it can be a column's label without AS.
+    /// Whether the keyword can be a column label without `AS`.
     pub(crate) bare_label: bool,
 }
 
-/// All key words, in order.
+/// Returns all keywords in alphabetical order.
 pub(crate) fn keywords() -> impl Iterator<Item = Keyword> {
     KEYWORDS_TEXT.lines().map(|line| {
         let mut fields = line.split(' ');
@@ -29,7 +29,7 @@ pub(crate) fn keywords() -> impl Iterator<Item = Keyword> {
 static CATEGORIES: LazyLock<BTreeMap<&'static str, u8>> =
     LazyLock::new(|| keywords().map(|it| (it.word, it.category)).collect());
 
-/// An identifier, with quotes if it needs them (`quote_ident`).
+/// Quotes an identifier if SQL requires it, like `quote_ident`.
 pub fn quote(name: &str) -> String {
     let mut bytes = name.bytes();
     let plain = bytes.next().is_some_and(|byte| byte.is_ascii_lowercase() || byte == b'_')
@@ -41,22 +41,22 @@ pub fn quote(name: &str) -> String {
     }
 }
 
-/// A qualified identifier.
+/// Formats `schema.name`, quoting each part as needed.
 pub(crate) fn qualified(schema: &str, name: &str) -> String {
     format!("{}.{}", quote(schema), quote(name))
 }
 
-/// Identifiers joined by commas.
+/// Joins identifiers with commas, quoting each as needed.
 pub(crate) fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
     names.map(quote).collect::<Vec<_>>().join(", ")
 }
 
-/// The parts of a qualified name, in lower case unless quoted; none if it is malformed.
+/// Splits a qualified name into its parts, lower-casing the unquoted ones. Returns `None` if it is malformed.
 pub(crate) fn parts(text: &str) -> Option<Vec<String>> {
     leading_parts(text).filter(|(_, rest)| rest.is_empty()).map(|(parts, _)| parts)
 }
 
-/// The parts of the qualified name that a text begins with, and what follows it.
+/// Parses a qualified name at the start of `text`. Returns its parts and the remaining text.
 pub(crate) fn leading_parts(text: &str) -> Option<(Vec<String>, &str)> {
     let mut parts = Vec::new();
     let mut rest = text.trim();
@@ -81,7 +81,7 @@ pub(crate) fn leading_parts(text: &str) -> Option<(Vec<String>, &str)> {
     }
 }
 
-/// What stands before the closing quote, and what follows it.
+/// Parses a quoted identifier after its opening quote. Returns the identifier and the remaining text.
 fn quoted_part(mut text: &str) -> Option<(String, &str)> {
     let mut name = String::new();
     loop {
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_quoted_when_they_need_it() {
+    fn identifiers_are_quoted_only_when_required() {
         for (name, quoted) in [
             ("legs", "legs"),
             ("Legs", "\"Legs\""),
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn qualified_names_come_apart() {
+    fn qualified_names_are_split_into_parts() {
         let of = |text| parts(text).unwrap();
         assert_eq!(of("Legs"), ["legs"]);
         assert_eq!(of("public.\"A\"\"b\""), ["public", "A\"b"]);

@@ -1,7 +1,7 @@
-//! The `reg*` types: objects by name, and their names by OID.
+//! Maps between object names and OIDs for the `reg*` types.
 //!
-//! As in PostgreSQL, a name is qualified where it alone would not mean the object: a relation outside `public` and
-//! `pg_catalog`, a function or operator of which there are several.
+//! As in PostgreSQL, output is schema-qualified when the bare name would not identify the object. That applies to
+//! relations outside `public` and `pg_catalog`, and to overloaded functions and operators.
 
 use super::PUBLIC;
 use super::names;
@@ -96,7 +96,7 @@ impl ObjectNames for Objects {
 }
 
 impl Objects {
-    /// The OID of a type by its name, which may be that of a relation: then it is the type of its rows.
+    /// Looks up a type's OID by name. A relation's name denotes its row type.
     fn type_oid(&self, text: &str) -> Result<u32> {
         let undefined = match data_type(text) {
             Ok(ty) => return Ok(ty.oid()),
@@ -126,7 +126,7 @@ fn text_search(ty: PgType) -> &'static str {
     if ty == PgType::Regconfig { "pg_ts_config" } else { "pg_ts_dict" }
 }
 
-/// The OIDs and names of the rows of a table whose rows never change.
+/// Returns the OID and name of each row in a static catalog table.
 fn named_rows(relation: &str) -> impl Iterator<Item = (u32, &'static str)> {
     static_rows::of(relation).filter_map(|line| {
         let mut fields = line.split('\t');
@@ -138,7 +138,7 @@ fn named_row(relation: &str, name: &str) -> Option<u32> {
     named_rows(relation).find(|(_, known)| *known == name).map(|(oid, _)| oid)
 }
 
-/// Whether a function is in a schema or, without one, is found by its name alone.
+/// Whether a function is in `schema` or, without a schema, in `pg_catalog` or `public`.
 fn is_found(function: &Registered, schema: Option<&str>) -> bool {
     match schema {
         Some(schema) => function.schema == schema,
@@ -146,7 +146,7 @@ fn is_found(function: &Registered, schema: Option<&str>) -> bool {
     }
 }
 
-/// The only function with a name.
+/// Looks up a function by name alone, and fails if the name is overloaded.
 fn function(schema: Option<&str>, name: &str) -> Result<Option<u32>> {
     let mut named = all_functions()
         .named(name)
@@ -158,12 +158,12 @@ fn function(schema: Option<&str>, name: &str) -> Result<Option<u32>> {
             Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message))
         }
         (Some(found), None) => Ok(Some(found.callee.oid())),
-        // The functions that read and write types cannot be called, but tools know types by them.
+        // Type I/O functions are not callable, but client tools use them to identify types.
         _ => Ok(conversions().iter().find(|(_, it)| it.0 == name).map(|(oid, _)| *oid)),
     }
 }
 
-/// `name(type, type)` taken apart; a missing bracket is what PostgreSQL complains of.
+/// Splits `name(type, type)` into the name and the type names, with PostgreSQL's errors for missing parentheses.
 fn signature(text: &str) -> Result<(&str, Vec<&str>)> {
     let invalid = |message: &str| SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message);
     let (name, rest) =
@@ -177,7 +177,7 @@ fn signature(text: &str) -> Result<(&str, Vec<&str>)> {
     Ok((name.trim(), types))
 }
 
-/// Splits at commas that are not within brackets: `numeric(10,2)` is one type.
+/// Splits at commas outside parentheses, so that `numeric(10,2)` stays one type.
 fn split(text: &str) -> Vec<&str> {
     let (mut parts, mut start, mut depth) = (Vec::new(), 0, 0_i32);
     for (place, byte) in text.bytes().enumerate() {
@@ -249,7 +249,7 @@ fn operator_alone(text: &str) -> Result<u32> {
     }
 }
 
-/// A type's name without the brackets that make it one of arrays, and whether it had some.
+/// Strips trailing array brackets from a type name. Also returns whether there were any.
 fn without_brackets(name: &str) -> (&str, bool) {
     let pair = |name: &'_ str| {
         let inner = name.strip_suffix(']')?.trim_end_matches(|it: char| it.is_ascii_digit());
@@ -262,7 +262,7 @@ fn without_brackets(name: &str) -> (&str, bool) {
     (bare, bare.len() < name.len())
 }
 
-/// A type as SQL writes it: `int4[]`, `numeric(10,2)`, `pg_catalog."char"`. Modifiers are passed over.
+/// Parses a SQL type name such as `int4[]`, `numeric(10,2)` or `pg_catalog."char"`, ignoring modifiers.
 fn data_type(text: &str) -> Result<PgType> {
     let undefined = || undefined_object(PgType::Regtype, text.trim());
     let mut name = text.trim().to_owned();
@@ -295,7 +295,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn types_are_read_as_sql_writes_them() {
+    fn parses_sql_type_names() {
         for (text, ty) in [
             ("int4", PgType::Int4),
             ("integer[]", PgType::Int4Array),
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn functions_and_operators_are_read_with_their_types() {
+    fn parses_function_and_operator_signatures() {
         let oid = procedure("pg_get_viewdef(oid)").unwrap();
         assert_eq!(all_functions().by_oid(oid).unwrap().callee.name(), "pg_get_viewdef");
         assert_eq!(operator("=(integer,int4)"), Ok(96));

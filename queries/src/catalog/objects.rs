@@ -1,5 +1,6 @@
-//! What the names of one catalog stand for, as `pg_class` sees it: relations, views and indexes with their OIDs,
-//! and the rows of virtual relations that follow from them.
+//! A catalog's schemas, relations, views and indexes, indexed by OID as in `pg_class`.
+//!
+//! [`Objects`] also caches the rows of the virtual relations that depend only on the catalog.
 
 use std::sync::{Arc, OnceLock};
 
@@ -30,7 +31,7 @@ pub(crate) struct Attribute {
     pub(crate) typmod: i32,
     pub(crate) not_null: bool,
     pub(crate) default: Option<&'static str>,
-    /// What its value is computed from, as far as SQL can say it, if no statement gives it one.
+    /// For a column that the database maintains, the placeholder expression that presents it as a generated column.
     pub(crate) generated: Option<String>,
     pub(crate) comment: &'static str,
 }
@@ -43,13 +44,13 @@ pub(crate) struct Class {
     pub(crate) name: String,
     /// `pg_class.relkind`: `r` or `v`.
     pub(crate) kind: u8,
-    /// The role that owns it.
+    /// The OID of the owning role.
     pub(crate) owner: u32,
     pub(crate) entry: Entry,
     attributes: OnceLock<Vec<Attribute>>,
 }
 
-/// What an OID of `pg_class` is.
+/// The object that a `pg_class` OID refers to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Found<'a> {
     Class(&'a Class),
@@ -62,14 +63,14 @@ pub(crate) struct Objects {
     catalog: Arc<Catalog>,
     pub(crate) namespaces: Vec<Namespace>,
     pub(crate) classes: Vec<Class>,
-    /// Places in `classes`, and of an index in it.
+    /// Maps an OID to a position in `classes` and, for an index, its position among that class's indexes.
     by_oid: FxHashMap<u32, (usize, Option<usize>)>,
-    /// What roles were granted when the names were published.
+    /// The grants at the time that the catalog was published.
     pub(crate) grants: Vec<GrantRow>,
     tables: Vec<OnceLock<Arc<Table>>>,
-    /// The same as `pg_dump` sees them, once it has asked.
+    /// The variant that `pg_dump` sees, built on first use.
     dumped: OnceLock<Arc<Objects>>,
-    /// Whether these are what `pg_dump` sees.
+    /// Whether this is the variant for `pg_dump`.
     is_dump: bool,
 }
 
@@ -90,14 +91,15 @@ impl Class {
         }
     }
 
-    /// What has no text that would make it a view elsewhere is a table there.
+    /// Presents a `public` relation as a table for `pg_dump`, because it has no query from which to restore it as a
+    /// view.
     fn be_restorable(&mut self) {
         if self.schema == PUBLIC && self.relation().is_some() {
             self.kind = b'r';
         }
     }
 
-    /// The relation, unless it is a view by `CREATE VIEW`.
+    /// Returns the relation, or `None` for a view that a query defines.
     pub(crate) fn relation(&self) -> Option<&Arc<dyn Relation>> {
         match &self.entry {
             Entry::Relation(relation) => Some(relation),
@@ -105,7 +107,7 @@ impl Class {
         }
     }
 
-    /// The view, if it is one by `CREATE VIEW`.
+    /// Returns the view if a query defines it.
     pub(crate) fn view(&self) -> Option<&View> {
         match &self.entry {
             Entry::Relation(_) => None,
@@ -113,17 +115,17 @@ impl Class {
         }
     }
 
-    /// The OID of the type of its rows.
+    /// Returns the OID of the relation's row type.
     pub(crate) fn row_type(&self) -> u32 {
         self.oid ^ ROW_TYPE
     }
 
-    /// The OID of the type of arrays of its rows.
+    /// Returns the OID of the array type of the relation's row type.
     pub(crate) fn row_array_type(&self) -> u32 {
         self.oid ^ ROW_ARRAY_TYPE
     }
 
-    /// Its indexes, as far as clients see them: views have none.
+    /// Returns the indexes that clients see. Relations that appear as views have none.
     pub(crate) fn indexes(&self) -> &[Index] {
         match &self.entry {
             Entry::Relation(relation) if self.kind == b'r' => &relation.schema().indexes,
@@ -131,17 +133,16 @@ impl Class {
         }
     }
 
-    /// Its primary key.
+    /// Returns the primary key index, if any.
     pub(crate) fn primary_key(&self) -> Option<&Index> {
         self.indexes().first().filter(|index| index.primary)
     }
 
-    /// Its foreign keys.
     pub(crate) fn foreign_keys(&self) -> &[ForeignKey] {
         self.relation().map_or(&[], |relation| &relation.schema().foreign_keys)
     }
 
-    /// What it is.
+    /// Returns the relation's description, if it has one.
     pub(crate) fn comment(&self) -> Option<&'static str> {
         let comment = match &self.entry {
             Entry::Relation(relation) => relation.schema().comment,
@@ -150,32 +151,33 @@ impl Class {
         Some(comment).filter(|comment| !comment.is_empty())
     }
 
-    /// About how many rows it has, where that is maintained.
+    /// Returns the estimated row count, or `None` for system relations and views that a query defines.
     pub(crate) fn row_estimate(&self) -> Option<i64> {
         let relation = self.relation().filter(|_| !self.is_system())?;
         Some(i64::try_from(relation.estimate()).unwrap_or(i64::MAX))
     }
 
-    /// Whether it takes commands.
+    /// Whether the relation accepts INSERT, UPDATE and DELETE.
     pub(crate) fn is_writable(&self) -> bool {
         self.relation().is_some_and(|it| it.schema().kind == RelationKind::Table)
     }
 
-    /// Whether it belongs to the system rather than to the schedule.
+    /// Whether this is a system catalog relation rather than part of the schedule.
     pub(crate) fn is_system(&self) -> bool {
         self.oid < FIRST_USER_OID
     }
 }
 
-/// What the OIDs of the types of a relation's rows, and of arrays of them, differ from its own in. No built-in type has
-/// such a bit.
+/// The bits that are flipped in a relation's OID to derive the OIDs of its row type and row array type. No built-in
+/// type has these bits set.
 const ROW_TYPE: u32 = 1 << 30;
 const ROW_ARRAY_TYPE: u32 = 1 << 29;
 
-/// OIDs below belong to the system.
+/// The lowest OID that is not reserved for system objects.
 pub(crate) const FIRST_USER_OID: u32 = 16384;
 
-/// A read-only relation with a primary key is a table to clients; without one it is a view.
+/// Returns a relation's `relkind`. A read-only relation appears as a table if it has a primary key, and otherwise as a
+/// view.
 fn relation_kind(relation: &Arc<dyn Relation>) -> u8 {
     let schema = relation.schema();
     let keyed = schema.indexes.first().is_some_and(|index| index.primary);
@@ -186,7 +188,7 @@ fn relation_kind(relation: &Arc<dyn Relation>) -> u8 {
     })
 }
 
-/// Whether a relation is what has happened, rather than the schedule as it is.
+/// Whether the entry is `events` or a history relation, rather than current schedule data.
 fn is_history(entry: &Entry) -> bool {
     entry.schema() == PUBLIC
         && matches!(entry, Entry::Relation(relation) if relation.schema().name == "events" || relation.schema().name.ends_with("_history"))
@@ -209,7 +211,7 @@ fn namespace(name: &str) -> Namespace {
 }
 
 impl Objects {
-    /// The objects of a catalog.
+    /// Indexes the objects of a catalog.
     pub(crate) fn new(catalog: Arc<Catalog>, grants: Vec<GrantRow>) -> Self {
         Self::with(catalog, grants, false)
     }
@@ -236,13 +238,13 @@ impl Objects {
         Self { catalog, namespaces, classes, by_oid, grants, tables, dumped, is_dump }
     }
 
-    /// The objects as `pg_dump` is to see them, so that PostgreSQL can restore what it writes.
+    /// Returns the variant for `pg_dump`, adjusted so that PostgreSQL can restore the dump.
     pub(crate) fn dumped(&self) -> Arc<Self> {
         let make = || Arc::new(Self::with(Arc::clone(&self.catalog), self.grants.clone(), true));
         Arc::clone(self.dumped.get_or_init(make))
     }
 
-    /// The relations that a view's text names.
+    /// Returns the OIDs of the relations that a view's query refers to.
     pub(crate) fn needed_by(&self, class: &Class) -> Vec<u32> {
         let Some(view) = class.view() else { return Vec::new() };
         let path = [view.schema.clone(), PUBLIC.to_owned()];
@@ -250,28 +252,28 @@ impl Objects {
         named.iter().map(|named| named.entry.oid()).collect()
     }
 
-    /// A view's query, as who searches these schemas has to write it.
+    /// Returns a view's query, with relation names qualified as the search path `searched` requires.
     pub(crate) fn view_query(&self, view: &View, searched: &[String]) -> String {
         let path = [view.schema.clone(), PUBLIC.to_owned()];
         sql::qualified(&self.catalog, &view.query, &path, searched)
     }
 
-    /// The rows of a virtual relation, made once.
+    /// Returns the cached rows of the virtual relation at index `place`, calling `make` on first use.
     pub(crate) fn table(&self, place: usize, make: impl FnOnce() -> Table) -> Arc<Table> {
         Arc::clone(self.tables[place].get_or_init(|| Arc::new(make())))
     }
 
-    /// Whether there is such a schema.
+    /// Whether the schema exists.
     pub(crate) fn has_schema(&self, name: &str) -> bool {
         self.catalog.has_schema(name)
     }
 
-    /// The OID of a schema; 0 if there is none.
+    /// Returns a schema's OID, or 0 if it does not exist.
     pub(crate) fn namespace_oid(&self, name: &str) -> u32 {
         self.namespaces.iter().find(|it| it.name == name).map_or(0, |it| it.oid)
     }
 
-    /// What an OID of `pg_class` is.
+    /// Looks up a relation, view or index by OID.
     pub(crate) fn found(&self, oid: u32) -> Option<Found<'_>> {
         let (class, index) = *self.by_oid.get(&oid)?;
         let class = &self.classes[class];
@@ -281,7 +283,7 @@ impl Objects {
         })
     }
 
-    /// The relation or view with an OID.
+    /// Looks up a relation or view by OID.
     pub(crate) fn class(&self, oid: u32) -> Option<&Class> {
         match self.found(oid)? {
             Found::Class(class) => Some(class),
@@ -289,25 +291,25 @@ impl Objects {
         }
     }
 
-    /// The relation or view whose rows are of a type, or whose rows the elements of an array type are: then it is true.
+    /// Returns the relation whose row type or row array type is `ty`, and true in the array case.
     pub(crate) fn of_row_type(&self, ty: u32) -> Option<(&Class, bool)> {
         let row = self.class(ty ^ ROW_TYPE).map(|class| (class, false));
         row.or_else(|| self.class(ty ^ ROW_ARRAY_TYPE).map(|class| (class, true)))
     }
 
-    /// The name of a row type, qualified like that of its relation.
+    /// Returns the name of a row type or row array type, qualified like its relation's name.
     pub(crate) fn row_type_name(&self, ty: u32) -> Option<String> {
         let (class, is_array) = self.of_row_type(ty)?;
         let name = self.class_name(class.oid)?;
         Some(if is_array { format!("{name}[]") } else { name })
     }
 
-    /// A relation or view of schema `public`.
+    /// Looks up a relation or view in the `public` schema.
     pub(crate) fn public(&self, name: &str) -> Option<&Class> {
         self.catalog.find(Some(PUBLIC), name, &[]).and_then(|entry| self.class(entry.oid()))
     }
 
-    /// The OID of a relation, view or index by its name, along a search path.
+    /// Returns the OID of the named relation, view or index, using the search path if `schema` is `None`.
     pub(crate) fn lookup(&self, schema: Option<&str>, name: &str, path: &[String]) -> Option<u32> {
         if let Some(entry) = self.catalog.find(schema, name, path) {
             return Some(entry.oid());
@@ -320,7 +322,7 @@ impl Objects {
         indexes.find(|index| index.name == name).map(|index| index.oid)
     }
 
-    /// Whether a name without its schema means this object, on a search path.
+    /// Whether the object's unqualified name resolves to it on the search path. Returns `None` for an unknown OID.
     pub(crate) fn is_visible(&self, oid: u32, path: &[String]) -> Option<bool> {
         let name = match self.found(oid)? {
             Found::Class(class) => &class.name,
@@ -329,7 +331,7 @@ impl Objects {
         Some(self.lookup(None, name, path) == Some(oid))
     }
 
-    /// The columns of a relation or view; none of a view that does not bind any more.
+    /// Returns the columns of a relation or view. A view whose query no longer binds has none.
     pub(crate) fn attributes<'a>(&self, class: &'a Class) -> &'a [Attribute] {
         class.attributes.get_or_init(|| match &class.entry {
             Entry::Relation(relation) => relation
@@ -372,7 +374,7 @@ impl Objects {
         Ok(columns.iter().enumerate().map(attribute).collect())
     }
 
-    /// The text of a `regclass`: qualified unless `public` or `pg_catalog` holds it.
+    /// Formats a `regclass`, qualifying the name unless it resolves through `pg_catalog` or `public`.
     pub(crate) fn class_name(&self, oid: u32) -> Option<String> {
         let path = [PUBLIC.to_owned()];
         let (class, name) = match self.found(oid)? {

@@ -1,23 +1,23 @@
-//! Views that every database has: what planners ask for often, as queries over the tables.
+//! The built-in views, which answer common planning questions with queries over the tables.
 //!
-//! A view of the same name that a user has made stands before them, so that programs go on as they were written. What a
-//! built-in view names itself are the built-in relations, whatever stands before these.
+//! A user's view of the same name shadows a built-in view, so that existing applications keep working. A built-in
+//! view's own query always refers to the built-in relations, even if they are shadowed.
 
 use std::sync::Arc;
 
 use super::{PUBLIC, View};
 
-/// A view that every database has.
+/// The definition of a built-in view.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PlanningView {
     oid: u32,
     name: &'static str,
-    /// What it is, for `\d+`.
+    /// The description that `\d+` shows.
     pub(crate) comment: &'static str,
     query: &'static str,
 }
 
-/// The relations beside `legs` that whoever may read these may read as well.
+/// The built-in relations that the SELECT privilege on `legs` also covers.
 const READ_WITH_LEGS: [&str; 7] = [
     "changes",
     "airplane_rotations",
@@ -28,7 +28,7 @@ const READ_WITH_LEGS: [&str; 7] = [
     "type_mismatches",
 ];
 
-/// Whether the privilege to read `legs` is one to read this built-in relation of schema `public`.
+/// Whether the SELECT privilege on `legs` also covers this built-in relation of the `public` schema.
 pub fn is_read_with_legs(relation: &str) -> bool {
     READ_WITH_LEGS.contains(&relation)
 }
@@ -66,7 +66,7 @@ static VIEWS: [PlanningView; 5] = [
     },
 ];
 
-/// These views as a catalog has them.
+/// Returns the built-in views as catalog entries.
 pub(super) fn planning_views() -> impl Iterator<Item = Arc<View>> {
     VIEWS.iter().map(|view| {
         Arc::new(View {

@@ -1,23 +1,24 @@
-//! Who may do what with a relation. The session enforces it; here it is only told.
+//! Computes privileges for catalog functions and views, including which sessions a role may see. The session enforces
+//! relation privileges separately.
 
 use super::objects::{Class, Objects};
 use super::state::{BOOTSTRAP_ROLE, RoleRow, SessionRow, SystemState};
 use super::{Entry, PUBLIC, is_read_with_legs};
 
-/// What can be granted on a table.
+/// The privileges that can be granted on a table.
 pub(crate) const TABLE_PRIVILEGES: [&str; 4] = ["INSERT", "SELECT", "UPDATE", "DELETE"];
 
-/// The role with a name, if there is one.
+/// Looks up a role by name.
 pub(crate) fn role(state: &dyn SystemState, name: &str) -> Option<RoleRow> {
     state.roles().into_iter().find(|role| role.name == name)
 }
 
-/// Whether a role is an administrator. The role that every database has is one.
+/// Whether a role is a superuser. The bootstrap role always is.
 pub(crate) fn is_superuser(state: &dyn SystemState, name: &str) -> bool {
     name == BOOTSTRAP_ROLE.0 || role(state, name).is_some_and(|role| role.superuser)
 }
 
-/// The roles whose privileges a role has, itself among them; with `all`, also those that it has only after SET ROLE.
+/// Returns the role and the roles whose privileges it inherits. With `all`, also includes those that need `SET ROLE`.
 pub(crate) fn privileged_as(state: &dyn SystemState, name: &str, all: bool) -> Vec<String> {
     let roles = state.roles();
     let mut found = vec![name.to_owned()];
@@ -42,7 +43,7 @@ pub(crate) const INSUFFICIENT_PRIVILEGE: &str = "<insufficient privilege>";
 
 /// The sessions whose activity a role can see: as in PostgreSQL, those of the roles whose privileges it has.
 pub(crate) struct VisibleSessions {
-    /// The session users; none for a superuser, who sees all sessions.
+    /// The users whose sessions are visible, or `None` for a superuser, who sees all sessions.
     users: Option<Vec<String>>,
 }
 
@@ -56,7 +57,7 @@ impl VisibleSessions {
     }
 }
 
-/// Whether a role may do something with a relation.
+/// Whether `user` has `privilege` on a relation, as a superuser, as its owner or through a grant.
 pub(crate) fn allows(
     state: &dyn SystemState,
     objects: &Objects,
@@ -83,7 +84,7 @@ pub(crate) fn allows(
     privileged_as(state, user, false).iter().any(has)
 }
 
-/// Whether a role, or everyone, was granted something on a relation.
+/// Whether `privilege` on a relation was granted directly to `user` or to PUBLIC.
 pub(crate) fn granted(objects: &Objects, class: &Class, user: &str, privilege: &str) -> bool {
     objects.grants.iter().any(|grant| {
         class.schema == PUBLIC

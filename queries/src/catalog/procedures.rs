@@ -1,4 +1,4 @@
-//! The procedures that `CALL` runs, as the catalog knows them. What they do is in the session, which has a file for each.
+//! The signatures of the procedures that `CALL` runs. They are implemented in `database/src/procedures/`.
 
 use crate::types::PgType::{Date, Interval, Text, Uuid, UuidArray};
 use crate::types::functions::Procedure;

@@ -1,4 +1,4 @@
-//! A virtual relation: a shape, and its rows.
+//! Implements `Relation` for the virtual relations by pairing each schema definition with its row generator.
 
 use std::sync::Arc;
 
@@ -13,16 +13,16 @@ use crate::relation::{Access, Relation, RelationSchema, RowScan};
 use crate::types::context::EvalContext;
 use crate::types::{Datum, PgType};
 
-/// A virtual relation. Without a maker it has the rows of a text, or none.
+/// A virtual relation. Without a generator, it has the static rows from `data/rows.txt`, if any.
 #[derive(Debug)]
 pub(crate) struct SystemRelation {
     shape: &'static Shape,
-    /// Its place among the shapes.
+    /// The relation's index in `shapes::all()`.
     place: usize,
     maker: Option<&'static Maker>,
 }
 
-/// All virtual relations.
+/// Returns all virtual relations.
 pub(crate) fn all() -> Vec<Arc<dyn Relation>> {
     let relation = |place: usize| {
         let relation: Arc<dyn Relation> = Arc::new(SystemRelation::at(place));
@@ -31,7 +31,7 @@ pub(crate) fn all() -> Vec<Arc<dyn Relation>> {
     (0..shapes::all().len()).map(relation).collect()
 }
 
-/// The rows of a relation of `pg_catalog`, with the values of the named columns; null for those that it has not.
+/// Returns the rows of a `pg_catalog` relation, projected to the named columns. A column that it lacks is null.
 pub(crate) fn rows_of(
     context: &EvalContext,
     relation: &str,
@@ -52,7 +52,7 @@ pub(crate) fn rows_of(
 }
 
 impl SystemRelation {
-    /// The relation with a place among the shapes.
+    /// Creates the relation for the shape at index `place`.
     fn at(place: usize) -> Self {
         let shape = &shapes::all()[place];
         let makers: &[&[Maker]] = match shape.schema.schema {
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_maker_has_a_relation_with_its_columns() {
+    fn every_row_generator_names_an_existing_relation_and_columns() {
         let check = |schema: &str, makers: &[Maker]| {
             for maker in makers {
                 let found = |shape: &&Shape| {

@@ -1,4 +1,4 @@
-//! What operators look at: the rows of schema `rotabase`.
+//! The rows of the `rotabase` schema, which shows operators the state of nodes, shards, projections and sessions.
 
 use super::cell::{bool, int4, int8, text, text_or_null, time};
 use super::maker::{Maker, Scope};
@@ -136,7 +136,7 @@ fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// The settings of the session, and then those of the server, which `rotabase.toml` has.
+/// Lists the session's settings, followed by the server settings from `rotabase.toml`.
 fn settings(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     for row in super::pg::described_settings(scope) {
         let value = scope.settings.all.get(&row.name.to_lowercase()).unwrap_or(&row.default);

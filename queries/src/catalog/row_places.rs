@@ -1,8 +1,8 @@
-//! The places of rows, as `ctid` gives them: numbers for keys, since a row's key is longer than a `ctid` may be.
+//! Assigns `ctid` values. A primary key does not fit in a `ctid`, so rows are numbered on demand.
 //!
-//! A row gets its number when it is first asked for, and no other row ever gets the same: whoever changes a row by its
-//! `ctid` changes the one that was read, or none. Numbers are known to the process that gave them, and begin anywhere,
-//! so that those of another one mean nothing.
+//! A row gets a number when its `ctid` is first read, and numbers are never reused. A write by `ctid` therefore affects
+//! the row that was read, or none. Numbers are local to the process and start at a random value, so that another
+//! process's numbers are very unlikely to match a row.
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -15,16 +15,16 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::types::compare::{any, hash_any};
 use crate::types::{Datum, PgType};
 
-/// How many rows keep their numbers: some 150 MB of them. Those that got theirs first lose them first.
+/// The maximum number of rows that keep their numbers, which takes about 150 MB. The oldest are evicted first.
 const ROWS_MAX: usize = 1 << 20;
 
-/// Rows in a block; their numbers in it begin with 1, as in PostgreSQL.
+/// The rows per `ctid` block. Offsets within a block start at 1, as in PostgreSQL.
 const BLOCK_ROWS: u64 = 1 << 15;
 
-/// Numbers begin below this one, and stay far below those that a `ctid` can hold.
+/// The exclusive upper bound on the first number. It leaves ample headroom below the largest `ctid`.
 const START_MAX: u64 = 1 << 46;
 
-/// A row: its table, and the values of its key with their types.
+/// The identity of a row: its table's OID and its typed primary key values.
 #[derive(Clone, Debug)]
 pub(crate) struct Row {
     pub(crate) table: u32,
@@ -53,19 +53,20 @@ impl Hash for Row {
     }
 }
 
-/// The numbers of rows, and the rows of numbers.
+/// A bounded two-way mapping between rows and their numbers.
 #[derive(Debug)]
 struct RowPlaces {
-    /// Where numbers began.
+    /// The first number ever assigned.
     start: u64,
-    /// The number of the first row that still has one.
+    /// The oldest number that has not been evicted.
     first: u64,
     rows: VecDeque<Row>,
     numbers: FxHashMap<Row, u64>,
     rows_max: usize,
 }
 
-/// One for the process, once a row was asked for: a number means a table's key, whichever database has it.
+/// The process-wide mapping, created on first use. All databases in the process share it, because a number identifies
+/// only a table and a key.
 static PLACES: Mutex<Option<RowPlaces>> = Mutex::new(None);
 
 impl RowPlaces {
@@ -94,7 +95,7 @@ impl RowPlaces {
         number
     }
 
-    /// The row of a number: none if it was never given, an error if it was forgotten.
+    /// Returns the row with this number, `None` if the number was never assigned, or an error if it was evicted.
     fn row(&self, number: u64) -> Result<Option<Row>, Forgotten> {
         if (self.start..self.first).contains(&number) {
             return Err(Forgotten);
@@ -104,11 +105,11 @@ impl RowPlaces {
     }
 }
 
-/// A number whose row is not known any more.
+/// The error for a number that has been evicted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Forgotten;
 
-/// The `ctid` of a row. The first number is a random one.
+/// Returns a row's `ctid`, assigning a number if needed. `random` chooses the process's first number.
 pub(crate) fn place(row: Row, random: impl FnOnce() -> u64) -> Datum {
     let mut places = PLACES.lock();
     let places = places.get_or_insert_with(|| RowPlaces::new(random() % START_MAX, ROWS_MAX));
@@ -120,7 +121,7 @@ pub(crate) fn place(row: Row, random: impl FnOnce() -> u64) -> Datum {
 /// The values of a row's key.
 pub(crate) type Key = Arc<[(PgType, Datum)]>;
 
-/// The key of the row of a table that a `ctid` means; none if there is no such row.
+/// Returns the key of the row that a `ctid` identifies in `table`, or `None`. Fails if the `ctid` was evicted.
 pub(crate) fn key(table: u32, place: i64) -> Result<Option<Key>> {
     let place = place.cast_unsigned();
     let (block, offset) = (place >> 16, place & 0xffff);
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_means_one_row_until_it_is_forgotten() {
+    fn row_numbers_are_stable_until_evicted() {
         let mut places = RowPlaces::new(100, 3);
         let numbers: Vec<u64> = (0..3).map(|key| places.number(row(key))).collect();
         assert_eq!(numbers, [100, 101, 102]);
@@ -156,12 +157,12 @@ mod tests {
         assert_eq!(places.row(100), Err(Forgotten));
         assert_eq!(places.row(103), Ok(Some(row(3))));
         assert_eq!((places.row(99), places.row(104)), (Ok(None), Ok(None)));
-        // A row that was forgotten gets another number.
+        // An evicted row gets a new number.
         assert_eq!(places.number(row(0)), 104);
     }
 
     #[test]
-    fn a_place_leads_back_to_the_key_in_its_table_only() {
+    fn ctid_resolves_only_in_its_own_table() {
         let Datum::Int8(value) = place(row(5), || 7) else { panic!("a place") };
         let found = key(7, value).unwrap().unwrap();
         assert!(matches!(*found, [(PgType::Int4, Datum::Int4(5))]));

@@ -1,6 +1,6 @@
-//! The units of settings: how numbers with a unit are read, and shown with the largest unit that divides them.
+//! Parses and formats integer settings that have a unit of time or memory.
 
-/// What a setting's number counts.
+/// The base unit of an integer setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SettingUnit {
     /// Milliseconds.
@@ -9,7 +9,7 @@ pub enum SettingUnit {
     Kilobytes,
 }
 
-/// A unit, and how many of the setting's own it is; of those that are smaller, how many make one.
+/// A unit's name and its size in the setting's base unit.
 type Factor = (&'static str, f64);
 
 const TIMES: &[Factor] = &[
@@ -28,19 +28,19 @@ const SIZES: &[Factor] = &[
     ("B", 1.0 / 1024.0),
 ];
 
-/// Why a number cannot be read; the hint that goes with it.
+/// The reason why an integer setting could not be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreadable {
-    /// It is no number.
+    /// The text is not a number.
     Malformed,
-    /// The unit is not known.
+    /// The unit is unknown. The string is a hint that lists the valid units.
     Unit(&'static str),
-    /// It is no 32-bit integer.
+    /// The value does not fit in a 32-bit integer.
     Range,
 }
 
 impl Unreadable {
-    /// PostgreSQL's hint.
+    /// Returns PostgreSQL's hint for this error, if any.
     pub fn hint(self) -> Option<&'static str> {
         match self {
             Self::Malformed => None,
@@ -51,7 +51,7 @@ impl Unreadable {
 }
 
 impl SettingUnit {
-    /// Its name in `pg_settings`.
+    /// Returns the unit's name in `pg_settings`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Milliseconds => "ms",
@@ -77,7 +77,7 @@ impl SettingUnit {
         }
     }
 
-    /// A number as `SHOW` writes it: with the largest unit of which it is a multiple.
+    /// Formats a value as `SHOW` does, in the largest unit that divides it evenly.
     pub fn show(self, number: i64) -> String {
         if number == 0 {
             return "0".to_owned();
@@ -91,8 +91,8 @@ impl SettingUnit {
     }
 }
 
-/// Reads a whole number, decimal or hexadecimal or octal as in C, or a fraction that is rounded, with a unit if the
-/// setting has one.
+/// Parses an integer setting into its base unit. Accepts decimal, hexadecimal and octal as in C, rounds fractions, and
+/// allows a unit suffix if `unit` is given.
 pub fn read_integer(text: &str, unit: Option<SettingUnit>) -> Result<i64, Unreadable> {
     let text = text.trim_start();
     let (number, rest) = number(text).ok_or(Unreadable::Malformed)?;
@@ -110,7 +110,7 @@ pub fn read_integer(text: &str, unit: Option<SettingUnit>) -> Result<i64, Unread
         .ok_or(Unreadable::Range)
 }
 
-/// The number that a text begins with, and what follows.
+/// Parses a leading number. Returns it and the remaining text.
 fn number(text: &str) -> Option<(f64, &str)> {
     let digits = text.trim_start_matches(['+', '-']);
     let sign = if text.starts_with('-') { -1.0 } else { 1.0 };
@@ -138,7 +138,7 @@ fn number(text: &str) -> Option<(f64, &str)> {
     Some((sign * value, &digits[end..]))
 }
 
-/// A float that is a whole number, as one; none beyond what is exact.
+/// Converts a whole float to an integer, or returns `None` if it is too large to be exact.
 fn integer(value: f64) -> Option<i64> {
     if value.abs() > 9e15 {
         return None;
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_units_and_are_shown_with_the_largest() {
+    fn parses_units_and_formats_with_the_largest_exact_unit() {
         let time = |text| read_integer(text, Some(SettingUnit::Milliseconds));
         for (text, shown) in [
             ("1500ms", "1500ms"),

@@ -1,30 +1,30 @@
-//! The names and columns of the virtual relations: PostgreSQL 15's, to the column, and our own.
+//! The schema definitions of the virtual relations: PostgreSQL 15's, column for column, and Rotabase's own.
 //!
-//! They stand in text files beside this one, a relation after the other: `r` or `v` (table or view), OID and name;
-//! then its columns with their types, `!` for those that are never null; then its indexes. Columns whose type we do
-//! not have (`inet`, `pg_lsn`, the statistics) are `text`; the domains of `information_schema` are what they are
-//! made of, as they are on the wire.
+//! They are parsed from the text files in `shapes/`. Each relation starts with `r` or `v` (table or view), its OID and
+//! its name. Its typed columns follow, with `!` for NOT NULL, and then its indexes. Columns of unsupported types, such
+//! as the planner statistics, are `text`. The domains of `information_schema` appear as their base types, as on the
+//! wire.
 
 use std::sync::{Arc, LazyLock};
 
 use crate::relation::{Column, Index, RelationKind, RelationSchema};
 use crate::types::PgType;
 
-/// A virtual relation's name and shape.
+/// The schema definition of a virtual relation.
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
-    /// The relation as SQL sees it.
+    /// The relation's name, columns and indexes.
     pub(crate) schema: Arc<RelationSchema>,
     /// `pg_class.relkind`: `r` or `v`.
     pub(crate) kind: u8,
 }
 
-/// Every virtual relation, by schema in the order of the files.
+/// Returns all virtual relations, in the order of the definition files.
 pub(crate) fn all() -> &'static [Shape] {
     &SHAPES
 }
 
-/// `pg_class.relkind` of a virtual relation, by its OID.
+/// Returns the `pg_class.relkind` of the virtual relation with this OID.
 pub(crate) fn kind(oid: u32) -> Option<u8> {
     SHAPES.iter().find(|shape| shape.schema.oid == oid).map(|shape| shape.kind)
 }
@@ -86,7 +86,7 @@ fn column(text: &'static str) -> Column {
     Column { not_null, ..Column::required(name, ty) }
 }
 
-/// `OID name primary|unique|plain columns`. Indexes over types without an order are left out.
+/// Parses `OID name primary|unique|plain columns`. Returns `None` if a column is nullable or has no ordering.
 fn read_index(columns: &[Column], text: &'static str) -> Option<Index> {
     let mut words = text.splitn(4, ' ');
     let mut word = || words.next().expect("OID, name, kind and columns");
@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_relation_and_index_has_an_oid_of_its_own() {
+    fn relation_and_index_oids_are_unique() {
         let mut oids = BTreeSet::new();
         for shape in all() {
             assert!(oids.insert(shape.schema.oid), "{:?}", shape.schema.name);

@@ -1,4 +1,4 @@
-//! What the catalog shows of the running system, as plain rows; whoever runs it hands them in.
+//! The interface through which the server supplies its runtime state to the catalog, as plain rows.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -9,63 +9,63 @@ use crate::error::{Result, SqlError};
 use crate::exec::{Cancel, Settings};
 use crate::types::{Interval, PgType};
 
-/// The role that every database has, and its OID.
+/// The name and OID of the superuser role that every database has.
 pub const BOOTSTRAP_ROLE: (&str, u32) = ("rotabase", 10);
 
 /// A role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RoleRow {
-    /// Its name.
+    /// The role's name.
     pub name: String,
-    /// Whether it may do everything.
+    /// Whether the role is a superuser.
     pub superuser: bool,
-    /// Whether it may log in.
+    /// Whether the role may log in.
     pub login: bool,
-    /// The other attributes that it has, as CREATE ROLE names them: `CREATEROLE`, `CREATEDB`, `REPLICATION`,
-    /// `BYPASSRLS`, `NOINHERIT`.
+    /// The role's other attributes, as `CREATE ROLE` names them: `CREATEROLE`, `CREATEDB`, `REPLICATION`, `BYPASSRLS`
+    /// or `NOINHERIT`.
     pub attributes: Vec<&'static str>,
-    /// The sessions that it may have at once; none is any number.
+    /// The maximum number of concurrent sessions, or `None` for no limit.
     pub connection_limit: Option<u32>,
-    /// When its password expires, in microseconds since 2000-01-01 UTC.
+    /// The password's expiry time, in microseconds since 2000-01-01 UTC.
     pub valid_until: Option<i64>,
-    /// What is stored of its password.
+    /// The stored password verifier.
     pub verifier: Option<String>,
-    /// The roles that it is a member of, and whether it may make others members.
+    /// The roles that this role is a member of, each with its admin option.
     pub member_of: Vec<(String, bool)>,
-    /// What its sessions begin with, as `name=value`.
+    /// The role's session defaults, as `name=value`.
     pub settings: Vec<String>,
 }
 
-/// What a role may do with a table of schema `public`.
+/// A privilege granted to a role on a table of the `public` schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GrantRow {
-    /// The role; `public` is everyone.
+    /// The grantee. `public` means every role.
     pub role: String,
-    /// The table.
+    /// The table's name.
     pub table: String,
     /// `SELECT`, `INSERT`, `UPDATE` or `DELETE`.
     pub privilege: &'static str,
 }
 
-/// What all sessions have done since the server started.
+/// Counters over all sessions since the server started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ActivityRow {
-    /// Transactions that were committed, statements outside a block among them.
+    /// The number of committed transactions, including implicit ones.
     pub committed: i64,
-    /// Transactions that were rolled back.
+    /// The number of transactions that were rolled back.
     pub rolled_back: i64,
-    /// Sessions that were opened.
+    /// The number of sessions opened.
     pub sessions: i64,
 }
 
 /// A session. Times are microseconds since 2000-01-01 UTC.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SessionRow {
-    /// Its process id as clients see it.
+    /// The process id that clients see.
     pub pid: i32,
     /// The session user.
     pub user: String,
-    /// The database that it named.
+    /// The database name that the client connected to.
     pub database: String,
     /// `application_name`.
     pub application_name: String,
@@ -73,19 +73,19 @@ pub struct SessionRow {
     pub client_address: Option<String>,
     /// The client's port.
     pub client_port: Option<i32>,
-    /// Whether its connection is encrypted.
+    /// Whether the connection uses TLS.
     pub tls: bool,
     /// `active`, `idle`, `idle in transaction`, `idle in transaction (aborted)`.
     pub state: String,
-    /// When it connected.
+    /// The time at which the client connected.
     pub connected_at: i64,
-    /// When its transaction began.
+    /// The start of the current transaction.
     pub transaction_start: Option<i64>,
-    /// When its statement began.
+    /// The start of the current or last statement.
     pub query_start: Option<i64>,
-    /// When its state changed.
+    /// The time at which `state` last changed.
     pub state_change: Option<i64>,
-    /// Its statement, or its last one.
+    /// The text of the current or last statement.
     pub query: String,
 }
 
@@ -103,186 +103,186 @@ pub struct ReplicationRow {
 /// A prepared statement of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PreparedRow {
-    /// Its name.
+    /// The statement's name.
     pub name: String,
-    /// Its text.
+    /// The statement's text.
     pub statement: String,
-    /// When it was prepared.
+    /// The time of preparation, in microseconds since 2000-01-01 UTC.
     pub prepared_at: i64,
-    /// The types of its parameters.
+    /// The parameter types.
     pub parameters: Vec<PgType>,
-    /// Whether `PREPARE` made it, rather than the protocol.
+    /// Whether the SQL command `PREPARE` created it, rather than a protocol message.
     pub from_sql: bool,
 }
 
 /// A cursor of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CursorRow {
-    /// Its name.
+    /// The cursor's name.
     pub name: String,
-    /// The statement that declared it.
+    /// The statement that declared the cursor.
     pub statement: String,
-    /// Whether it outlives its transaction.
+    /// Whether the cursor outlives its transaction (`WITH HOLD`).
     pub hold: bool,
-    /// Whether it gives rows in binary.
+    /// Whether the cursor returns rows in binary format.
     pub binary: bool,
-    /// Whether it goes backward.
+    /// Whether the cursor can move backward (`SCROLL`).
     pub scroll: bool,
-    /// When it was declared.
+    /// The time of declaration, in microseconds since 2000-01-01 UTC.
     pub created_at: i64,
 }
 
-/// A setting, beyond its value in a session.
+/// The metadata of a session setting, without its current value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettingRow {
-    /// Its name as it is shown.
+    /// The name in its display capitalisation, such as `TimeZone`.
     pub name: String,
-    /// What it is for.
+    /// The description for users.
     pub description: String,
     /// `bool`, `integer`, `real`, `enum` or `string`.
     pub kind: &'static str,
-    /// The unit of a number.
+    /// The base unit of a numeric setting.
     pub unit: Option<SettingUnit>,
-    /// The words that an `enum` may be.
+    /// The allowed values of an `enum` setting.
     pub words: Vec<String>,
-    /// The least and the greatest value of a number.
+    /// The minimum and maximum of a numeric setting.
     pub range: Option<(i64, i64)>,
-    /// Its default.
+    /// The default value.
     pub default: String,
-    /// Whether a session may change it.
+    /// Whether a session may change the setting.
     pub changeable: bool,
-    /// Whether only an administrator's may.
+    /// Whether only a superuser may change the setting.
     pub for_superusers: bool,
 }
 
 /// A setting of the server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerSettingRow {
-    /// Its name.
+    /// The setting's name.
     pub name: String,
-    /// Its value; a password or a key never stands here.
+    /// The current value. It never contains a password or a key.
     pub value: String,
-    /// What it is for.
+    /// The description for users.
     pub description: String,
-    /// What its number counts.
+    /// The unit of a numeric setting.
     pub unit: Option<&'static str>,
-    /// Its default.
+    /// The default value, if any.
     pub default: Option<String>,
-    /// Whether the server has to be started again for a change of it.
+    /// Whether a change takes effect only after a restart.
     pub needs_restart: bool,
 }
 
-/// What a part of the database takes on disk.
+/// The disk usage of one component of the database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StorageRow {
-    /// Which part: `log`, `index`, `snapshots`, `projections`, `past`, `cluster`, `archive`.
+    /// The component: `log`, `index`, `snapshots`, `projections`, `past`, `cluster` or `archive`.
     pub part: &'static str,
-    /// Its bytes.
+    /// The size in bytes.
     pub bytes: i64,
-    /// Roughly its rows, where it has some.
+    /// The approximate number of rows, if the component has rows.
     pub rows: Option<i64>,
-    /// Its files, where they are its own.
+    /// The number of files, if the component has its own files.
     pub files: Option<i64>,
 }
 
-/// A COPY that is running.
+/// The progress of a running COPY.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CopyRow {
-    /// The session.
+    /// The session's process id.
     pub pid: i32,
-    /// The database that it named.
+    /// The database name that the client connected to.
     pub database: String,
-    /// The relation; 0 for a query or a file format.
+    /// The relation's OID, or 0 for a query or a file format such as SSIM.
     pub relation: u32,
     /// `COPY FROM` or `COPY TO`.
     pub command: &'static str,
-    /// Bytes so far.
+    /// The bytes processed so far.
     pub bytes_processed: i64,
-    /// Bytes altogether, 0 if that is not known.
+    /// The total number of bytes, or 0 if unknown.
     pub bytes_total: i64,
-    /// Rows so far.
+    /// The rows processed so far.
     pub tuples_processed: i64,
     /// Rows left out by a WHERE clause.
     pub tuples_excluded: i64,
 }
 
-/// A shard of the log.
+/// The Raft state of one shard, as this node sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ShardRow {
-    /// Its number.
+    /// The shard's number.
     pub shard: i32,
-    /// The node that leads it, if that is known.
+    /// The leader's node id, if known.
     pub leader: Option<i64>,
-    /// Whether it is led here.
+    /// Whether this node is the leader.
     pub leading: bool,
-    /// The term.
+    /// The current Raft term.
     pub term: i64,
-    /// The last entry of the log.
+    /// The index of the last log entry.
     pub last_index: i64,
-    /// The last entry that a majority has.
+    /// The index of the last entry that a quorum has stored.
     pub committed: i64,
-    /// The last entry whose events aggregates and projections can see.
+    /// The index of the last entry whose events are visible to aggregates and projections.
     pub applied: i64,
-    /// The bytes of its log.
+    /// The size of the shard's log in bytes.
     pub size_bytes: i64,
 }
 
 /// A node of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeRow {
-    /// Its number.
+    /// The node id.
     pub node: i64,
-    /// Where other nodes reach it.
+    /// The address at which other nodes reach the node.
     pub address: String,
     /// `voter`, `learner` or `replica`.
     pub role: String,
-    /// Whether it has been heard of lately.
+    /// Whether the node has been in contact recently.
     pub connected: bool,
-    /// Whether it is this one.
+    /// Whether the row describes the local node.
     pub this_node: bool,
-    /// The shards that it leads.
+    /// The number of shards that the node leads.
     pub shards_led: i64,
-    /// Its version, if that is known.
+    /// The node's software version, if known.
     pub version: Option<String>,
-    /// The shards that it votes in.
+    /// The number of shards in which the node votes.
     pub shards_voted: i64,
-    /// Whether it is to vote nowhere.
+    /// Whether the node is being drained, which removes it as a voter from all shards.
     pub draining: bool,
 }
 
-/// A copy of a shard on a node.
+/// One node's replica of one shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaRow {
-    /// The shard.
+    /// The shard's number.
     pub shard: i32,
-    /// The node.
+    /// The node id.
     pub node: i64,
     /// `leader`, `voter` or `learner`.
     pub role: &'static str,
-    /// Whether it is to vote.
+    /// Whether the target placement makes this replica a voter.
     pub placed: bool,
 }
 
-/// A projection's way through one shard's log.
+/// A projection's progress through one shard's log.
 #[derive(Clone, Debug, Default)]
 pub struct ProjectionRow {
-    /// The projection.
+    /// The projection's name.
     pub projection: String,
-    /// The shard.
+    /// The shard's number.
     pub shard: i32,
-    /// The last position that is folded in.
+    /// The last position that the projection has applied.
     pub position: i64,
-    /// The last position that there is.
+    /// The last committed position.
     pub committed: i64,
-    /// Events that are not folded in yet.
+    /// The number of committed events that are not yet applied.
     pub lag_events: i64,
-    /// How old the oldest of them is.
+    /// The age of the oldest unapplied event.
     pub lag: Option<Interval>,
-    /// The transactions that are folded in part and wait for entries of the shard.
+    /// The number of partly applied transactions that wait for entries from this shard.
     pub awaited: i32,
 }
 
-/// The running system. Everything may be left out.
+/// The server's runtime state and operations, for virtual relations and catalog functions. Every method has a default.
 pub trait SystemState: Debug + Send + Sync {
     /// All roles.
     fn roles(&self) -> Vec<RoleRow> {
@@ -293,11 +293,11 @@ pub trait SystemState: Debug + Send + Sync {
             ..RoleRow::default()
         }]
     }
-    /// What everybody's sessions begin with, as `name=value`.
+    /// Returns the session defaults that apply to all roles, as `name=value`.
     fn session_defaults(&self) -> Vec<String> {
         Vec::new()
     }
-    /// What roles were granted.
+    /// Returns all table privileges granted to roles.
     fn grants(&self) -> Vec<GrantRow> {
         Vec::new()
     }
@@ -305,35 +305,35 @@ pub trait SystemState: Debug + Send + Sync {
     fn sessions(&self) -> Vec<SessionRow> {
         Vec::new()
     }
-    /// The prepared statements that a session has listed.
+    /// Returns the prepared statements that a session has published for `pg_prepared_statements`.
     fn prepared_statements(&self, _pid: i32) -> Vec<PreparedRow> {
         Vec::new()
     }
-    /// The cursors that a session has listed.
+    /// Returns the cursors that a session has published for `pg_cursors`.
     fn cursors(&self, _pid: i32) -> Vec<CursorRow> {
         Vec::new()
     }
-    /// All settings.
+    /// Returns the metadata of all session settings.
     fn settings(&self) -> Vec<SettingRow> {
         Vec::new()
     }
-    /// The settings of the server, by name.
+    /// Returns the server's settings, sorted by name.
     fn server_settings(&self) -> Vec<ServerSettingRow> {
         Vec::new()
     }
-    /// Has the server read its configuration again; whether it could.
+    /// Makes the server reload its configuration. Returns whether that succeeded.
     fn reload(&self) -> bool {
         true
     }
-    /// When that was done last: microseconds since 2000-01-01 UTC.
+    /// Returns when the configuration was last loaded, in microseconds since 2000-01-01 UTC.
     fn configured_at(&self) -> i64 {
         self.started_at()
     }
-    /// What the database takes on disk, by its parts.
+    /// Returns the disk usage of each component.
     fn storage(&self) -> Vec<StorageRow> {
         Vec::new()
     }
-    /// The form in which a session would keep a value of a setting.
+    /// Validates a setting's value and returns it in the canonical form that a session stores.
     fn normalised_setting(&self, _name: &str, value: &str, _settings: &Settings) -> Result<String> {
         Ok(value.to_owned())
     }
@@ -349,7 +349,7 @@ pub trait SystemState: Debug + Send + Sync {
     fn shards(&self) -> Vec<ShardRow> {
         Vec::new()
     }
-    /// All copies of all shards.
+    /// Returns all replicas of all shards.
     fn replicas(&self) -> Vec<ReplicaRow> {
         Vec::new()
     }
@@ -361,15 +361,15 @@ pub trait SystemState: Debug + Send + Sync {
     fn projections(&self) -> Vec<ProjectionRow> {
         Vec::new()
     }
-    /// The bytes of a relation and of its indexes, by its name in schema `public`, where that is known.
+    /// Returns the sizes in bytes of the named `public` relation and of its indexes, if known.
     fn relation_bytes(&self, _relation: &str) -> Option<(i64, i64)> {
         None
     }
-    /// The bytes of all the database's files, where that is known.
+    /// Returns the total size of the database's files in bytes, if known.
     fn database_bytes(&self) -> Option<i64> {
         None
     }
-    /// Whether this node takes no writes.
+    /// Whether this node is a read replica, which accepts no writes.
     fn is_replica(&self) -> bool {
         false
     }
@@ -377,11 +377,12 @@ pub trait SystemState: Debug + Send + Sync {
     fn started_at(&self) -> i64 {
         0
     }
-    /// The address and the port that clients connect to, where there is one.
+    /// Returns the address and port on which the server accepts clients, if any.
     fn listening(&self) -> Option<(String, i32)> {
         None
     }
-    /// Takes an advisory lock for a session, and waits until it can, is cancelled, or for so long.
+    /// Acquires an advisory lock for a session. Waits until the lock is granted, the statement is cancelled or the
+    /// timeout expires.
     fn advisory_lock(
         &self,
         _pid: i32,
@@ -391,25 +392,25 @@ pub trait SystemState: Debug + Send + Sync {
     ) -> Result<()> {
         Err(no_locks())
     }
-    /// Takes an advisory lock if nobody is in the way; whether it was taken.
+    /// Tries to acquire an advisory lock without waiting. Returns whether it succeeded.
     fn advisory_try_lock(&self, _pid: i32, _lock: AdvisoryLock) -> Result<bool> {
         Err(no_locks())
     }
-    /// Gives an advisory lock of the session back; whether it was held.
+    /// Releases a session's advisory lock. Returns whether the session held it.
     fn advisory_unlock(&self, _pid: i32, _lock: AdvisoryLock) -> bool {
         false
     }
-    /// Gives back all of a session's advisory locks that do not end with its transaction.
+    /// Releases all session-level advisory locks of a session.
     fn advisory_unlock_all(&self, _pid: i32) {}
-    /// All advisory locks.
+    /// Returns all held and awaited advisory locks.
     fn advisory_locks(&self) -> Vec<AdvisoryRow> {
         Vec::new()
     }
-    /// What all sessions have done.
+    /// Returns the transaction and session counters.
     fn activity(&self) -> ActivityRow {
         ActivityRow::default()
     }
-    /// Asks a session to stop its statement, or to end; whether there is one.
+    /// Cancels a session's statement or terminates the session. Returns whether the session exists.
     fn stop_session(&self, _pid: i32, _how: Stop) -> bool {
         false
     }
@@ -419,22 +420,22 @@ fn no_locks() -> SqlError {
     SqlError::unsupported("there are no advisory locks without a database")
 }
 
-/// How a session is stopped.
+/// The way in which `SystemState::stop_session` interrupts a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// Its statement is cancelled.
+    /// Cancel the running statement.
     Statement,
-    /// It is ended.
+    /// Terminate the session.
     Session,
 }
 
-/// A system of which nothing is known: one role, no sessions.
+/// The state without a server: only the bootstrap role, and no sessions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoState;
 
 impl SystemState for NoState {}
 
-/// The OID that a role has: from its name, since it has to be the same on every node.
+/// Returns a role's OID. It is derived from the name, so that it is the same on every node.
 pub fn role_oid(name: &str) -> u32 {
     if name == BOOTSTRAP_ROLE.0 {
         return BOOTSTRAP_ROLE.1;
@@ -442,7 +443,7 @@ pub fn role_oid(name: &str) -> u32 {
     derived_oid("role", name)
 }
 
-/// An OID made from a name: FNV-1a, in the upper half of the numbers, where nothing built in is.
+/// Derives an OID from a name with FNV-1a. The top bit is set, so that it cannot collide with a built-in OID.
 pub(crate) fn derived_oid(kind: &str, name: &str) -> u32 {
     let mut hash: u32 = 0x811c_9dc5;
     for byte in kind.bytes().chain([0]).chain(name.bytes()) {

@@ -1,8 +1,8 @@
-//! Rows that never change, as text: access methods, collations, operator classes.
+//! The constant rows of `pg_catalog`, such as access methods, collations and operator classes, stored as text.
 
 static TEXT: &str = include_str!("data/rows.txt");
 
-/// The rows of a relation of `pg_catalog`, a line each; none for most.
+/// Returns a `pg_catalog` relation's static rows as tab-separated lines. Most relations have none.
 pub(crate) fn of(relation: &str) -> impl Iterator<Item = &'static str> {
     let mut within = false;
     TEXT.lines().filter(move |line| match line.strip_prefix("# ") {

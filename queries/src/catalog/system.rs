@@ -1,8 +1,8 @@
-//! The catalog as running statements see it: the current names, and the state of the running system.
+//! Gives running statements access to the current catalog and the server's state.
 //!
-//! One [`System`] stands behind all sessions' settings, as what knows the names of the `reg*` types. Virtual
-//! relations and catalog functions find it there, so that they show the names as they are now without a catalog
-//! having to hold itself.
+//! All sessions' settings refer to one [`System`] as their name lookup for the `reg*` types. Virtual relations and
+//! catalog functions retrieve it from there. They thus see the current catalog, which need not hold a reference to
+//! itself.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::types::context::Settings;
 use crate::types::{ObjectNames, PgType};
 
-/// The current names and the running system.
+/// The current catalog and the server's state, shared by all sessions.
 #[derive(Debug)]
 pub struct System {
     objects: RwLock<Arc<Objects>>,
@@ -23,35 +23,35 @@ pub struct System {
 }
 
 impl System {
-    /// A system without names yet.
+    /// Creates a system with an empty catalog.
     pub fn new(state: Arc<dyn SystemState>) -> Self {
         Self { objects: RwLock::new(Arc::new(Objects::new(Arc::default(), Vec::new()))), state }
     }
 
-    /// Makes these the current names, and the current grants those that the catalog shows: called whenever a view, a
-    /// role or a grant has changed. Statements that are running may still see what was before.
+    /// Makes `catalog` current and takes a snapshot of the grants. Call this whenever a view, role or grant changes.
+    /// Running statements may still see the previous catalog.
     pub fn publish(&self, catalog: Arc<Catalog>) {
         let objects = Arc::new(Objects::new(catalog, self.state.grants()));
         *self.objects.write() = objects;
     }
 
-    /// The running system.
+    /// Returns the server's state.
     pub fn state(&self) -> &dyn SystemState {
         &*self.state
     }
 
-    /// The objects that the current names stand for.
+    /// Returns the objects of the current catalog.
     pub(crate) fn objects(&self) -> Arc<Objects> {
         Arc::clone(&self.objects.read())
     }
 
-    /// The same as a session is to see them.
+    /// Returns the objects that a session sees. A `pg_dump` session gets the variant that PostgreSQL can restore.
     pub(crate) fn objects_for(&self, settings: &Settings) -> Arc<Objects> {
         let objects = self.objects();
         if settings.application_name == "pg_dump" { objects.dumped() } else { objects }
     }
 
-    /// The name of a role.
+    /// Returns the name of the role with this OID.
     pub(crate) fn role_name(&self, oid: u32) -> Option<String> {
         self.state.roles().into_iter().map(|role| role.name).find(|name| role_oid(name) == oid)
     }

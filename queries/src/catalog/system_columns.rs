@@ -1,6 +1,6 @@
-//! The columns that each table has beside its own: `ctid`, `xmin` and the rest.
+//! The system columns of tables, such as `ctid` and `xmin`.
 //!
-//! They are no columns of the relations, but computed from these where a statement asks for them.
+//! They are not stored. A statement that refers to one computes it from the row's ordinary columns.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ const fn column(name: &'static str, number: i16, ty: PgType) -> SystemColumn {
     SystemColumn { name, number, ty }
 }
 
-/// All of them.
+/// All system columns, ordered by `attnum`.
 pub(crate) static SYSTEM_COLUMNS: [SystemColumn; 6] = [
     column("tableoid", -6, Oid),
     column("cmax", -5, Cid),
@@ -38,19 +38,19 @@ pub(crate) static SYSTEM_COLUMNS: [SystemColumn; 6] = [
 ];
 
 impl SystemColumn {
-    /// The one with a name.
+    /// Looks up a system column by name.
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
         SYSTEM_COLUMNS.iter().find(|column| column.name == name)
     }
 }
 
-/// Transactions with lower numbers are PostgreSQL's own.
+/// The lowest normal transaction id. PostgreSQL reserves the ones below it.
 const FIRST_XID: u32 = 3;
 
-/// `xmin` of a row, from all that statements can write: it changes with them, and with nothing else.
+/// Computes `xmin` as a hash of a row's writable columns, so that it changes only when they do.
 pub(crate) static XMIN: ScalarFunction = f(0, "xmin", &[Record], Xid, |_, a| {
     let fields = a.record(0)?;
-    // An outer join has no row here.
+    // All nulls means that an outer join found no matching row.
     if fields.iter().all(|(_, value)| value.is_null()) {
         return Ok(Datum::Null);
     }
@@ -64,7 +64,7 @@ pub(crate) static XMIN: ScalarFunction = f(0, "xmin", &[Record], Xid, |_, a| {
     Ok(Datum::Oid(number.max(FIRST_XID)))
 });
 
-/// `ctid` of a row, from the OID of its table and its key.
+/// Computes `ctid` from a table's OID and a row's primary key.
 pub(crate) static CTID: ScalarFunction = f(0, "ctid", &[Oid, Record], Tid, |c, a| {
     let (table, Datum::Record(key)) = (a.oid(0)?, &a[1]) else { return Ok(Datum::Null) };
     if key.iter().all(|(_, value)| value.is_null()) {
@@ -74,13 +74,14 @@ pub(crate) static CTID: ScalarFunction = f(0, "ctid", &[Oid, Record], Tid, |c, a
 })
 .stable();
 
-/// The key of the row of a table that has a `ctid`; null if there is none.
+/// Returns the primary key of the row with a given `ctid` in a table, or null if there is none.
 pub(crate) static ROW_KEY: ScalarFunction = f(0, "row_key", &[Oid, Tid], Record, |_, a| {
     Ok(row_places::key(a.oid(0)?, a.int8(1)?)?.map_or(Datum::Null, Datum::Record))
 })
 .stable();
 
-/// The same for several rows of a table whose key is one column; the third argument is its type.
+/// Returns the keys for an array of `ctid` values, in a table with a single-column key. The third argument is the key's
+/// type.
 pub(crate) static ROW_KEYS: ScalarFunction =
     f(0, "row_keys", &[Oid, TidArray, Oid], AnyArray, |_, a| keys(a)).stable();
 

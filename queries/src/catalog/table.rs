@@ -1,6 +1,6 @@
-//! The rows of a virtual relation, held in memory with the orders of its indexes.
+//! In-memory storage for the rows of a virtual relation.
 //!
-//! Rows are made when they are first looked at; an index is an order of the rows, made when it is first used.
+//! Each index is a sorted list of row numbers that is built on first use.
 
 use std::cmp::Ordering;
 use std::sync::{Arc, OnceLock};
@@ -12,7 +12,7 @@ use crate::types::context::Settings;
 use crate::types::text::{self, ReadContext};
 use crate::types::{Datum, compare};
 
-/// Rows with their orders.
+/// The rows of a virtual relation in row-major order, and its lazily built indexes.
 #[derive(Debug)]
 pub(crate) struct Table {
     schema: Arc<RelationSchema>,
@@ -20,19 +20,20 @@ pub(crate) struct Table {
     orders: Vec<OnceLock<Vec<usize>>>,
 }
 
-/// Rows being made.
+/// A builder for a `Table`.
 #[derive(Debug)]
 pub(crate) struct Rows<'a> {
     schema: &'a Arc<RelationSchema>,
-    /// What a row is before its values are put in.
+    /// The default values that each new row starts from.
     template: Vec<Datum>,
-    /// Where each value goes.
+    /// The column index of each value that the generator supplies.
     places: Vec<usize>,
     values: Vec<Datum>,
 }
 
 impl<'a> Rows<'a> {
-    /// Rows of which these columns are given; the others are null, or hold nothing in their type's way.
+    /// Starts a table whose rows supply the named columns. Other columns are null, or zero or empty if they are NOT
+    /// NULL.
     pub(crate) fn new(schema: &'a Arc<RelationSchema>, columns: &[&str]) -> Self {
         let template = schema
             .columns
@@ -51,7 +52,7 @@ impl<'a> Rows<'a> {
         self.push_row(row.into());
     }
 
-    /// The same, of a row whose length is not known here.
+    /// Appends a row from a vector. Panics unless it has one value per supplied column.
     pub(crate) fn push_row(&mut self, row: Vec<Datum>) {
         assert_eq!(row.len(), self.places.len(), "a value for each column of {}", self.schema.name);
         let start = self.values.len();
@@ -61,7 +62,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// Appends a row with these values in which all other numbers are zero, and the rest is null.
+    /// Appends a row and sets its null numeric columns to zero, as statistics views need.
     pub(crate) fn push_counts(&mut self, row: Vec<Datum>) {
         let start = self.values.len();
         self.push_row(row);
@@ -72,7 +73,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// Appends rows written as text: tabs between all columns, `\N` for null.
+    /// Appends complete rows from tab-separated text, in which `\N` is null.
     pub(crate) fn push_text<'t>(&mut self, lines: impl Iterator<Item = &'t str>) {
         let settings = Settings::default();
         let context = ReadContext { settings: &settings, now: 0 };
@@ -88,7 +89,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// The table of these rows.
+    /// Builds the table.
     pub(crate) fn finish(self) -> Table {
         Table {
             schema: Arc::clone(self.schema),
@@ -104,13 +105,13 @@ impl Table {
         self.values.len() / self.schema.columns.len()
     }
 
-    /// A row.
+    /// Returns the values of the row with this number.
     pub(crate) fn row(&self, row: usize) -> &[Datum] {
         let width = self.schema.columns.len();
         &self.values[row * width..(row + 1) * width]
     }
 
-    /// The rows in an index's order.
+    /// Returns the row numbers in the order of index `place`, sorting them on first use.
     fn order(&self, place: usize) -> &[usize] {
         self.orders[place].get_or_init(|| {
             let index = &self.schema.indexes[place];
@@ -129,7 +130,7 @@ impl Table {
         compare(self.schema.columns[column].ty)(left, right)
     }
 
-    /// The rows of a part of an index, in its order.
+    /// Returns the row numbers, in index order, that match `prefix` and whose next column is within the bounds.
     fn part(&self, place: usize, prefix: &[Datum], lower: &Bound, upper: &Bound) -> &[usize] {
         let index: &Index = &self.schema.indexes[place];
         let order = self.order(place);
@@ -164,7 +165,7 @@ impl Table {
         &order[start..end.max(start)]
     }
 
-    /// Reads rows.
+    /// Starts a full or index scan that returns the given columns.
     pub(crate) fn scan(
         self: Arc<Self>,
         access: &Access,
@@ -189,7 +190,7 @@ impl Table {
 
 struct TableScan {
     table: Arc<Table>,
-    /// The rows to read in this order; none for all.
+    /// The row numbers to read, in order, or `None` for a full scan.
     rows: Option<Vec<usize>>,
     columns: Vec<usize>,
     at: usize,

@@ -1,7 +1,7 @@
-//! Who may do what: `has_table_privilege` and its kin.
+//! The privilege inquiry functions, such as `has_table_privilege`.
 //!
-//! Each takes the role (or means the session's), the object by name or OID, and a list of privileges of which one
-//! is enough. All forms share one implementation that tells the arguments apart.
+//! Each takes an optional role (by default the current user), an object name or OID, and a list of privileges, any one
+//! of which suffices. All overloads of a function share one implementation.
 
 use super::context::{objects, relation, system};
 use crate::catalog::privileges;
@@ -116,15 +116,15 @@ static FUNCTIONS: &[ScalarFunction] = &[
     has(3299, "row_security_active", &[Text], |c, a| relation(c, a.text(0)?).map(|_| Datum::Bool(false))),
 ];
 
-/// A call's arguments: who, what, and which privileges.
+/// The parsed arguments of a privilege inquiry.
 struct Request<'a> {
     user: String,
     object: &'a [Datum],
     privileges: Vec<String>,
 }
 
-/// Takes the arguments apart: the last are the privileges, `objects` before them name the object, and the role is
-/// what is left.
+/// Parses the arguments. The last is the privilege list, the `objects` arguments before it identify the object, and any
+/// remaining first argument is the role.
 fn request<'a>(
     context: &EvalContext,
     a: &'a [Datum],
@@ -142,7 +142,7 @@ fn request<'a>(
     Ok(Request { user, object: &rest[place..], privileges })
 }
 
-/// A privilege without `WITH GRANT OPTION`, if it is one that there is for the object.
+/// Validates a privilege name against `known`, and strips `WITH GRANT OPTION`.
 fn privilege(word: &str, known: &[&str]) -> Result<String> {
     let upper = word.trim().to_uppercase();
     let bare = upper.strip_suffix(" WITH GRANT OPTION").unwrap_or(&upper);
@@ -208,7 +208,7 @@ fn on_table(context: &EvalContext, request: &Request<'_>) -> Result<Datum> {
     Ok(Datum::Bool(request.privileges.iter().any(allowed)))
 }
 
-/// Whether one of the privileges is among those that everyone has, or the role is an administrator.
+/// Whether the role is a superuser, or a requested privilege is in `everyone`, the privileges of PUBLIC.
 fn everyone_may(context: &EvalContext, request: &Request<'_>, everyone: &[&str]) -> Datum {
     let superuser = privileges::is_superuser(system(context).state(), &request.user);
     let any = request.privileges.iter().any(|privilege| everyone.contains(&privilege.as_str()));
@@ -249,13 +249,13 @@ fn usage(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(everyone_may(context, &request(context, a, 1, &["USAGE"])?, &["USAGE"]))
 }
 
-/// What only administrators may do.
+/// Checks tablespace and parameter privileges, which only superusers have.
 fn administration(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let known = ["CREATE", "SET", "ALTER SYSTEM"];
     Ok(everyone_may(context, &request(context, a, 1, &known)?, &[]))
 }
 
-/// Objects of a kind that there is none of.
+/// Checks privileges on object kinds that never exist, such as sequences. A name gives an error, and an OID null.
 fn nothing(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let request = request(context, a, 1, &["USAGE", "SELECT", "UPDATE"])?;
     match &request.object[0] {
@@ -267,8 +267,8 @@ fn nothing(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     }
 }
 
-/// `MEMBER` asks whether a role can become another one, `USAGE` whether it has its privileges already. Administrators are
-/// members of all.
+/// Implements `pg_has_role`. `MEMBER` tests whether `SET ROLE` is allowed, and `USAGE` whether the privileges are
+/// inherited. A superuser is a member of every role.
 fn member(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let request = request(context, a, 1, &["MEMBER", "USAGE"])?;
     let role = role_name(context, &request.object[0])?;

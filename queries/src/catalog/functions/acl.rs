@@ -18,7 +18,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1037, "aclcontains", &[AclItemArray, AclItem], Bool, |_, a| contains(a)),
 ];
 
-/// The letters of privileges, in the order in which a list has them.
+/// The ACL letter of each privilege, in the order used within an `aclitem`.
 const PRIVILEGES: &[(u8, &str)] = &[
     (b'a', "INSERT"),
     (b'r', "SELECT"),
@@ -37,17 +37,17 @@ const PRIVILEGES: &[(u8, &str)] = &[
     (b'A', "ALTER SYSTEM"),
 ];
 
-/// Who granted something: a role that is no more is written by its number.
+/// Returns a grantor's name, or its OID if the role no longer exists.
 fn grantor(context: &EvalContext, oid: u32) -> String {
     system(context).role_name(oid).unwrap_or_else(|| oid.to_string())
 }
 
-/// Who was granted it: everyone is written as nothing.
+/// Returns a grantee's name. PUBLIC (OID 0) is the empty string.
 fn grantee(context: &EvalContext, oid: u32) -> String {
     if oid == 0 { String::new() } else { grantor(context, oid) }
 }
 
-/// What there is on an object of a kind while nothing was granted: what everyone may, and what its owner may.
+/// Implements `acldefault`: the default privileges of PUBLIC and of the owner on an object of this kind.
 fn default(context: &EvalContext, kind: u8, owner: u32) -> Result<Datum> {
     let (everyone, own) = match kind {
         b'c' => ("", ""),
@@ -99,7 +99,7 @@ fn item(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(format!("{to}={letters}/{by}")))
 }
 
-/// Whether an item of a list has all that another one has.
+/// Whether an ACL has an item with the same grantee and grantor as the given item, and at least its privileges.
 fn contains(a: &[Datum]) -> Result<Datum> {
     let parts = |item: &str| {
         let (grantee, rest) = item.split_once('=')?;

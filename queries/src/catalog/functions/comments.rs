@@ -1,4 +1,4 @@
-//! What objects are: `obj_description` and its kin.
+//! The functions that return object comments, such as `obj_description`.
 
 use super::context::{objects, text_or_null};
 use crate::catalog::objects::Class;

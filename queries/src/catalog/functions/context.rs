@@ -1,4 +1,4 @@
-//! How these functions find the names and the running system: behind the session's settings.
+//! Helpers through which catalog functions reach the catalog and the server's state.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use crate::error::Result;
 use crate::types::context::EvalContext;
 use crate::types::{Datum, ObjectNames, PgType};
 
-/// The system behind the statement.
+/// Returns the system that the statement's settings refer to.
 pub(super) fn system(context: &EvalContext) -> &System {
     System::of(&context.settings)
 }
@@ -18,12 +18,12 @@ pub(super) fn objects(context: &EvalContext) -> Arc<Objects> {
     system(context).objects_for(&context.settings)
 }
 
-/// The relation that a text names; 42P01 if there is none.
+/// Returns the OID of the named relation, or fails with 42P01.
 pub(super) fn relation(context: &EvalContext, name: &str) -> Result<u32> {
     ObjectNames::oid(&*objects(context), PgType::Regclass, name)
 }
 
-/// A text, or null.
+/// Wraps an optional string as a function result, with `None` as null.
 #[expect(clippy::unnecessary_wraps, reason = "what functions of the tables give")]
 pub(super) fn text_or_null(text: Option<impl AsRef<str>>) -> Result<Datum> {
     Ok(text.map_or(Datum::Null, Datum::text))

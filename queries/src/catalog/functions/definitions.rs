@@ -1,4 +1,4 @@
-//! Objects as SQL: `format_type`, `pg_get_indexdef` and their kin.
+//! The functions that return SQL definitions of objects, such as `format_type` and `pg_get_indexdef`.
 
 use super::context::{objects, relation, system, text_or_null};
 use crate::catalog::objects::Found;
@@ -58,7 +58,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3537, "pg_describe_object", &[Oid, Oid, Int4], Text, describe).stable(),
 ];
 
-/// A type's name with its modifier.
+/// Returns a type's SQL name with its modifier.
 fn format_type(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     if a.null(0) {
         return Ok(Datum::Null);
@@ -92,7 +92,7 @@ fn with_modifier(ty: PgType, typmod: Option<i32>) -> String {
         Varchar | Bpchar if typmod >= 4 => format!("{name}({})", typmod - 4),
         Numeric if typmod >= 4 => {
             let (precision, scale) = ((typmod - 4) >> 16, (typmod - 4) & 0x7ff);
-            // The scale has eleven bits and a sign.
+            // Sign-extend the 11-bit scale.
             let scale = (scale ^ 1024) - 1024;
             format!("{name}({precision},{scale})")
         }
@@ -141,14 +141,14 @@ fn callee(oid: u32) -> Option<Callee> {
     all_functions().by_oid(oid).map(|registered| registered.callee)
 }
 
-/// What a function gives; a procedure gives nothing.
+/// Formats a function's result type. Returns `None` for a procedure.
 fn result(callee: Callee) -> Option<String> {
     let setof = if matches!(callee, Callee::Set(_)) { "SETOF " } else { "" };
     let is_procedure = matches!(callee, Callee::Procedure(_));
     (!is_procedure).then(|| format!("{setof}{}", callee.result().name()))
 }
 
-/// The argument types as they are declared.
+/// Formats the declared input arguments, without defaults.
 fn inputs(callee: Callee) -> String {
     let last = callee.arguments().len().saturating_sub(1);
     let argument = |(place, ty): (usize, &PgType)| {
@@ -162,7 +162,7 @@ fn inputs(callee: Callee) -> String {
     callee.arguments().iter().enumerate().map(argument).collect::<Vec<_>>().join(", ")
 }
 
-/// The arguments of a procedure, with the defaults of those that may be left out.
+/// Formats a procedure's arguments, with `DEFAULT NULL` on the optional ones.
 fn with_defaults(procedure: &Procedure) -> String {
     let required = procedure.arguments.len() - procedure.optional;
     let argument = |(place, ty): (usize, &PgType)| {
@@ -174,7 +174,7 @@ fn with_defaults(procedure: &Procedure) -> String {
     procedure.arguments.iter().enumerate().map(argument).collect::<Vec<_>>().join(", ")
 }
 
-/// The arguments, and the columns of the rows that the function gives.
+/// Formats the argument list, including defaults and the `OUT` columns of a set-returning function.
 fn arguments(callee: Callee) -> String {
     if let Callee::Procedure(procedure) = callee {
         return with_defaults(procedure);
@@ -209,7 +209,7 @@ fn function(oid: u32) -> Result<Datum> {
     )))
 }
 
-/// No column has a sequence, but the table and the column have to be there.
+/// Implements `pg_get_serial_sequence`. No column has a sequence, but the table and column must exist.
 fn serial_sequence(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let table = relation(context, a.text(0)?)?;
     let (objects, column) = (objects(context), a.text(1)?);
@@ -221,7 +221,7 @@ fn serial_sequence(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
 }
 
-/// The catalogs that objects are in, as `classid` names them.
+/// The OIDs of the system catalogs, as used in `classid`.
 const PG_TYPE: u32 = 1247;
 const PG_PROC: u32 = 1255;
 const PG_CLASS: u32 = 1259;

@@ -1,4 +1,4 @@
-//! Advisory locks: what sessions of this node agree on between themselves.
+//! The advisory lock functions. The locks coordinate only the sessions of one node.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::types::functions::{Arguments, FunctionTable, ScalarFunction};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
-/// Whether a function locks for others too, and until the transaction ends.
+/// The lock modes, as (shared, released at the end of the transaction).
 const EXCLUSIVE: (bool, bool) = (false, false);
 const SHARED: (bool, bool) = (true, false);
 const EXCLUSIVE_IN_TRANSACTION: (bool, bool) = (false, true);
@@ -64,7 +64,7 @@ fn lock(a: &[Datum], (shared, transaction): (bool, bool)) -> Result<AdvisoryLock
     Ok(AdvisoryLock { key, shared, transaction })
 }
 
-/// Takes a lock, and waits for it as long as `lock_timeout` says.
+/// Acquires a lock, waiting for at most `lock_timeout`.
 fn wait(context: &EvalContext, a: &[Datum], how: (bool, bool)) -> Result<Datum> {
     let settings = &context.settings;
     let timeout = settings.all.get("lock_timeout").and_then(|text| {
@@ -76,7 +76,7 @@ fn wait(context: &EvalContext, a: &[Datum], how: (bool, bool)) -> Result<Datum> 
     Ok(Datum::text(""))
 }
 
-/// Takes a lock if that is possible at once.
+/// Tries to acquire a lock without waiting.
 fn attempt(context: &EvalContext, a: &[Datum], how: (bool, bool)) -> Result<Datum> {
     let pid = context.settings.backend_pid;
     Ok(Datum::Bool(system(context).state().advisory_try_lock(pid, lock(a, how)?)?))
@@ -87,7 +87,7 @@ fn unlock(context: &EvalContext, a: &[Datum], how: (bool, bool)) -> Result<Datum
     Ok(Datum::Bool(system(context).state().advisory_unlock(pid, lock(a, how)?)))
 }
 
-/// The sessions that hold what a session waits for.
+/// Returns the process ids of the sessions that hold an advisory lock that blocks session `pid`.
 fn blocking(context: &EvalContext, pid: i32) -> Datum {
     let rows = system(context).state().advisory_locks();
     let waits = rows.iter().find(|row| row.pid == pid && !row.granted);

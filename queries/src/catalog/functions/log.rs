@@ -1,4 +1,4 @@
-//! The log as PostgreSQL's functions see it: one of bytes. Here it counts entries, of all shards together.
+//! PostgreSQL's WAL information functions. An LSN here is the sum of all shards' log indexes, not a byte position.
 
 use super::context::system;
 use crate::error::{Result, SqlError, SqlState};
@@ -64,7 +64,7 @@ fn written(context: &EvalContext) -> Result<Datum> {
         .with_hint("WAL control functions cannot be executed during recovery."))
 }
 
-/// The file of 16 MB that the byte before a place would be in.
+/// Returns the name of the 16 MB WAL segment that would contain the byte before an LSN.
 fn file_name(place: i64) -> String {
     let before = place.cast_unsigned().saturating_sub(1);
     format!("{:08X}{:08X}{:08X}", 1, before >> 32, (before & 0xffff_ffff) >> 24)

@@ -1,4 +1,4 @@
-//! Finding objects: `to_regclass` and its kin, and whether a name alone means an object.
+//! Object lookup functions such as `to_regclass`, and search path visibility checks such as `pg_table_is_visible`.
 
 use super::context::{objects, system};
 use crate::catalog::objects::Class;
@@ -55,7 +55,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3034, "pg_relation_filepath", &[Regclass], Text, |_, _| Ok(Datum::Null)).stable(),
 ];
 
-/// The object that a text names, null if there is none.
+/// Returns the OID of the named object, or null if it does not exist.
 fn find(context: &EvalContext, a: &[Datum], ty: PgType) -> Result<Datum> {
     let text = a.text(0)?.trim();
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -70,7 +70,7 @@ fn find(context: &EvalContext, a: &[Datum], ty: PgType) -> Result<Datum> {
     }
 }
 
-/// The parts of a qualified name; strictly, nothing may follow it.
+/// Splits a qualified name into its parts. In strict mode, trailing text is an error.
 fn parse_ident(text: &str, strict: bool) -> Result<Datum> {
     match names::leading_parts(text) {
         Some((parts, rest)) if !strict || rest.is_empty() => {
@@ -93,7 +93,7 @@ fn table_visible(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(visible.map_or(Datum::Null, Datum::Bool))
 }
 
-/// A type of rows is seen where its relation is.
+/// Built-in types are always visible, and a row type is visible if its relation is.
 fn type_visible(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let (objects, ty) = (objects(context), a.oid(0)?);
     if type_table::by_oid(ty).is_some() {
@@ -118,14 +118,14 @@ fn writable(context: &EvalContext, oid: u32) -> bool {
     objects(context).class(oid).is_some_and(Class::is_writable)
 }
 
-/// Tables that are not the system's could be published, if there were publications.
+/// Whether a relation is a non-system table, which PostgreSQL would allow in a publication.
 fn publishable(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let objects = objects(context);
     let table = objects.class(a.oid(0)?);
     Ok(table.map_or(Datum::Null, |class| Datum::Bool(class.kind == b'r' && !class.is_system())))
 }
 
-/// The commands that a relation takes, as bits: UPDATE 4, INSERT 8, DELETE 16.
+/// Returns a bit mask of the commands that a relation accepts: 4 for UPDATE, 8 for INSERT and 16 for DELETE.
 fn updatable(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Int4(if writable(context, a.oid(0)?) { 28 } else { 0 }))
 }

@@ -1,7 +1,7 @@
-//! The functions that look into the catalog, by topic, and with them all that a statement may call.
+//! The system information functions, and the registry that combines them with all other functions.
 //!
-//! They find the names and the running system behind the session's settings, see [`context`]. As in PostgreSQL, a
-//! function that is given an OID which is nothing's gives null rather than an error.
+//! They reach the catalog and the server's state through the session's settings (see [`context`]). As in PostgreSQL, an
+//! unknown OID gives null rather than an error.
 
 mod access;
 mod acl;
@@ -48,8 +48,7 @@ static ALL: LazyLock<Functions> = LazyLock::new(|| {
         .with_procedures(PUBLIC, PROCEDURES)
 });
 
-/// Every function that a statement may call, those of the types and those that look into the catalog, and every
-/// procedure.
+/// Returns every callable function and procedure, including those of the `values` crate.
 pub fn all_functions() -> &'static Functions {
     &ALL
 }

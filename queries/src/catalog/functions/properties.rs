@@ -1,4 +1,4 @@
-//! What indexes and their access methods can do: `pg_index_column_has_property` and its kin.
+//! The functions that report properties of indexes and access methods, such as `pg_index_column_has_property`.
 
 use super::context::objects;
 use crate::catalog::objects::Found;
@@ -19,7 +19,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(676, "pg_indexam_progress_phasename", &[Oid, Int8], Text, |_, _| Ok(Datum::Null)),
 ];
 
-/// Whether a property is among those that hold; null if it is none of a kind.
+/// Returns true if the property is in `holds`, false if it is only in `others`, and null if it is in neither.
 fn among(property: &str, holds: &[&str], others: &[&str]) -> Datum {
     let property = property.to_lowercase();
     match (holds.contains(&property.as_str()), others.contains(&property.as_str())) {
@@ -29,7 +29,7 @@ fn among(property: &str, holds: &[&str], others: &[&str]) -> Datum {
     }
 }
 
-/// All indexes are of method `btree` and ascend; nulls are last.
+/// Reports an index column's property. All indexes are presented as ascending `btree` indexes with nulls last.
 fn of_column(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     const HOLDS: &[&str] =
         &["asc", "nulls_last", "orderable", "returnable", "search_array", "search_nulls"];
@@ -50,7 +50,7 @@ fn of_index(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(if is_index { among(a.text(1)?, HOLDS, &[]) } else { Datum::Null })
 }
 
-/// What PostgreSQL's access methods can do, by their OIDs in `pg_am`.
+/// Reports a property of one of PostgreSQL's access methods, given its OID in `pg_am`.
 fn of_method(method: u32, property: &str) -> Datum {
     const ALL: &[&str] =
         &["can_order", "can_unique", "can_multi_col", "can_exclude", "can_include"];

@@ -1,4 +1,4 @@
-//! The session and the server: settings, search path, process, recovery.
+//! Session and server functions: settings, the search path, backend signalling and recovery status.
 
 use super::context::{objects, system};
 use crate::catalog::cell::{array, inet};
@@ -74,7 +74,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3830, "pg_last_xact_replay_timestamp", &[], TimestampTz, |_, _| Ok(Datum::Null)).volatile(),
 ];
 
-/// PostgreSQL's form, which tools take apart, with our name in it.
+/// Returns the version string in PostgreSQL's format, which tools parse, with Rotabase's version added.
 fn version(context: &EvalContext) -> String {
     let postgres = context.settings.all.get("server_version").map_or("15.0", String::as_str);
     let (ours, architecture, system) =
@@ -82,7 +82,7 @@ fn version(context: &EvalContext) -> String {
     format!("PostgreSQL {postgres} (Rotabase {ours}) on {architecture}-{system}, 64-bit")
 }
 
-/// The schemas that unqualified names are looked up in, as far as they exist.
+/// Returns the existing schemas on the search path. `implicit` adds `pg_catalog` if the path omits it.
 fn searched(context: &EvalContext, implicit: bool) -> Vec<Datum> {
     let objects = objects(context);
     let path = &context.settings.search_path;
@@ -104,7 +104,7 @@ fn unknown(a: &[Datum]) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, message)
 }
 
-/// Asks the session to change a setting when the statement is done; a null value returns it to its default.
+/// Queues a setting change that the session applies after the statement. A null value restores the default.
 fn set_config(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     if a.null(0) {
         let message = "SET requires parameter name";
@@ -125,14 +125,14 @@ fn set_config(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(value.map_or(Datum::Null, Datum::text))
 }
 
-/// Asks the session to send a notification when the transaction commits.
+/// Queues a notification that the session sends when the transaction commits.
 fn notify(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let text = |at: usize| if a.null(at) { Ok("") } else { a.text(at) };
     context.settings.notifications.request(text(0)?, text(1)?)?;
     Ok(Datum::Null)
 }
 
-/// What the session shows of itself.
+/// Returns the row of the calling session.
 fn own(context: &EvalContext) -> Option<SessionRow> {
     let pid = context.settings.backend_pid;
     system(context).state().sessions().into_iter().find(|session| session.pid == pid)
@@ -147,7 +147,7 @@ fn client(context: &EvalContext, part: usize) -> Datum {
     }
 }
 
-/// Has the server read its configuration again, for an administrator.
+/// Implements `pg_reload_conf`, which requires a superuser.
 fn reload(context: &EvalContext) -> Result<Datum> {
     let state = system(context).state();
     if !privileges::is_superuser(state, &context.settings.user) {
@@ -157,7 +157,7 @@ fn reload(context: &EvalContext) -> Result<Datum> {
     Ok(Datum::Bool(state.reload()))
 }
 
-/// Stops another session of the same user, or anyone's as an administrator.
+/// Cancels or terminates a session. The caller must be a superuser or have the privileges of the session's user.
 fn stop(context: &EvalContext, pid: i32, how: Stop) -> Result<Datum> {
     let (state, user) = (system(context).state(), &context.settings.user);
     let sessions = state.sessions();

@@ -1,4 +1,4 @@
-//! Functions that give rows.
+//! Set-returning system functions, such as `pg_get_keywords` and `aclexplode`.
 
 use crate::catalog::pg::time_zones;
 use crate::catalog::{cell, names, role_oid};
@@ -58,7 +58,7 @@ fn keywords() -> Result<Rows> {
     })))
 }
 
-/// `name=value` each.
+/// Splits each `name=value` element of an array into a row.
 fn options(a: &[Datum]) -> Result<Rows> {
     let mut found = Vec::new();
     for option in &a.array(0)?.elements {
@@ -73,7 +73,7 @@ fn options(a: &[Datum]) -> Result<Rows> {
     Ok(Box::new(found.into_iter()))
 }
 
-/// `grantee=letters/grantor` each; a letter followed by `*` may be granted on.
+/// Expands `grantee=letters/grantor` items into one row per privilege. A `*` after a letter marks the grant option.
 fn acl(a: &[Datum]) -> Result<Rows> {
     let mut found = Vec::new();
     for item in &a.array(0)?.elements {

@@ -1,4 +1,4 @@
-//! Sizes of relations and of the database, as far as they are known.
+//! The functions that report and format the sizes of relations and of the database.
 
 use super::context::{objects, system};
 use crate::catalog::SystemState;
@@ -49,7 +49,7 @@ fn relation(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     known(context, a.oid(0)?, |(rows, _)| rows)
 }
 
-/// A size, null for what is no relation.
+/// Applies `bytes` to a relation's data and index sizes. Returns null for an unknown OID.
 #[expect(clippy::unnecessary_wraps, reason = "what functions of the tables give")]
 fn known(context: &EvalContext, oid: u32, bytes: fn((i64, i64)) -> i64) -> Result<Datum> {
     let objects = objects(context);
@@ -57,7 +57,8 @@ fn known(context: &EvalContext, oid: u32, bytes: fn((i64, i64)) -> i64) -> Resul
     Ok(Datum::Int8(bytes(sizes(system(context).state(), &found))))
 }
 
-/// The bytes of a relation and of its indexes; all indexes of a relation count as equally large.
+/// Returns the sizes in bytes of a relation and of its indexes. A primary key has its table's size, and the secondary
+/// indexes share the index size equally.
 pub(crate) fn sizes(state: &dyn SystemState, found: &Found<'_>) -> (i64, i64) {
     let of_class = |class: &Class| {
         let relation = Some(class).filter(|class| !class.is_system() && class.view().is_none());
@@ -73,25 +74,24 @@ pub(crate) fn sizes(state: &dyn SystemState, found: &Found<'_>) -> (i64, i64) {
     }
 }
 
-/// A number of bytes as people read it: units grow when ten thousand of one are passed, and halves are rounded away
-/// from zero.
+/// Formats a size as `pg_size_pretty` does: it moves to the next unit at 10,240 and rounds half away from zero.
 fn pretty(bytes: i64) -> String {
     const UNITS: [&str; 6] = ["bytes", "kB", "MB", "GB", "TB", "PB"];
     let limit = 10 * 1024;
     if bytes.unsigned_abs() < limit {
         return format!("{bytes} bytes");
     }
-    // One bit more than needed is kept until the end, for rounding.
+    // Count in half units until the end, for rounding.
     let (mut halves, mut unit) = (bytes / 512, 1);
     while halves.unsigned_abs() >= limit * 2 - 1 && unit + 1 < UNITS.len() {
         (halves, unit) = (halves / 1024, unit + 1);
     }
-    // Half of an odd number is rounded away from zero.
+    // An odd number of halves rounds away from zero.
     let rounded = halves / 2 + halves % 2;
     format!("{rounded} {}", UNITS[unit])
 }
 
-/// The same of a `numeric`, which keeps the decimal places of a number of bytes.
+/// Like `pretty`, but for a `numeric`. A size shown in bytes keeps its decimal places.
 fn pretty_numeric(bytes: &Number) -> String {
     const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
     let limit = |units: i64| Number::from(units);
@@ -110,7 +110,7 @@ fn pretty_numeric(bytes: &Number) -> String {
     format!("{rounded} {}", UNITS[unit])
 }
 
-/// `pg_size_bytes`: a number with a unit, as bytes.
+/// Implements `pg_size_bytes`, which parses a size with an optional unit into bytes.
 fn size_bytes(text: &str) -> Result<i64> {
     let invalid = || {
         let message = format!("invalid size: \"{text}\"");
@@ -119,7 +119,7 @@ fn size_bytes(text: &str) -> Result<i64> {
     let trimmed = text.trim_matches(|it: char| it.is_ascii_whitespace());
     let number = |it: char| it.is_ascii_digit() || matches!(it, '.' | '+' | '-');
     let mut end = trimmed.find(|it| !number(it)).unwrap_or(trimmed.len());
-    // An exponent, unless it begins a unit.
+    // An `e` is an exponent only if digits follow. Otherwise it starts the unit.
     let rest = &trimmed[end..];
     if let Some(exponent) = rest.strip_prefix(['e', 'E']) {
         let sign = usize::from(exponent.starts_with(['+', '-']));
@@ -153,7 +153,7 @@ mod tests {
     use super::pretty;
 
     #[test]
-    fn sizes_are_written_as_postgresql_does() {
+    fn size_formatting_matches_postgresql() {
         for (bytes, text) in [
             (0, "0 bytes"),
             (10239, "10239 bytes"),

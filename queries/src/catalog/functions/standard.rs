@@ -1,4 +1,4 @@
-//! What PostgreSQL keeps in schema `information_schema` for its views and JDBC uses on its own.
+//! The helper functions in `information_schema`. PostgreSQL defines them for its views, and JDBC calls them directly.
 
 use super::context::objects;
 use crate::error::Result;
@@ -69,7 +69,7 @@ fn of(a: &[Datum]) -> Result<Option<PgType>> {
     Ok(PgType::from_oid(a.oid(0)?))
 }
 
-/// The elements with their numbers from 1.
+/// Returns each array element with its 1-based position.
 fn expand(a: &[Datum]) -> Result<Rows> {
     let elements = a.array(0)?.elements.clone();
     let row = |(element, number)| Ok(vec![element, Datum::Int4(number)]);

@@ -1,4 +1,5 @@
-//! What the statistics views are made from in PostgreSQL. What nobody counts is zero, or null where it is a time.
+//! The `pg_stat_get_*` functions on which PostgreSQL builds its statistics views. Most untracked counters are zero, and
+//! untracked timestamps are null.
 
 use super::context::system;
 use crate::catalog::cell::{int4, int8};
@@ -36,7 +37,7 @@ const fn total_time(oid: u32, name: &'static str) -> ScalarFunction {
     f(oid, name, &[], Float8, |_, _| Ok(Datum::Float8(0.0))).stable()
 }
 
-/// Of what is not followed at all.
+/// Defines a counter that is always null, as in PostgreSQL when its tracking is off.
 const fn unknown(oid: u32, name: &'static str) -> ScalarFunction {
     f(oid, name, &[Oid], Int8, |_, _| Ok(Datum::Null)).stable()
 }
@@ -54,7 +55,7 @@ const fn started(oid: u32, name: &'static str) -> ScalarFunction {
     f(oid, name, &[], TimestampTz, call).stable()
 }
 
-/// What a session shows of itself, by its number among all, from 1.
+/// Applies `value` to the session whose 1-based backend number is the first argument. Returns null if there is none.
 fn of_session(
     context: &EvalContext,
     a: &[Datum],

@@ -1,4 +1,4 @@
-//! The functions behind the system's views: they give the rows that the view of each shows.
+//! The set-returning functions on which PostgreSQL builds its system views. Here each one reads its view instead.
 
 use crate::catalog::relation::rows_of;
 use crate::error::Result;
@@ -16,7 +16,7 @@ pub(crate) static TABLE: FunctionTable = FunctionTable {
     windows: &[],
 };
 
-/// The rows of a view, as far as it has these columns; of one process, if an argument names it.
+/// Returns the given columns of a view. A non-null integer argument filters the rows by `pid`.
 #[expect(clippy::unnecessary_wraps, reason = "what functions of the tables give")]
 fn shown(
     context: &EvalContext,

@@ -1,4 +1,4 @@
-//! Columns, and what the standard says of their types.
+//! The rows of `information_schema.columns`.
 
 use super::{database, visible};
 use crate::catalog::cell::{int4, text, text_or_null, yes_or_no};
@@ -68,13 +68,13 @@ fn columns(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// A type's name as the standard has it.
+/// Returns a type's name for `data_type`, where every array type is `ARRAY`.
 pub(super) fn data_type(ty: PgType) -> Datum {
     text(if ty.is_array() || ty.is_vector() { "ARRAY" } else { ty.name() })
 }
 
-/// The greatest length of a text in bytes, the precision of a number with its radix and scale, and the digits of
-/// a time's seconds.
+/// Returns a type's maximum octet length, numeric precision, radix, scale and datetime precision. Each is null if it
+/// does not apply.
 fn sizes(ty: PgType) -> [Datum; 5] {
     let mut sizes = [Datum::Null, Datum::Null, Datum::Null, Datum::Null, Datum::Null];
     let mut number = |precision: i32, scale: Datum| {

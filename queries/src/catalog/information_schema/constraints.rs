@@ -1,4 +1,4 @@
-//! Keys and the columns they are made of.
+//! The `information_schema` views of constraints and their columns.
 
 use super::{database, visible};
 use crate::catalog::PUBLIC;
@@ -22,12 +22,12 @@ pub(super) static MAKERS: &[Maker] = &[
     Maker::live("referential_constraints", REFERENCE, references),
 ];
 
-/// Visible tables that are no system tables, which the standard does not list constraints of.
+/// Returns the visible relations that appear as tables.
 fn tables<'a>(scope: &Scope<'a>) -> impl Iterator<Item = &'a Class> {
     visible(scope).into_iter().filter(|class| class.kind == b'r')
 }
 
-/// The columns that are never null, with the names that PostgreSQL makes up for that.
+/// Returns the constraint name that PostgreSQL generates for each NOT NULL column, with the column's name.
 fn not_null(scope: &Scope<'_>, class: &Class) -> Vec<(String, String)> {
     let schema = scope.objects.namespace_oid(&class.schema);
     let columns = scope.objects.attributes(class).iter().enumerate();
@@ -126,7 +126,8 @@ fn key_columns(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// Each constraint with the table and the columns that it needs: of a foreign key, those that it refers to.
+/// Returns each key constraint as (its table, the table used, its name, the columns used). A foreign key uses the
+/// referenced table and columns.
 fn used<'a>(scope: &Scope<'a>) -> Vec<(&'a Class, &'a Class, &'a str, &'a [usize])> {
     let mut used: Vec<(&Class, &Class, &str, &[usize])> = Vec::new();
     for class in tables(scope) {

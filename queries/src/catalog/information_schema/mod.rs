@@ -1,6 +1,6 @@
-//! The rows of `information_schema`: what the SQL standard says of tables, columns and keys.
+//! The rows of `information_schema`, the SQL standard's description of tables, columns and keys.
 //!
-//! A role sees what it may do something with; an administrator sees everything.
+//! A role sees the relations on which it has any privilege. A superuser sees all of them.
 
 mod columns;
 mod constraints;
@@ -14,16 +14,16 @@ use super::objects::Class;
 use super::privileges::{self, TABLE_PRIVILEGES};
 use crate::types::Datum;
 
-/// What makes them; relations that are not named here have no rows.
+/// The row generators. A relation without one is empty.
 pub(super) static MAKERS: &[&[Maker]] =
     &[columns::MAKERS, constraints::MAKERS, roles::MAKERS, routines::MAKERS, tables::MAKERS];
 
-/// The name of the catalog: of the database.
+/// Returns the database name, which the standard calls the catalog name.
 fn database(scope: &Scope<'_>) -> Datum {
     text(&scope.settings.database)
 }
 
-/// The relations that the session's user may do something with.
+/// Returns the relations on which the current user has any privilege.
 fn visible<'a>(scope: &Scope<'a>) -> Vec<&'a Class> {
     let (state, objects, user) = (scope.state, scope.objects, &scope.settings.user);
     let superuser = privileges::is_superuser(state, user);

@@ -54,7 +54,7 @@ pub(super) static MAKERS: &[Maker] = &[
 
 const APPLICABLE_ROLE: &[&str] = &["grantee", "role_name", "is_grantable"];
 
-/// The memberships through which the user has privileges of other roles.
+/// Lists the current user's direct and indirect role memberships. `administrable` keeps those with the admin option.
 fn applicable_roles(scope: &Scope<'_>, rows: &mut Rows<'_>, administrable: bool) {
     let held = privileges::privileged_as(scope.state, &scope.settings.user, true);
     for role in scope.state.roles().iter().filter(|role| held.contains(&role.name)) {
@@ -98,7 +98,8 @@ const COLUMN_PRIVILEGE: &[&str] = &[
     "is_grantable",
 ];
 
-/// Who has which privilege on a relation: its owner all that make sense, others what they were granted.
+/// Returns the (grantee, privilege, grantable) entries on a relation that the current user may see. The owner has every
+/// applicable privilege. `everyone` includes grants to PUBLIC.
 fn privileges_on(
     scope: &Scope<'_>,
     class: &Class,

@@ -34,7 +34,7 @@ const ROUTINE: &[&str] = &[
     "security_type",
 ];
 
-/// Functions that have an OID.
+/// Returns the functions that have an OID.
 fn known() -> impl Iterator<Item = &'static Registered> {
     all_functions().all().iter().filter(|registered| registered.callee.oid() != 0)
 }

@@ -156,13 +156,13 @@ fn settings(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// A value without its unit: `pg_settings` has units in a column of their own.
+/// Converts a setting's value to a plain number in its base unit, because `pg_settings` has a separate unit column.
 fn number(value: &str, unit: Option<SettingUnit>) -> String {
     let plain = unit.and_then(|_| read_integer(value, unit).ok());
     plain.map_or_else(|| value.to_owned(), |number| number.to_string())
 }
 
-/// All settings in the order of their names: those that are described, then those that have a value only.
+/// Returns all session settings sorted by name, with placeholder metadata for those that have only a value.
 pub(in crate::catalog) fn described_settings(scope: &Scope<'_>) -> Vec<SettingRow> {
     let mut settings = scope.state.settings();
     for (name, value) in &*scope.settings.all {
@@ -186,7 +186,7 @@ fn zones(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// Every time zone with its abbreviation, its offset at a time, and whether it has summer time then.
+/// Returns each time zone's name, abbreviation, UTC offset and daylight saving flag at `time`.
 pub(in crate::catalog) fn time_zones(time: i64) -> Vec<[Datum; 4]> {
     let mut names: Vec<String> = jiff::tz::db().available().map(|name| name.to_string()).collect();
     names.sort();

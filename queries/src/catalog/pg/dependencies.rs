@@ -1,4 +1,4 @@
-//! What needs what: views the relations that they name, keys and indexes their columns.
+//! The rows of `pg_depend`. Views depend on the relations that they query, and keys and indexes on their columns.
 
 use std::collections::BTreeSet;
 
@@ -15,14 +15,14 @@ pub(super) static MAKERS: &[Maker] = &[Maker::of_names(
     dependencies,
 )];
 
-/// The OIDs of the catalogs that objects are in, as `classid` names them.
+/// The OIDs of the system catalogs, as used in `classid`.
 const PG_PROC: u32 = 1255;
 const PG_CLASS: u32 = 1259;
 const PG_CONSTRAINT: u32 = 2606;
 const PG_NAMESPACE: u32 = 2615;
 const PG_REWRITE: u32 = 2618;
 
-/// As in PostgreSQL it is a view's rule that needs relations, the view among them.
+/// Generates all dependencies. As in PostgreSQL, a view's rule depends on the view and on the relations in its query.
 fn dependencies(objects: &Objects, rows: &mut Rows<'_>) {
     for class in objects.classes.iter().filter(|class| class.view().is_some()) {
         let mut push = |relation: u32, how: u8| {
@@ -42,7 +42,7 @@ fn dependencies(objects: &Objects, rows: &mut Rows<'_>) {
             push(relation, b'n');
         }
     }
-    // They belong to the database itself, so that pg_dump leaves them out.
+    // Procedures are internal to the schema, so that `pg_dump` omits them.
     let schema = (PG_NAMESPACE, objects.namespace_oid(PUBLIC), None);
     for procedure in PROCEDURES {
         depend(rows, (PG_PROC, procedure.oid, None), schema, b'i');
@@ -53,7 +53,7 @@ fn dependencies(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// An object, or a column of it by its place.
+/// A catalog OID, an object OID and an optional 0-based column index.
 type Object = (u32, u32, Option<usize>);
 
 fn depend(rows: &mut Rows<'_>, object: Object, on: Object, how: u8) {
@@ -69,7 +69,7 @@ fn depend(rows: &mut Rows<'_>, object: Object, on: Object, how: u8) {
     ]);
 }
 
-/// An index needs its columns; that of a primary key is a part of the constraint, which needs them in its place.
+/// An index depends on its columns. For a primary key, the constraint depends on them and the index is internal to it.
 fn indexes(class: &Class, rows: &mut Rows<'_>) {
     for index in class.indexes() {
         let of = if index.primary { PG_CONSTRAINT } else { PG_CLASS };
@@ -83,7 +83,8 @@ fn indexes(class: &Class, rows: &mut Rows<'_>) {
     }
 }
 
-/// A foreign key goes with its own columns, and holds those that it refers to, with their index.
+/// A foreign key has an automatic dependency on its own columns, and a normal one on the referenced columns and their
+/// index.
 fn foreign_keys(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
     for key in class.foreign_keys() {
         let Some(referenced) = objects.public(key.table) else { continue };

@@ -53,7 +53,7 @@ const PROC: &[&str] = &[
     "prosrc",
 ];
 
-/// The language `internal`.
+/// The OID of the language `internal`.
 const INTERNAL: u32 = 12;
 
 fn functions(objects: &Objects, rows: &mut Rows<'_>) {
@@ -79,7 +79,7 @@ fn functions(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// What `pg_proc` says of a function beyond its name and arguments.
+/// The `pg_proc` columns of a function other than its name and input types.
 struct Details {
     kind: u8,
     strict: bool,
@@ -87,7 +87,7 @@ struct Details {
     variadic: u32,
     returns_set: bool,
     result: u32,
-    /// All argument types, modes and names, of a function with named result columns.
+    /// `proallargtypes`, `proargmodes` and `proargnames`. They are null unless arguments or result columns have names.
     outputs: [Datum; 3],
 }
 

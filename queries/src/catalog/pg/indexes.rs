@@ -66,7 +66,7 @@ fn indexes(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// The default btree operator class of each type, by OIDs.
+/// Maps a type's OID to the OID of its default btree operator class.
 static OPERATOR_CLASSES: LazyLock<BTreeMap<u32, u32>> = LazyLock::new(|| {
     let mut classes = BTreeMap::new();
     for line in static_rows::of("pg_opclass") {
@@ -80,7 +80,7 @@ static OPERATOR_CLASSES: LazyLock<BTreeMap<u32, u32>> = LazyLock::new(|| {
     classes
 });
 
-/// The default btree operator class of a type, 0 if it has none.
+/// Returns the OID of a type's default btree operator class, or 0 if it has none.
 fn operator_class(ty: PgType) -> u32 {
     let ty = if ty == PgType::Varchar { PgType::Text } else { ty };
     let any = if ty.is_array() { PgType::AnyArray } else { ty };
@@ -117,7 +117,7 @@ fn constraints(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// A key's constraint has the OID of its index; there are no two constraints with one OID.
+/// Adds a primary key constraint. It reuses its index's OID, which is still unique among constraints.
 fn primary_key(objects: &Objects, class: &Class, index: &Index, rows: &mut Rows<'_>) {
     rows.push([
         oid(index.oid),
@@ -141,7 +141,7 @@ fn primary_key(objects: &Objects, class: &Class, index: &Index, rows: &mut Rows<
     ]);
 }
 
-/// Removing a row removes what referred to it, or sets it to null: that is what the commands do.
+/// Adds a table's foreign keys. The delete action is CASCADE or SET NULL, matching the behaviour of the commands.
 fn foreign_keys(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
     for key in class.foreign_keys() {
         let Some(referenced) = objects.public(key.table) else { continue };

@@ -18,7 +18,7 @@ pub(in crate::catalog) use types::{Conversion, conversions};
 
 use super::maker::Maker;
 
-/// What makes them; relations that are not named here have no rows.
+/// The row generators. A relation without one has only its static rows, if any.
 pub(super) static MAKERS: &[&[Maker]] = &[
     activity::MAKERS,
     dependencies::MAKERS,

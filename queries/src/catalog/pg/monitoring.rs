@@ -1,4 +1,5 @@
-//! What monitoring asks of a server: one row of counts each, and the sessions once more.
+//! Views that monitoring tools query: single rows of zero counters, connection security, prepared statements and
+//! cursors.
 
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{array, bool, int4, oid, text};

@@ -1,4 +1,4 @@
-//! Relations and their columns: `pg_class`, `pg_attribute` and what belongs to them.
+//! Relations and their columns: `pg_class`, `pg_attribute` and related catalogs.
 
 use crate::catalog::cell::{array, bool, int2, int4, letter, oid, text};
 use crate::catalog::functions::sizes::sizes;
@@ -58,7 +58,7 @@ const CLASS: &[&str] = &[
 const HEAP: u32 = 2;
 const BTREE: u32 = 403;
 
-/// The bytes of a page, as `pg_class.relpages` counts them.
+/// The page size in bytes, for `pg_class.relpages`.
 const PAGE_BYTES: i64 = 8192;
 
 fn classes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
@@ -78,14 +78,15 @@ fn classes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
             oid(if table { HEAP } else { 0 }),
             oid(if table { class.oid } else { 0 }),
             tuples(class),
-            // No row has a place that could be read up to: clients that read tables in parts read these whole.
+            // `relpages` is 0 because `ctid` ranges are meaningless here. Clients that split scans by page then read
+            // the table whole.
             int4(0),
             bool(!class.indexes().is_empty()),
             letter(b'p'),
             letter(class.kind),
             int2(objects.attributes(class).len()),
             bool(!table),
-            // psql looks for foreign keys, of either side, only where there are triggers.
+            // `relhastriggers`: psql lists foreign keys, in either direction, only for tables with triggers.
             bool(!class.foreign_keys().is_empty() || is_referenced(objects, class)),
             bool(true),
             letter(if table && !class.is_system() { b'd' } else { b'n' }),
@@ -117,7 +118,7 @@ fn classes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// The number of rows as `reltuples` has it: -1 for a table of which it is not known.
+/// Returns `reltuples`: the estimated row count, -1 if it is unknown, or 0 for a view.
 #[expect(
     clippy::as_conversions,
     clippy::cast_precision_loss,
@@ -136,7 +137,7 @@ fn is_referenced(objects: &Objects, class: &Class) -> bool {
     class.schema == crate::catalog::PUBLIC && objects.classes.iter().any(to_it)
 }
 
-/// The privileges on a relation as `relacl` has them; null if only its owner has some.
+/// Returns a relation's `relacl`, which is null if nothing has been granted on it.
 fn acl(grants: &[GrantRow], class: &Class) -> Datum {
     let mut roles: Vec<(&str, Vec<u8>)> = Vec::new();
     let on_it =
@@ -261,7 +262,7 @@ fn push_system_column(rows: &mut Rows<'_>, relation: u32, column: &SystemColumn)
     ]);
 }
 
-/// The OID of a column's default: its relation's and its number, which no other default shares.
+/// Derives a unique OID for a column default from the relation's OID and the column index.
 fn default_oid(class: &Class, place: usize) -> u32 {
     let number = u32::try_from(place).expect("a relation has few columns");
     class.oid.wrapping_mul(64).wrapping_add(number)
@@ -282,7 +283,7 @@ fn defaults(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// The OIDs of `pg_class` and `pg_namespace` themselves, as `classoid` names them.
+/// The OIDs of the system catalogs, as used in `classoid`.
 const PG_PROC: u32 = 1255;
 const PG_CLASS: u32 = 1259;
 const PG_NAMESPACE: u32 = 2615;
@@ -311,7 +312,7 @@ fn descriptions(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// A view is a rule `_RETURN`, as in PostgreSQL.
+/// Lists one `_RETURN` rule per view, as in PostgreSQL.
 fn rules(objects: &Objects, rows: &mut Rows<'_>) {
     for class in objects.classes.iter().filter(|class| class.kind == b'v') {
         rows.push([

@@ -28,7 +28,7 @@ pub(super) static MAKERS: &[Maker] = &[
     Maker::live("pg_database", DATABASE, databases),
 ];
 
-/// What `pg_authid` has of them: all but the last.
+/// The columns of `pg_authid`: those of `pg_roles` without `rolconfig`.
 const ROLE: &[&str] = ROLE_WITH_SETTINGS.split_at(ROLE_WITH_SETTINGS.len() - 1).0;
 
 const ROLE_WITH_SETTINGS: &[&str] = &[
@@ -47,7 +47,7 @@ const ROLE_WITH_SETTINGS: &[&str] = &[
     "rolconfig",
 ];
 
-/// Whether a role has an attribute; administrators have all that allow something.
+/// Whether a role has a permission attribute. A superuser has all of them.
 fn has(role: &RoleRow, attribute: &str) -> Datum {
     bool(role.superuser || role.attributes.contains(&attribute))
 }
@@ -69,7 +69,7 @@ fn cells(role: &RoleRow, password: Datum) -> Vec<Datum> {
     ]
 }
 
-/// What is stored of a password, which administrators alone are shown.
+/// Returns a role's password verifier, or null unless the current user is a superuser.
 fn verifier(scope: &Scope<'_>, role: &RoleRow) -> Datum {
     let is_shown = privileges::is_superuser(scope.state, &scope.settings.user);
     text_or_null(role.verifier.as_ref().filter(|_| is_shown))
@@ -110,7 +110,7 @@ fn users(scope: &Scope<'_>, rows: &mut Rows<'_>, password: impl Fn(&RoleRow) -> 
     }
 }
 
-/// Roles that nobody logs in as, with their members.
+/// Lists the roles that cannot log in, with their members.
 fn groups(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     let roles = scope.state.roles();
     for group in roles.iter().filter(|role| !role.login) {
@@ -146,7 +146,7 @@ fn defaults(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-/// The OID of the database, whatever name a client calls it by. Tools take databases below 16384 for the system's.
+/// The database's OID, regardless of the name that a client uses. Tools treat OIDs below 16384 as system databases.
 pub(in crate::catalog) const DATABASE_OID: u32 = 32_768;
 
 const DATABASE: &[&str] = &[
@@ -162,7 +162,7 @@ const DATABASE: &[&str] = &[
     "datctype",
 ];
 
-/// A node has one database; it goes by the name that the client connected to.
+/// Lists the node's only database, under the name that the client connected to.
 fn databases(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     rows.push([
         oid(DATABASE_OID),

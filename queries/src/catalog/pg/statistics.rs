@@ -1,4 +1,4 @@
-//! Statistics: few are kept, but tools expect a row for each table. What is not counted is zero.
+//! The statistics views and `pg_locks`. Tools expect a row for each table, so untracked counters are reported as zero.
 
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{bool, int4, int8, nothing, oid, text};
@@ -146,7 +146,7 @@ fn tables(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
     }
 }
 
-/// Tables of which a transaction counts nothing.
+/// Lists tables for the `pg_stat_xact_*` views, with all counters zero.
 fn names(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
     for class in kept(scope, keep) {
         rows.push_counts(vec![oid(class.oid), text(&class.schema), text(&class.name)]);
@@ -195,7 +195,7 @@ fn databases(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     rows.push_row(row);
 }
 
-/// Nothing but advisory locks is ever locked.
+/// Lists the advisory locks, which are the only locks that `pg_locks` shows.
 fn locks(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     for lock in scope.state.advisory_locks() {
         rows.push([

@@ -90,7 +90,7 @@ fn types(objects: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// The type of a relation's rows, and that of arrays of them.
+/// Adds a relation's row type and its array type.
 fn row_type(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
     let (record, records) = (PgType::Record.row(), PgType::RecordArray.row());
     let namespace = objects.namespace_oid(&class.schema);
@@ -154,23 +154,24 @@ fn casts(_: &Objects, rows: &mut Rows<'_>) {
     }
 }
 
-/// A function that reads or writes values of types: its name, argument types and result type, by its OID.
+/// The name, argument types and result type of a type support function, such as `int4in`.
 pub(in crate::catalog) type Conversion = (&'static str, Vec<PgType>, PgType);
 
-/// The functions that `pg_type` names. They cannot be called, but tools look for them in `pg_proc`.
+/// Returns the support functions that `pg_type` refers to, by OID. They are not callable, but tools look them up in
+/// `pg_proc`.
 pub(in crate::catalog) fn conversions() -> &'static BTreeMap<u32, Conversion> {
     static CONVERSIONS: LazyLock<BTreeMap<u32, Conversion>> = LazyLock::new(find_conversions);
     &CONVERSIONS
 }
 
-/// Which of the functions of a type reads its modifier.
+/// The index of `typmodin` among a type's support functions.
 const TYPMOD_IN: usize = 4;
 
 fn find_conversions() -> BTreeMap<u32, Conversion> {
     let mut found = BTreeMap::new();
     for row in type_table::ROWS {
         let ty = if row.ty.is_array() { PgType::AnyArray } else { row.ty };
-        // What has elements or a modifier is told of both.
+        // Input functions for arrays, records and types with a modifier also take a type OID and a modifier.
         let is_told =
             row.ty.is_array() || row.ty == PgType::Record || row.functions[TYPMOD_IN].0 != 0;
         let typed = |source| {
