@@ -1,8 +1,8 @@
-//! What statements bind to: names, types, parameters and errors, as recorded from PostgreSQL 15.
+//! Checks the column names, types, parameters and errors from binding against results recorded from PostgreSQL 15.
 //!
-//! Each file of `binding/` lists statements, each after `> `, and below it what PostgreSQL answered to Parse and
+//! Each file in `binding/` lists statements, each after `> `. Below each is PostgreSQL's response to Parse and
 //! Describe: `column name type`, `params types`, `no rows`, or `error SQLSTATE position message` with `detail` and
-//! `hint`. Lines that begin with `!` say what we answer on purpose where we differ.
+//! `hint`. Lines that start with `!` give Rotabase's response where it deliberately differs.
 
 mod limits;
 mod utility;
@@ -40,7 +40,7 @@ impl Relation for Table {
     }
 }
 
-/// A table from `name type` pairs; `!` after a type is not null, `=` begins a default.
+/// Builds a table from `name type` pairs. `!` after a type means NOT NULL, and `=` introduces a default.
 fn table(name: &'static str, key: &[usize], columns: &'static str) -> Arc<dyn Relation> {
     let columns = columns.split(',').map(|column| {
         let (column, default) = match column.split_once('=') {
@@ -128,7 +128,7 @@ fn settings(catalog: &Catalog) -> Settings {
     }
 }
 
-/// What we answer to a statement, in the form of the files.
+/// Binds a statement and formats the result like the recorded files.
 fn answer(catalog: &Catalog, settings: &Settings, sql: &str) -> String {
     let bound = parse(sql).and_then(|statements| bind(catalog, settings, &statements[0], &[]));
     match bound {
@@ -170,7 +170,7 @@ fn describe(bound: &Bound) -> String {
     out
 }
 
-/// Compares every statement of a file with what is recorded for it.
+/// Compares the result of each statement in a file with its recorded result.
 fn check(recorded: &str, origins: bool) {
     let recorded = recorded.to_owned();
     on_server_stack(move || {
@@ -186,7 +186,7 @@ fn check(recorded: &str, origins: bool) {
             let expected: Vec<&str> =
                 if differing.is_empty() { lines().collect() } else { differing };
             let found = answer(&catalog, &settings, sql);
-            // What tools ask is recorded without the numbers of columns: ours are other tables.
+            // Tool queries are recorded without column origins, because Rotabase's tables differ from PostgreSQL's.
             let plain = |line: &str| line.split(" origin=").next().unwrap_or_default().to_owned();
             let alike = if origins {
                 found.lines().eq(expected.iter().copied())
@@ -206,27 +206,27 @@ fn check(recorded: &str, origins: bool) {
     });
 }
 
-/// Runs something on a stack as deep as that of the server's threads.
+/// Runs a closure on a thread with the server's stack size.
 fn on_server_stack(run: impl FnOnce() + Send + 'static) {
     std::thread::Builder::new().stack_size(16 << 20).spawn(run).unwrap().join().unwrap();
 }
 
 #[test]
-fn queries_have_the_columns_that_postgresql_gives_them() {
+fn result_columns_match_postgresql() {
     check(include_str!("binding/queries.txt"), true);
 }
 
 #[test]
-fn parameters_have_the_types_that_postgresql_infers() {
+fn inferred_parameter_types_match_postgresql() {
     check(include_str!("binding/parameters.txt"), true);
 }
 
 #[test]
-fn errors_are_those_of_postgresql() {
+fn binding_errors_match_postgresql() {
     check(include_str!("binding/errors.txt"), true);
 }
 
 #[test]
-fn what_psql_and_drivers_ask_of_the_catalog_binds() {
+fn catalog_queries_of_psql_and_drivers_bind() {
     check(include_str!("binding/tools.txt"), false);
 }

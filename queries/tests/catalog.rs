@@ -1,5 +1,5 @@
-//! What tools ask of the catalog: statements recorded from psql, JDBC, SQLAlchemy, asyncpg and others run against
-//! the virtual relations, and what the most used of them have to answer.
+//! Tests of the virtual relations. They run statements recorded from psql, JDBC, SQLAlchemy, asyncpg and other tools,
+//! and check the results of the most common ones.
 
 mod corpus;
 mod database;

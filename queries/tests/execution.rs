@@ -1,4 +1,4 @@
-//! How plans are run: within their memory, until they are cancelled, by which access paths, shown by EXPLAIN.
+//! Tests of plan execution: memory limits, cancellation, access paths and EXPLAIN.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use rotabase_queries::types::{Datum, PgType};
 
 use crate::common;
 
-/// `numbers (n int4 primary key, k int4, t text)` with so many rows; `k` is `n` backwards.
+/// Builds a catalog with the table `numbers (n int4 primary key, k int4, t text)`, where `k` is `rows - n`.
 fn numbers(rows: i32) -> Catalog {
     let columns =
         [("n", PgType::Int4, true), ("k", PgType::Int4, true), ("t", PgType::Text, false)];
@@ -40,7 +40,7 @@ fn explained(catalog: &Catalog, query: &str) -> String {
 }
 
 #[test]
-fn a_statement_fails_when_it_needs_more_memory_than_it_may_have() {
+fn exceeding_the_memory_limit_without_spilling_fails() {
     let catalog = numbers(20_000);
     for query in [
         "SELECT * FROM numbers ORDER BY k",
@@ -56,7 +56,7 @@ fn a_statement_fails_when_it_needs_more_memory_than_it_may_have() {
 }
 
 #[test]
-fn a_sort_that_spills_gives_the_same_rows() {
+fn spilled_sort_matches_in_memory_sort() {
     let catalog = numbers(20_000);
     let directory = tempfile::tempdir().unwrap();
     for query in [
@@ -95,7 +95,7 @@ fn a_cancelled_statement_stops() {
 }
 
 #[test]
-fn a_cursor_can_rest_between_batches_and_move_between_threads() {
+fn cursor_can_move_between_threads_between_batches() {
     let catalog = numbers(3_000);
     let mut cursor =
         Cursor::open(optimised(&catalog, "SELECT n FROM numbers"), common::context()).unwrap();
@@ -107,9 +107,9 @@ fn a_cursor_can_rest_between_batches_and_move_between_threads() {
     assert_eq!(rows, 3_000);
 }
 
-/// A thousand values of a megabyte would be a gigabyte at a time.
+/// A batch of a thousand 1 MB values would take a gigabyte, so batches are also limited by size.
 #[test]
-fn long_values_come_in_small_batches() {
+fn large_values_respect_the_batch_size_limit() {
     let catalog = common::catalog();
     let long = "repeat(chr(65 + g % 20), 1000000)";
     for query in [
@@ -133,7 +133,7 @@ fn long_values_come_in_small_batches() {
 }
 
 #[test]
-fn a_limit_reads_no_further() {
+fn descending_order_with_limit_uses_a_backward_index_scan() {
     let catalog = numbers(10_000);
     let plan = optimised(&catalog, "SELECT n, t FROM numbers ORDER BY n DESC LIMIT 3");
     assert_eq!(common::run(&plan, &common::context()).unwrap().len(), 3);
@@ -144,7 +144,7 @@ fn a_limit_reads_no_further() {
 }
 
 #[test]
-fn access_paths_are_chosen() {
+fn optimiser_chooses_matching_indexes() {
     let catalog = common::catalog();
     let by_key = "SELECT carrier FROM legs WHERE id = '01890000-0000-7000-8000-0000000003f0'";
     assert!(explained(&catalog, by_key).contains("Index Scan using legs_pkey on legs"));
@@ -171,7 +171,7 @@ fn access_paths_are_chosen() {
 }
 
 #[test]
-fn several_keys_are_found_within_bounds() {
+fn index_scan_combines_any_with_range_bounds() {
     let catalog = numbers(5_000);
     let rows = |of: &str, bounds: &str| {
         let query = format!(
@@ -191,7 +191,7 @@ fn several_keys_are_found_within_bounds() {
 }
 
 #[test]
-fn joins_by_comma_are_no_cross_products() {
+fn comma_joins_avoid_cross_products() {
     let catalog = common::catalog();
     let shown = explained(
         &catalog,
@@ -209,7 +209,7 @@ fn joins_by_comma_are_no_cross_products() {
 }
 
 #[test]
-fn key_look_ups_and_short_ranges_are_direct() {
+fn key_lookups_and_short_ranges_use_the_direct_path() {
     let catalog = numbers(2_000);
     let context = common::context();
     let mut batch = Batch::default();
@@ -251,7 +251,7 @@ fn explain_analyze_counts_rows_and_loops() {
 }
 
 #[test]
-fn explain_writes_the_formats_of_postgresql() {
+fn explain_yaml_and_xml_match_postgresql() {
     let catalog = numbers(100);
     let plan = optimised(&catalog, "SELECT n FROM numbers WHERE k < 10 ORDER BY k");
     let written = |format| {
@@ -287,7 +287,7 @@ fn explain_writes_the_formats_of_postgresql() {
     }
 }
 
-/// What the parser lets through fits on the stack that plans are run with.
+/// Any statement that the parser accepts must fit on the executor's stack.
 #[test]
 fn the_deepest_statements_fit_on_the_stack() {
     let run = || {
@@ -304,7 +304,7 @@ fn the_deepest_statements_fit_on_the_stack() {
             nested("(SELECT ", ")"),
             union,
         ] {
-            // Refusing is fine, overflowing the stack is not.
+            // An error is acceptable, but a stack overflow is not.
             if let Ok(plan) = common::plan(&catalog, &query) {
                 let _ = common::run(&Arc::new(optimize(plan)), &common::context());
             }

@@ -1,14 +1,14 @@
-//! Expressions give what PostgreSQL 15 gives, to the byte.
+//! Checks that expression results match PostgreSQL 15 byte for byte.
 //!
-//! `tests/expressions/*.txt` hold one expression a line, then a tab and what PostgreSQL 15 printed, or `ERROR`, the
-//! SQLSTATE and the message. `tests/expressions/record.py` records them anew from a running PostgreSQL.
+//! Each line of `tests/expressions/*.txt` has an expression, a tab, and either PostgreSQL 15's output or `ERROR` with
+//! the SQLSTATE and message. `tests/expressions/record.py` regenerates the results from a running PostgreSQL.
 
 use std::fmt::Write as _;
 use std::fs;
 
 use crate::common;
 
-/// The lines of a file that do not give what they should.
+/// Evaluates each line of a file and returns a report of the mismatches.
 fn failures(file: &str) -> String {
     let catalog = common::catalog();
     let mut failures = String::new();
@@ -28,7 +28,7 @@ fn failures(file: &str) -> String {
 }
 
 #[test]
-fn expressions_give_what_postgresql_gives() {
+fn expression_results_match_postgresql() {
     let mut files: Vec<_> = fs::read_dir(common::directory("expressions"))
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -45,9 +45,9 @@ fn expressions_give_what_postgresql_gives() {
     assert!(failed.is_empty(), "{failed}");
 }
 
-/// What no client may do with a pattern: overflow a stack, take all memory, or never end.
+/// A regular expression must not overflow the stack, exhaust memory or run forever.
 #[test]
-fn hostile_patterns_end() {
+fn pathological_regexes_terminate() {
     let catalog = common::catalog();
     let too_complex = "invalid regular expression: regular expression is too complex";
     for (expression, expected) in [

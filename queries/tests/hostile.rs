@@ -1,6 +1,6 @@
-//! No call of any function ends the process, whatever its arguments are: each is made with values that stand at the
-//! ends of their types, or beyond what a function can do anything with. That it gives PostgreSQL's answers is seen
-//! elsewhere; here it is enough that there is one.
+//! Calls functions with boundary and invalid values to check that none panics or exhausts memory.
+//!
+//! Any result or error is acceptable here. Other tests compare the results with PostgreSQL's.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,7 +12,7 @@ use rotabase_queries::types::functions::Callee;
 
 use crate::common;
 
-/// Values at the ends of a type, as SQL writes them; none of a type that has no use here.
+/// Returns boundary values of a type as literal text, or none if the type is not covered.
 fn edges(ty: PgType) -> &'static [&'static str] {
     match ty {
         PgType::Bool => &["true", "false"],
@@ -71,7 +71,7 @@ fn edges(ty: PgType) -> &'static [&'static str] {
     }
 }
 
-/// Numbers that look random, and are the same each time.
+/// A deterministic pseudo-random number generator.
 struct Numbers(u64);
 
 impl Numbers {
@@ -82,7 +82,7 @@ impl Numbers {
     }
 }
 
-/// A value of a type, or null; none of a type without edges.
+/// Returns a SQL literal for a random boundary value or null, or `None` if the type is not covered.
 fn argument(ty: PgType, numbers: &mut Numbers) -> Option<String> {
     let ty = match ty {
         PgType::Any | PgType::AnyElement | PgType::AnyNonArray | PgType::AnyCompatible => {
@@ -101,7 +101,7 @@ fn argument(ty: PgType, numbers: &mut Numbers) -> Option<String> {
 }
 
 #[test]
-fn no_two_functions_share_a_name_and_arguments() {
+fn function_signatures_are_unique() {
     let mut seen = BTreeSet::new();
     for it in all_functions().all() {
         let arguments: Vec<u32> = it.callee.arguments().iter().map(|ty| ty.oid()).collect();
@@ -110,8 +110,8 @@ fn no_two_functions_share_a_name_and_arguments() {
 }
 
 #[test]
-fn no_two_functions_of_ours_share_an_oid() {
-    /// The first OID that is none of PostgreSQL's own.
+fn rotabase_function_oids_are_unique() {
+    /// The first OID outside PostgreSQL's reserved range.
     const OURS: u32 = 16384;
     let mut seen = BTreeSet::new();
     for it in all_functions().all().iter().filter(|it| it.callee.oid() >= OURS) {
@@ -120,15 +120,15 @@ fn no_two_functions_of_ours_share_an_oid() {
 }
 
 #[test]
-fn every_function_takes_every_argument() {
-    /// The calls of each function.
+fn functions_do_not_panic_on_boundary_values() {
+    /// The number of calls per function.
     const CALLS: usize = 40;
     let catalog = common::catalog();
     let mut numbers = Numbers(1);
     let (mut answers, mut panicked) = (0, Vec::new());
     for registered in all_functions().all().iter().filter(|it| it.schema == "pg_catalog") {
         let name = registered.callee.name();
-        // These wait, or ask the server for what there is none of here.
+        // These functions can block or need a running server.
         if name.starts_with("pg_") {
             continue;
         }
@@ -157,9 +157,9 @@ fn every_function_takes_every_argument() {
     assert!(answers > 20_000, "only {answers} calls gave an answer");
 }
 
-/// What small arguments would make of all memory is refused, before it is made.
+/// A small argument that would produce a huge value is rejected before the value is allocated.
 #[test]
-fn no_value_takes_all_memory() {
+fn oversized_values_are_rejected() {
     let catalog = common::catalog();
     for expression in [
         "array_fill(repeat('a', 1000000), array[1000000])",

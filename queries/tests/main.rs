@@ -1,4 +1,4 @@
-//! Tests of the query engine as a whole, in one program, since most of the time to build one is for what they share.
+//! Integration tests of the query engine. They form one executable, because shared code dominates the build time.
 
 #![allow(clippy::unwrap_used, reason = "a test may unwrap")]
 

@@ -1,8 +1,8 @@
-//! Random SELECTs give what PostgreSQL 15 gives.
+//! Checks that randomly generated SELECTs return the same rows as in PostgreSQL 15.
 //!
-//! `tests/data/random_select.tsv` holds, for each seed, how many rows PostgreSQL gave and a hash of them, or the
-//! SQLSTATE. `ROTABASE_RECORD` records it anew, as for `tests/select`; with `ROTABASE_SEEDS=1000..2000` other seeds
-//! are compared with that PostgreSQL directly.
+//! For each seed, `tests/data/random_select.tsv` holds PostgreSQL's row count and a hash of the rows, or the SQLSTATE.
+//! `ROTABASE_RECORD` regenerates the file, as for `tests/select`. Adding `ROTABASE_SEEDS=1000..2000` instead compares
+//! those seeds directly with that PostgreSQL server.
 
 #[path = "../../tests/src/random_select/mod.rs"]
 #[allow(dead_code, unreachable_pub, reason = "it belongs to the black-box tests, which publish it")]
@@ -20,7 +20,7 @@ use crate::common;
 
 const SEEDS: std::ops::Range<u64> = 0..600;
 
-/// The number of rows and their FNV-1a hash.
+/// Summarises a result as its row count and FNV-1a hash. An error is returned unchanged.
 fn summary(rows: &[String]) -> String {
     if let [error] = rows
         && error.starts_with("ERROR")
@@ -46,7 +46,7 @@ fn rows_of_ours(catalog: &rotabase_queries::catalog::Catalog, query: &str) -> Ve
 }
 
 #[test]
-fn random_queries_give_what_postgresql_gives() {
+fn random_query_results_match_postgresql() {
     let catalog = common::catalog();
     let path = common::directory("data").join("random_select.tsv");
     let conninfo = std::env::var("ROTABASE_RECORD").ok();
@@ -100,7 +100,7 @@ fn optimising_random_queries_does_not_change_their_rows() {
     let mut compared = 0;
     for seed in SEEDS {
         let query = random_select(seed);
-        // As bound, a join is a product: of few tables it is soon done.
+        // An unoptimised join is a cross product, which is fast enough only for a few tables.
         if query.matches(" FROM ").count() + query.matches(" JOIN ").count() > 3 {
             continue;
         }

@@ -1,8 +1,7 @@
-//! Queries over the tables of the contract give what PostgreSQL 15 gives.
+//! Checks that queries over the sample schedule tables return the same rows as in PostgreSQL 15.
 //!
-//! `tests/select/*.txt` hold queries and, below `----`, what PostgreSQL printed. With
-//! `ROTABASE_RECORD="host=.. port=.. dbname=.."` naming a PostgreSQL that has loaded `tests/data/schema.sql`, the
-//! results are recorded anew instead of compared.
+//! `tests/select/*.txt` hold queries, each followed by `----` and PostgreSQL's output. To regenerate the results, set
+//! `ROTABASE_RECORD="host=.. port=.. dbname=.."` to a PostgreSQL server that has loaded `tests/data/schema.sql`.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -13,7 +12,7 @@ use rotabase_queries::optimize::optimize;
 
 use crate::common;
 
-/// A query and what it gave.
+/// A query and its recorded result.
 struct Case {
     query: String,
     expected: Vec<String>,
@@ -30,7 +29,7 @@ fn cases(file: &str) -> Vec<Case> {
         .collect()
 }
 
-/// The cases of a file that do not give what they should, as text.
+/// Runs the cases of a file and returns a report of the mismatches.
 fn failures(file: &str) -> String {
     let catalog = common::catalog();
     let mut failures = String::new();
@@ -59,7 +58,7 @@ fn failures(file: &str) -> String {
 }
 
 #[test]
-fn queries_give_what_postgresql_gives() {
+fn query_results_match_postgresql() {
     let mut files: Vec<_> = fs::read_dir(common::directory("select"))
         .unwrap()
         .map(|entry| entry.unwrap().path())
@@ -84,10 +83,10 @@ fn queries_give_what_postgresql_gives() {
     assert!(failed.is_empty(), "{failed}");
 }
 
-/// Whatever memory there is, the rows are the same: what it does not hold goes on on disk. The order of rows that the
-/// query leaves open may differ, and with it what floating-point sums and unordered aggregates give.
+/// Spilling to disk does not change a result. It may change an unspecified row order, and with it the results of
+/// floating-point sums and order-sensitive aggregates.
 #[test]
-fn little_memory_does_not_change_the_rows() {
+fn low_memory_limit_does_not_change_results() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();
     let mut context = common::context();
@@ -112,7 +111,7 @@ fn little_memory_does_not_change_the_rows() {
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0, "temporary files are gone");
 }
 
-/// A plan gives the same rows as bound and as optimised.
+/// A plan returns the same rows before and after optimisation.
 #[test]
 fn optimising_does_not_change_the_rows() {
     let catalog = common::catalog();

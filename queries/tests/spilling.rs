@@ -1,4 +1,4 @@
-//! What the memory does not hold goes on on disk, and gives the same rows.
+//! Tests of operators that spill to disk when they exceed their memory limit.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use rotabase_queries::optimize::optimize;
 
 use crate::common;
 
-/// Enough rows for several cuts into parts.
+/// Queries with enough rows to be partitioned several times.
 const QUERIES: [&str; 16] = [
     "SELECT DISTINCT n % 5000 FROM generate_series(1, 20000) g(n)",
     "SELECT n % 5000 FROM generate_series(1, 20000) g(n) UNION SELECT n FROM generate_series(4000, 9000) g(n)",
@@ -37,7 +37,7 @@ fn context(directory: &Path, memory: usize) -> ExecContext {
 }
 
 #[test]
-fn what_is_put_on_disk_gives_the_same_rows() {
+fn spilled_results_match_in_memory_results() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();
     for query in QUERIES {
@@ -46,7 +46,7 @@ fn what_is_put_on_disk_gives_the_same_rows() {
         let expected = run(common::context());
         let found = run(context(directory.path(), 100_000));
         assert_eq!(found, expected, "{query}");
-        // The same rows in the same order, each time.
+        // The row order is deterministic across runs.
         let again = common::run(&plan, &context(directory.path(), 100_000)).unwrap();
         assert_eq!(common::run(&plan, &context(directory.path(), 100_000)).unwrap(), again);
     }
@@ -54,7 +54,7 @@ fn what_is_put_on_disk_gives_the_same_rows() {
 }
 
 #[test]
-fn what_is_put_on_disk_is_bounded() {
+fn exceeding_the_spill_limit_fails() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();
     for query in QUERIES {
@@ -67,7 +67,7 @@ fn what_is_put_on_disk_is_bounded() {
 }
 
 #[test]
-fn a_statement_on_disk_can_be_cancelled() {
+fn spilling_statement_can_be_cancelled() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();
     for query in QUERIES {
@@ -82,7 +82,7 @@ fn a_statement_on_disk_can_be_cancelled() {
 }
 
 #[test]
-fn long_rows_come_back_in_small_batches() {
+fn large_spilled_rows_respect_the_batch_size_limit() {
     let directory = tempfile::tempdir().unwrap();
     let query = "SELECT repeat(chr(65 + g % 20), 1000000) FROM generate_series(1, 60) g ORDER BY 1";
     let plan = Arc::new(optimize(common::plan(&common::catalog(), query).unwrap()));

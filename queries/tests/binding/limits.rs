@@ -1,5 +1,5 @@
-//! Statements that are long or deep: they bind in time that grows with their length, or are refused with 54001
-//! before anything recursive has seen them.
+//! Tests of very long or deeply nested statements. They must bind in time proportional to their length, or fail with
+//! 54001 before they reach any recursive code.
 
 use super::{answer, catalog, on_server_stack, settings};
 
@@ -56,7 +56,7 @@ fn long_lists_bind_in_linear_time() {
 }
 
 #[test]
-fn a_thousand_branches_bind() {
+fn a_thousand_set_operation_branches_bind() {
     answers(repeat("SELECT 1 AS n", 1000, " UNION ALL "), "column n int4");
     answers(repeat("SELECT 1 AS n", 1000, " UNION "), "column n int4");
     answers(repeat("SELECT 1 AS n", 900, " EXCEPT "), "column n int4");
@@ -64,7 +64,7 @@ fn a_thousand_branches_bind() {
 }
 
 #[test]
-fn a_statement_has_a_length() {
+fn overlong_statement_is_rejected() {
     answers(format!("SELECT '{}'", "x".repeat(17 << 20)), "error 54001");
 }
 

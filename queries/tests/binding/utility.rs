@@ -1,4 +1,4 @@
-//! Statements that need no binding, and those of our own.
+//! Tests of parsing and binding utility statements and Rotabase's extensions to SQL.
 
 use rotabase_queries::plan::Expr;
 use rotabase_queries::sql::{
@@ -35,7 +35,7 @@ fn set(name: &str, values: Option<&[&str]>, local: bool) -> Utility {
 }
 
 #[test]
-fn transactions_take_all_their_modes() {
+fn transaction_statements_parse_with_all_modes() {
     let plain = TransactionModes::default();
     assert_eq!(utility("BEGIN"), Utility::Begin(plain, BeginWord::Begin));
     let modes = TransactionModes {
@@ -68,7 +68,7 @@ fn transactions_take_all_their_modes() {
 }
 
 #[test]
-fn settings_are_set_in_every_form() {
+fn set_reset_and_show_parse_in_every_form() {
     assert_eq!(utility("SET TimeZone = 'UTC'"), set("timezone", Some(&["UTC"]), false));
     assert_eq!(utility("SET LOCAL a.b TO 1.5"), set("a.b", Some(&["1.5"]), true));
     assert_eq!(
@@ -112,7 +112,7 @@ fn settings_are_set_in_every_form() {
 }
 
 #[test]
-fn cursors_move_in_every_direction() {
+fn cursor_statements_parse_with_every_direction() {
     let fetch = |direction| Utility::Fetch(Fetch { cursor: "c".to_owned(), direction });
     assert_eq!(utility("FETCH c"), fetch(FetchDirection::Forward(1)));
     assert_eq!(utility("FETCH ALL c"), fetch(FetchDirection::Forward(i64::MAX)));
@@ -140,7 +140,7 @@ fn cursors_move_in_every_direction() {
 }
 
 #[test]
-fn roles_and_privileges_are_read() {
+fn role_and_privilege_statements_parse() {
     match utility("CREATE USER x WITH PASSWORD 'p' CREATEDB VALID UNTIL '2030-01-01' IN ROLE a, b")
     {
         Utility::CreateRole(role) => {
@@ -172,7 +172,7 @@ fn roles_and_privileges_are_read() {
 }
 
 #[test]
-fn copy_takes_both_forms_of_options() {
+fn copy_accepts_current_and_legacy_option_syntax() {
     for sql in [
         "COPY k (v, id) FROM STDIN (FORMAT csv, HEADER, DELIMITER ';', FORCE_NULL (id))",
         "COPY k (v, id) FROM STDIN WITH CSV HEADER DELIMITER ';' FORCE NULL id",
@@ -207,7 +207,7 @@ fn copy_takes_both_forms_of_options() {
         bound("COPY (SUBSCRIBE TO events AFTER '0:1' WHERE shard = 1) TO STDOUT"),
         Bound::CopyTo(_)
     ));
-    // Columns that the schedule computes are no part of the input.
+    // Computed columns are not part of the input.
     assert!(
         matches!(bound("COPY airports FROM STDIN"), Bound::CopyFrom(copy) if matches!(&copy.target, CopyTarget::Table { columns, .. } if *columns == [0, 1]))
     );
@@ -242,7 +242,7 @@ fn copy_takes_both_forms_of_options() {
 }
 
 #[test]
-fn what_is_not_offered_is_refused_by_name() {
+fn unsupported_statements_fail_with_specific_errors() {
     let errors = [
         ("CREATE TABLE x (a int)", "error 0A000 1 CREATE TABLE is not supported"),
         ("CREATE INDEX i ON k (id)", "error 0A000 1 CREATE INDEX is not supported"),
@@ -271,7 +271,7 @@ fn what_is_not_offered_is_refused_by_name() {
 }
 
 #[test]
-fn a_version_in_the_condition_is_given_to_the_aggregate() {
+fn version_predicate_becomes_the_expected_version() {
     match bound(
         "UPDATE airplanes SET aircraft_type = '320' WHERE registration = $1 AND version = $2",
     ) {
@@ -296,7 +296,7 @@ fn a_version_in_the_condition_is_given_to_the_aggregate() {
 }
 
 #[test]
-fn several_statements_keep_their_places() {
+fn multiple_statements_keep_their_text_and_error_positions() {
     let statements = parse(" SELECT 1 ; ; -- nothing\n SELECT 'a;b' ;").unwrap();
     let texts: Vec<&str> = statements.iter().map(rotabase_queries::sql::Statement::text).collect();
     assert_eq!(texts, ["SELECT 1", "SELECT 'a;b'"]);
@@ -316,7 +316,7 @@ fn called(sql: &str) -> (&'static str, Vec<String>) {
 }
 
 #[test]
-fn procedures_take_their_arguments_by_place_and_by_name() {
+fn procedures_accept_positional_and_named_arguments() {
     let id = "'00000000-0000-4000-8000-000000000001'";
     assert_eq!(called(&format!("CALL undo({id}, {id})")), ("undo", vec!["2 uuid[]".to_owned()]));
     assert_eq!(
@@ -330,7 +330,7 @@ fn procedures_take_their_arguments_by_place_and_by_name() {
 }
 
 #[test]
-fn what_is_no_procedure_cannot_be_called() {
+fn invalid_procedure_calls_are_rejected() {
     for (sql, answer) in [
         ("CALL nothing(1)", "error 42883 6 procedure nothing(integer) does not exist\n"),
         ("CALL undo()", "error 42883 6 procedure undo() does not exist\n"),

@@ -1,4 +1,5 @@
-//! Every recorded statement runs: one that fails empties a whole tree of a tool.
+//! Checks that every catalog query recorded from client tools succeeds. One failure can empty a tool's whole object
+//! tree.
 
 use std::path::Path;
 
@@ -27,7 +28,7 @@ fn check(file: &str) {
 }
 
 #[test]
-fn psql_describes_everything() {
+fn psql_describe_queries_succeed() {
     check("psql.sql");
 }
 
@@ -52,16 +53,16 @@ fn asyncpg_and_psycopg_look_up_types() {
 }
 
 #[test]
-fn other_tools_find_their_way() {
+fn queries_of_other_tools_succeed() {
     check("tools.sql");
 }
 
 #[test]
-fn browsers_show_the_tree_of_objects() {
+fn database_browser_queries_succeed() {
     check("browsers.sql");
 }
 
 #[test]
-fn monitoring_reads_its_counts() {
+fn monitoring_queries_succeed() {
     check("monitoring.sql");
 }

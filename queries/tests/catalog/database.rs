@@ -1,4 +1,4 @@
-//! An empty database without a log, to ask the catalog of.
+//! A test fixture for catalog queries: an empty database without a log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use rotabase_queries::projection::{ProjectionOptions, Projections, Snapshot};
 use rotabase_queries::sql::{self, Bound};
 use rotabase_queries::types::{Datum, PgType, text};
 
-/// A log in which nothing ever happens.
+/// A feed without any entries.
 #[derive(Debug)]
 struct Silence;
 
@@ -113,7 +113,7 @@ pub(crate) struct Database {
     settings: Settings,
 }
 
-/// A result, as psql's unaligned output has it.
+/// A query result, with rows formatted like psql's unaligned output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) columns: Vec<(String, PgType)>,
@@ -165,19 +165,19 @@ impl Database {
         &self.settings
     }
 
-    /// The same for another user.
+    /// Returns a copy that runs queries as `user`.
     pub(crate) fn of(&self, user: &str) -> Self {
         let settings = Settings { user: user.to_owned(), ..self.settings.clone() };
         Self { settings, ..self.clone() }
     }
 
-    /// The same for another `application_name`.
+    /// Returns a copy with another `application_name`.
     pub(crate) fn as_application(&self, name: &str) -> Self {
         let settings = Settings { application_name: name.to_owned(), ..self.settings.clone() };
         Self { settings, ..self.clone() }
     }
 
-    /// Runs a query to its end, on a stack as large as queries need.
+    /// Runs a query to completion on a thread with the executor's stack size.
     pub(crate) fn query(&self, statement: &str) -> Result<Answer> {
         let (database, statement) = (self.clone(), statement.to_owned());
         std::thread::Builder::new()
@@ -236,7 +236,7 @@ impl Database {
         if value.is_null() { String::new() } else { text::to_string(value, ty, &self.settings) }
     }
 
-    /// The rows of a query that has to work.
+    /// Returns the rows of a query, and panics if it fails.
     pub(crate) fn rows(&self, statement: &str) -> Vec<String> {
         self.query(statement).unwrap_or_else(|error| panic!("{error:?}\n{statement}")).rows
     }

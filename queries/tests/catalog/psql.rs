@@ -1,9 +1,9 @@
-//! What psql has to show of a table.
+//! Checks the catalog data that psql shows when it describes a table or view.
 
 use super::database::Database;
 
 #[test]
-fn tables_and_views_are_listed_apart() {
+fn relkind_distinguishes_tables_from_views() {
     let database = Database::new();
     let of_kind = |kind: char| {
         database.rows(&format!(
@@ -56,7 +56,7 @@ fn columns_have_their_types_and_defaults() {
 }
 
 #[test]
-fn keys_and_indexes_are_written_as_sql() {
+fn index_and_constraint_definitions_are_generated() {
     let database = Database::new();
     let indexes = database.rows(
         "SELECT pg_get_indexdef(indexrelid, 0, true) FROM pg_index WHERE indrelid = 'legs'::regclass ORDER BY indexrelid LIMIT 2",
@@ -88,7 +88,7 @@ fn a_view_has_columns_and_a_query() {
 }
 
 #[test]
-fn grants_are_shown() {
+fn relacl_lists_grants() {
     let acl = Database::new()
         .rows("SELECT array_to_string(relacl, E'\\n') FROM pg_class WHERE relname = 'legs'");
     assert_eq!(acl, ["rotabase=arwdDxt/rotabase\nplanner=rw/rotabase"]);

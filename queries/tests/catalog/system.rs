@@ -1,4 +1,4 @@
-//! Names as values, privileges, settings, and what runs.
+//! Tests of the `reg*` types, privilege functions, settings and runtime views.
 
 use rotabase_queries::error::SqlState;
 use rotabase_queries::exec::RequestedSetting;
@@ -6,7 +6,7 @@ use rotabase_queries::exec::RequestedSetting;
 use super::database::Database;
 
 #[test]
-fn objects_are_found_by_name_and_named_by_oid() {
+fn reg_types_convert_between_names_and_oids() {
     let database = Database::new();
     let rows = database.rows(
         "SELECT 'legs'::regclass::oid, 16410::regclass, 'pg_catalog.pg_class'::regclass, 'rotabase.shards'::regclass,
@@ -19,14 +19,14 @@ fn objects_are_found_by_name_and_named_by_oid() {
 }
 
 #[test]
-fn privileges_are_those_that_were_granted() {
+fn privilege_functions_reflect_grants() {
     let query = "SELECT has_table_privilege('legs', 'select'), has_table_privilege('legs', 'DELETE, UPDATE'),
                         has_table_privilege('legs', 'delete'), has_table_privilege('rotations', 'select'),
                         has_table_privilege('pg_class', 'select'), has_schema_privilege('public', 'create')";
     let database = Database::new();
     assert_eq!(database.rows(query), ["t|t|t|t|t|t"]);
     assert_eq!(database.of("planner").rows(query), ["t|t|f|f|t|f"]);
-    // What planners ask for often goes with the legs.
+    // SELECT on `legs` also covers the related planning relations.
     let tables = "SELECT table_name FROM information_schema.tables WHERE table_schema = 'public' AND table_type = 'BASE TABLE' ORDER BY 1";
     assert_eq!(database.of("planner").rows(tables), ["airplane_rotations", "changes", "legs"]);
     let readable = "SELECT has_table_privilege('open_legs', 'SELECT'), has_table_privilege('airplane_rotations', 'INSERT')";
@@ -36,7 +36,7 @@ fn privileges_are_those_that_were_granted() {
 }
 
 #[test]
-fn set_config_leaves_its_change_to_the_session() {
+fn set_config_queues_its_change_for_the_session() {
     let database = Database::new();
     assert_eq!(database.rows("SELECT set_config('application_name', 'tour', true)"), ["tour"]);
     assert_eq!(database.rows("SELECT current_setting('application_name')"), ["tour"]);
@@ -53,7 +53,7 @@ fn set_config_leaves_its_change_to_the_session() {
 }
 
 #[test]
-fn operators_see_what_runs() {
+fn runtime_views_show_shards_sessions_roles_and_settings() {
     let database = Database::new();
     assert_eq!(database.rows("SELECT shard, leading, last_index FROM rotabase.shards"), ["0|t|9"]);
     assert_eq!(database.rows("SELECT pid, state FROM pg_stat_activity"), ["7|active"]);
@@ -78,7 +78,7 @@ fn every_virtual_relation_can_be_read_in_full() {
 }
 
 #[test]
-fn types_and_functions_refer_to_each_other() {
+fn type_and_operator_references_resolve() {
     let database = Database::new();
     let dangling = database.rows(
         "SELECT t.typname FROM pg_type t LEFT JOIN pg_proc p ON p.oid = t.typreceive
@@ -97,7 +97,7 @@ fn types_and_functions_refer_to_each_other() {
 }
 
 #[test]
-fn every_table_has_system_columns_and_a_type_of_its_rows() {
+fn every_table_has_system_columns_and_a_row_type() {
     let database = Database::new();
     let tables = database.rows("SELECT oid::regclass FROM pg_class WHERE relkind = 'r'");
     assert!(tables.len() > 60);
@@ -117,7 +117,7 @@ fn every_table_has_system_columns_and_a_type_of_its_rows() {
 }
 
 #[test]
-fn whatever_the_catalog_lists_is_found_by_its_name() {
+fn every_catalog_object_round_trips_through_its_name() {
     let database = Database::new();
     for (table, ty) in [
         ("pg_proc", "regprocedure"),
@@ -135,7 +135,7 @@ fn whatever_the_catalog_lists_is_found_by_its_name() {
 }
 
 #[test]
-fn pg_dump_sees_what_postgresql_can_restore() {
+fn pg_dump_sees_a_restorable_catalog() {
     let database = Database::new();
     let generated = "SELECT count(*) FROM pg_attribute WHERE attgenerated = 's'";
     assert_ne!(database.rows(generated), ["0"]);

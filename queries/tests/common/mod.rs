@@ -1,7 +1,7 @@
-//! Relations in memory and a way to run SQL over them, for tests of the query engine as a whole.
+//! In-memory relations and helpers that run SQL over them, for the query engine's integration tests.
 //!
-//! The rows stand in `tests/data/*.tsv`, in the form of PostgreSQL's COPY; `tests/data/schema.sql` loads the same
-//! rows into a PostgreSQL to compare with.
+//! The rows are in `tests/data/*.tsv`, in PostgreSQL's COPY text format. `tests/data/schema.sql` loads the same rows
+//! into PostgreSQL for comparison.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,11 +24,11 @@ use rotabase_queries::relation::{
 use rotabase_queries::sql::{self, Bound as Statement};
 use rotabase_queries::types::{Datum, PgType, compare, text};
 
-/// A clock that stands still, at 2026-04-01 12:00 UTC.
+/// A clock fixed at 2026-04-01 12:00 UTC.
 #[derive(Debug)]
 pub(crate) struct StoppedClock;
 
-/// What [`StoppedClock`] shows.
+/// The time of [`StoppedClock`], in microseconds since 2000-01-01 UTC.
 pub(crate) const NOW: i64 = 828_360_000_000_000;
 
 impl Clock for StoppedClock {
@@ -37,7 +37,7 @@ impl Clock for StoppedClock {
     }
 }
 
-/// No randomness at all, but different numbers.
+/// A deterministic source of distinct numbers, in place of randomness.
 #[derive(Debug, Default)]
 pub(crate) struct Counting(std::sync::atomic::AtomicU64);
 
@@ -47,7 +47,7 @@ impl Random for Counting {
     }
 }
 
-/// Rows in memory, in the order of the primary key.
+/// An in-memory relation whose rows are sorted by primary key.
 #[derive(Debug)]
 pub(crate) struct MemoryRelation {
     schema: Arc<RelationSchema>,
@@ -55,7 +55,8 @@ pub(crate) struct MemoryRelation {
 }
 
 impl MemoryRelation {
-    /// A relation of `public` with columns (name, type, not null) and indexes, the first being the primary key.
+    /// Creates a relation in `public` from (name, type, not null) columns and indexes. The first index is the primary
+    /// key.
     pub(crate) fn new(
         name: &'static str,
         columns: &[(&'static str, PgType, bool)],
@@ -143,7 +144,7 @@ impl Relation for MemoryRelation {
         let mut rows: Vec<&Vec<Datum>> = self.rows.iter().collect();
         if let Access::Index { index, prefix, lower, upper, backward } = access {
             let index = &self.schema.indexes[*index];
-            // As in a projection, a row with a null in an index is not in that index.
+            // As in a projection, an index omits rows that have a null in an indexed column.
             rows.retain(|row| index.columns.iter().all(|column| !row[*column].is_null()));
             let order = |column: usize, row: &[Datum], value: &Datum| {
                 compare(self.schema.columns[column].ty)(&row[column], value)
@@ -185,7 +186,7 @@ impl Relation for MemoryRelation {
     }
 }
 
-/// What a statement without parameters runs in.
+/// Returns an execution context for a statement without parameters.
 pub(crate) fn context() -> ExecContext {
     let resources = Arc::new(Resources {
         clock: Arc::new(StoppedClock),
@@ -211,12 +212,12 @@ pub(crate) fn context() -> ExecContext {
     }
 }
 
-/// The directory of the test data.
+/// Returns the path of a directory under `tests`.
 pub(crate) fn directory(name: &str) -> PathBuf {
     Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).join("tests").join(name)
 }
 
-/// The tables of the contract with the rows of `tests/data`.
+/// Builds a catalog of the sample schedule tables, with the rows from `tests/data`.
 pub(crate) fn catalog() -> Catalog {
     use PgType::{Date, Int4, Int8, Interval, Text, TimestampTz, Uuid};
     let airports =
@@ -283,7 +284,7 @@ fn load(
     MemoryRelation::new(name, columns, indexes, rows.collect())
 }
 
-/// Binds a query.
+/// Parses and binds a query, without optimising it.
 pub(crate) fn plan(catalog: &Catalog, query: &str) -> Result<Plan> {
     let statements = sql::parse(query)?;
     let [statement] = &*statements else { return Err(SqlError::internal("one statement, please")) };
@@ -293,7 +294,7 @@ pub(crate) fn plan(catalog: &Catalog, query: &str) -> Result<Plan> {
     }
 }
 
-/// The rows of an optimised plan as text, null as `\N`.
+/// Runs a plan and returns its rows as text, with `\N` for null. Also checks that the direct path, if any, agrees.
 pub(crate) fn run(plan: &Arc<Plan>, context: &ExecContext) -> Result<Vec<String>> {
     let mut rows = Vec::new();
     let mut cursor = Cursor::open(Arc::clone(plan), context.clone())?;
@@ -319,12 +320,12 @@ fn line(plan: &Plan, row: &[Datum]) -> String {
     fields.collect::<Vec<_>>().join("\t")
 }
 
-/// Runs a query, optimised.
+/// Binds, optimises and runs a query.
 pub(crate) fn query(catalog: &Catalog, query: &str) -> Result<Vec<String>> {
     run(&Arc::new(optimize(plan(catalog, query)?)), &context())
 }
 
-/// Whether the outermost query has an ORDER BY, so that the order of its rows counts.
+/// Whether the outermost query has an ORDER BY, which makes the row order significant.
 fn is_ordered(query: &str) -> bool {
     let mut depth = 0;
     let upper = query.to_uppercase();
@@ -339,7 +340,7 @@ fn is_ordered(query: &str) -> bool {
     false
 }
 
-/// Rows in an order that does not depend on how they were found, unless the query gives them one.
+/// Sorts the rows for comparison, unless the query specifies their order.
 pub(crate) fn comparable(query: &str, mut rows: Vec<String>) -> Vec<String> {
     if !is_ordered(query) {
         rows.sort();
@@ -347,7 +348,7 @@ pub(crate) fn comparable(query: &str, mut rows: Vec<String>) -> Vec<String> {
     rows
 }
 
-/// What a PostgreSQL prints for a query, or `ERROR` and the SQLSTATE.
+/// Runs a query on PostgreSQL with psql. Returns its output, or `ERROR` and the SQLSTATE.
 pub(crate) fn record(conninfo: &str, query: &str) -> String {
     let output = Command::new("psql")
         .args([

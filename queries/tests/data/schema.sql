@@ -1,4 +1,4 @@
--- The tables of the contract, as PostgreSQL has to have them to be compared with.
+-- The sample schedule tables, for loading into the PostgreSQL server that results are compared with.
 SET timezone = 'UTC';
 CREATE TABLE airports (code text PRIMARY KEY, minimum_ground_time interval NOT NULL, version int8 NOT NULL);
 CREATE TABLE airplanes (
