@@ -1,15 +1,25 @@
 //! Computes everything derived again from the log.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::aggregates::resolve;
-use crate::db::{Durability, StoreError};
+use crate::db::{Db, Durability, StoreError};
 use crate::index::{Effect, IndexUpdate};
-use crate::log::{LogStore, RowKind};
+use crate::log::{LogStore, RowKind, families};
 use crate::position::{LogIndex, ShardId};
 
 /// The bytes of rows that are read, and of index rows that are written, at a time.
 const REBUILD_BYTES: usize = 4 << 20;
+
+/// The column families of the log's database that are derived from the log.
+pub const DERIVED_FAMILIES: [&str; 2] = ["index", "snapshots"];
+
+/// Deletes the index and the aggregate snapshots of the closed log in `path`, even if their files are corrupt.
+/// [`complete_index`] or the next start rebuilds the index.
+pub fn delete_derived(path: &Path) -> Result<(), StoreError> {
+    Db::drop_families(path, &families(), &DERIVED_FAMILIES)
+}
 
 /// What a rebuild went through.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -398,6 +398,11 @@ fn verify_snapshot<D: Domain>(
     let (mut state, mut version) = (D::initial(&id), Version(0));
     let read = &mut |index| Ok(read_entry(store, shard, index)?.0);
     fold::<D>(store, (shard, aggregate), (&mut state, &mut version), Some(kept_version), read)?;
+    // After a crash, a member's snapshot can include entries that the member no longer knows to be committed.
+    let indexed = store.index().applied(shard).map(|applied| applied.index);
+    if version < kept_version && indexed < store.marks(shard).last {
+        return Ok(());
+    }
     if version != kept_version || state != kept {
         return Err(corrupted("it is not what the events add up to"));
     }

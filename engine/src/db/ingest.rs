@@ -101,7 +101,11 @@ impl<'d> Ingestion<'d> {
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
         let family = self.db.handle(self.raw, self.family);
-        Ok(self.raw.ingest_external_file_cf_opts(family, &options, paths)?)
+        // Under universal compaction, RocksDB before 9.0 can give the files an old sequence number, so that reads return
+        // overwritten values. An open snapshot forces a new one.
+        let _snapshot = self.raw.snapshot();
+        let ingested = self.raw.ingest_external_file_cf_opts(family, &options, paths);
+        ingested.map_err(|error| self.db.note_damage(error))
     }
 }
 

@@ -33,6 +33,7 @@ mod memory;
 mod options;
 mod reserve;
 mod room;
+mod scan_guard;
 mod snapshot;
 mod wal;
 mod walk;
@@ -51,8 +52,10 @@ use rocksdb::{
 use self::claim::Claim;
 use self::memory::{Change, MemoryDb};
 use self::options::{database_options, family_options, shared_resources};
+use self::scan_guard::ScanGuard;
 use self::wal::Note;
 
+pub use self::damage::CorruptFile;
 pub use self::ingest::{CompleteFile, INGESTED_FILES_MAX, IngestedFile, Ingestion};
 pub use self::memory::{DiskFaults, MemoryDisk};
 pub use self::options::{
@@ -186,8 +189,13 @@ pub struct Db {
     reserve: Option<Arc<Reserve>>,
     /// Whether files are not merged now, for want of room.
     rests: AtomicBool,
-    /// The first damage that a read has met.
+    /// The first corruption found.
     damage: OnceLock<String>,
+    /// Serialises updates of the record of corrupt files.
+    recording: Mutex<()>,
+    /// The files that were recorded as corrupt at the open. Their column families are not compacted.
+    corrupt: Vec<CorruptFile>,
+    scan_guard: ScanGuard,
     /// Given back after the storage engine has closed the directory, hence last.
     _claim: Option<Claim>,
 }
@@ -234,14 +242,21 @@ impl Db {
                 "\"{path}\" was written by another version: unknown families {names}"
             )));
         }
-        let tuned: Vec<Options> =
-            families.iter().map(|it| family_options(it, options, &shared)).collect();
+        let corrupt = Self::corrupt_files(path);
+        let tune = |family: &FamilyOptions| {
+            let mut tuned = family_options(family, options, &shared);
+            tuned.set_disable_auto_compactions(corrupt.iter().any(|it| it.family == family.name()));
+            tuned
+        };
+        let tuned: Vec<Options> = families.iter().map(tune).collect();
+        // A failed compaction of a family that is about to be dropped would block all writes.
+        let mut dropped = Options::default();
+        dropped.set_disable_auto_compactions(true);
         let known = families
             .iter()
             .zip(&tuned)
             .map(|(it, tuned)| ColumnFamilyDescriptor::new(it.name(), tuned.clone()));
-        let unknown =
-            stored.iter().map(|name| ColumnFamilyDescriptor::new(name, Options::default()));
+        let unknown = stored.iter().map(|name| ColumnFamilyDescriptor::new(name, dropped.clone()));
         let mut raw =
             DB::open_cf_descriptors(&database_options(options), path, known.chain(unknown))
                 .map_err(|error| open_error(path, error))?;
@@ -249,9 +264,20 @@ impl Db {
             raw.drop_cf(name)?;
         }
         Self::clean_up_ingestion(path)?;
-        let opened = Self::new(families, tuned, Backend::Directory(raw));
+        let scan_guard = ScanGuard::new(&raw, families);
+        let mut opened = Self::new(families, tuned, Backend::Directory(raw));
+        if let Some(file) = corrupt.iter().find(|file| !stored.contains(&file.family)) {
+            opened.damage = format!("corrupt file {}", path.join(&file.name).display()).into();
+        }
         let reserve = options.reserve.clone();
-        let opened = Arc::new(Self { torn_tail, reserve, _claim: Some(claim), ..opened });
+        let opened = Arc::new(Self {
+            torn_tail,
+            reserve,
+            corrupt,
+            scan_guard,
+            _claim: Some(claim),
+            ..opened
+        });
         if let Some(reserve) = &opened.reserve {
             reserve.watch(&opened);
         }
@@ -266,6 +292,9 @@ impl Db {
             noted: Mutex::default(),
             torn_tail: None,
             damage: OnceLock::new(),
+            recording: Mutex::default(),
+            corrupt: Vec::new(),
+            scan_guard: ScanGuard::default(),
             reserve: None,
             rests: AtomicBool::new(false),
             _claim: None,
@@ -415,7 +444,7 @@ impl Db {
             (Backend::Directory(raw), Changes::Directory(changes)) => {
                 let mut options = WriteOptions::default();
                 options.disable_wal(durability == Durability::NoWal);
-                Ok(raw.write_opt(changes, &options)?)
+                raw.write_opt(changes, &options).map_err(|error| self.note_damage(error))
             }
             (Backend::Memory(db), Changes::Memory(changes)) => db.write(changes, durability),
             _ => unreachable!("a batch is of its database's kind"),
@@ -425,7 +454,7 @@ impl Db {
     /// Makes every batch written with [`Durability::Wal`] so far durable. Writers go on meanwhile.
     pub fn sync_wal(&self) -> Result<(), StoreError> {
         match &self.backend {
-            Backend::Directory(raw) => Ok(raw.flush_wal(true)?),
+            Backend::Directory(raw) => raw.flush_wal(true).map_err(|error| self.note_damage(error)),
             Backend::Memory(db) => db.sync(),
         }
     }
@@ -434,7 +463,9 @@ impl Db {
     pub fn flush(&self, families: &[Family]) -> Result<(), StoreError> {
         for family in families {
             match &self.backend {
-                Backend::Directory(raw) => raw.flush_cf(self.handle(raw, *family))?,
+                Backend::Directory(raw) => raw
+                    .flush_cf(self.handle(raw, *family))
+                    .map_err(|error| self.note_damage(error))?,
                 Backend::Memory(db) => db.flush(self.name(*family))?,
             }
         }
@@ -455,7 +486,8 @@ impl Db {
         // All of them: the write-ahead log is kept for as long as one needs it.
         families
             .iter()
-            .try_for_each(|family| Ok(raw.flush_cf_opt(self.handle(raw, *family), &options)?))
+            .try_for_each(|family| raw.flush_cf_opt(self.handle(raw, *family), &options))
+            .map_err(|error| self.note_damage(error))
     }
 
     /// Deletes all rows of a family and gives their space back.
@@ -542,6 +574,7 @@ impl WriteBatch {
     pub fn delete_range(&mut self, family: Family, lower: &[u8], upper: &[u8]) {
         match (&self.db.backend, &mut self.changes) {
             (Backend::Directory(raw), Changes::Directory(changes)) => {
+                self.db.scan_guard.note_range_deletion(family);
                 changes.delete_range_cf(self.db.handle(raw, family), lower, upper);
             }
             (_, Changes::Memory(changes)) => {

@@ -92,7 +92,9 @@ impl Db {
                 .set_options_cf(self.handle(raw, family), &[("disable_auto_compactions", value)])?)
         };
         // It is tried again as long as it fails.
-        if self.all_families().try_for_each(set).is_ok() {
+        let is_intact =
+            |family: &Family| self.corrupt.iter().all(|it| it.family != self.name(*family));
+        if self.all_families().filter(is_intact).try_for_each(set).is_ok() {
             self.rests.store(rests, Ordering::Relaxed);
         }
     }

@@ -113,8 +113,7 @@ impl DbSnapshot {
         let PinnedDb { db, rows } = &*self.0;
         match (&db.backend, rows) {
             (Backend::Directory(raw), PinnedRows::Directory { keeper, .. }) => {
-                let options = keeper.lock().read_options();
-                db.walk_rows(raw, family, keys, options, visit)
+                db.walk_rows(raw, family, keys, &|| keeper.lock().read_options(), visit)
             }
             _ => walk_singly(keys, |at, key| self.get_with(family, key, |value| visit(at, value))),
         }
@@ -130,8 +129,7 @@ impl DbSnapshot {
         let PinnedDb { db, rows } = &*self.0;
         match (&db.backend, rows) {
             (Backend::Directory(raw), PinnedRows::Directory { keeper, .. }) => {
-                let options = keeper.lock().read_options();
-                db.scan_rows(raw, range, direction, options, visit)
+                db.scan_rows(raw, range, direction, &|| keeper.lock().read_options(), visit)
             }
             (_, PinnedRows::Memory(rows)) => {
                 rows.scan(db.name(range.family), range, direction, visit);

@@ -41,7 +41,7 @@ impl Db {
     ) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => {
-                self.walk_rows(raw, family, keys, ReadOptions::default(), visit)
+                self.walk_rows(raw, family, keys, &ReadOptions::default, visit)
             }
             Backend::Memory(db) => walk_singly(keys, |at, key| {
                 Ok(db.get(self.name(family), key)?.map(|value| visit(at, &value)))
@@ -54,16 +54,21 @@ impl Db {
         raw: &DB,
         family: Family,
         keys: &[K],
-        mut options: ReadOptions,
+        options: &dyn Fn() -> ReadOptions,
         visit: &mut Walk<'_>,
     ) -> Result<(), StoreError> {
         let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return Ok(()) };
-        read_past_cache(&mut options, keys.len());
-        options.set_total_order_seek(true);
-        options.set_iterate_lower_bound(first.as_ref());
-        options.set_iterate_upper_bound([last.as_ref(), &[0]].concat());
-        let mut rows = raw.raw_iterator_cf_opt(self.handle(raw, family), options);
-        rows.seek(first.as_ref());
+        let (first, last, count) = (first.as_ref(), last.as_ref(), keys.len());
+        let upper = || [last, &[0]].concat();
+        let mut rows = self.begin_scan(raw, family, &|| {
+            let mut options = options();
+            read_past_cache(&mut options, count);
+            options.set_total_order_seek(true);
+            options.set_iterate_lower_bound(first);
+            options.set_iterate_upper_bound(upper());
+            options
+        });
+        rows.seek(first);
         for (at, key) in keys.iter().enumerate() {
             advance(&mut rows, key.as_ref());
             match rows.item() {
@@ -76,7 +81,9 @@ impl Db {
                 Some(_) => {}
             }
         }
-        rows.status().map_err(|error| self.note_damage(error))
+        self.finish_scan(raw, &rows, (family, Direction::Forward), || {
+            KeyRange::new(family, first, upper())
+        })
     }
 
     /// Visits the rows whose keys begin with one of the prefixes, each with the number of the prefix; `prefixes` ascend,
@@ -108,25 +115,29 @@ impl Db {
         visit: &mut WalkPrefixes<'_>,
     ) -> Result<(), StoreError> {
         let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
-        let mut options = ReadOptions::default();
-        options.set_total_order_seek(true);
-        options.set_iterate_lower_bound(first.as_ref());
-        if let Some(upper) = after_prefix(last.as_ref()) {
-            options.set_iterate_upper_bound(upper);
-        }
-        let mut rows = raw.raw_iterator_cf_opt(self.handle(raw, family), options);
-        rows.seek(first.as_ref());
-        for (at, prefix) in prefixes.iter().enumerate() {
+        let (first, last) = (first.as_ref(), last.as_ref());
+        let mut rows = self.begin_scan(raw, family, &|| {
+            let mut options = ReadOptions::default();
+            options.set_total_order_seek(true);
+            options.set_iterate_lower_bound(first);
+            if let Some(upper) = after_prefix(last) {
+                options.set_iterate_upper_bound(upper);
+            }
+            options
+        });
+        rows.seek(first);
+        'prefixes: for (at, prefix) in prefixes.iter().enumerate() {
             let prefix = prefix.as_ref();
             advance(&mut rows, prefix);
             while let Some((key, value)) = rows.item().filter(|(key, _)| key.starts_with(prefix)) {
                 if visit(at, key, value).is_break() {
-                    return Ok(());
+                    break 'prefixes;
                 }
                 rows.next();
             }
         }
-        rows.status().map_err(|error| self.note_damage(error))
+        let range = || KeyRange { family, lower: first.to_vec(), upper: after_prefix(last) };
+        self.finish_scan(raw, &rows, (family, Direction::Forward), range)
     }
 
     /// Visits the rows of `range` as they are now, until `visit` breaks.
@@ -138,7 +149,7 @@ impl Db {
     ) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => {
-                self.scan_rows(raw, range, direction, ReadOptions::default(), visit)
+                self.scan_rows(raw, range, direction, &ReadOptions::default, visit)
             }
             Backend::Memory(db) => db.scan(self.name(range.family), range, direction, visit),
         }
@@ -149,23 +160,27 @@ impl Db {
         raw: &DB,
         range: &KeyRange,
         direction: Direction,
-        mut options: ReadOptions,
+        options: &dyn Fn() -> ReadOptions,
         visit: &mut Visit<'_>,
     ) -> Result<(), StoreError> {
         if range.upper.as_ref().is_some_and(|upper| *upper <= range.lower) {
             return Ok(());
         }
-        options.set_iterate_lower_bound(range.lower.as_slice());
-        if let Some(upper) = &range.upper {
-            options.set_iterate_upper_bound(upper.as_slice());
-        }
-        if direction == Direction::Forward && self.options_of(range.family).is_within_prefix(range)
-        {
-            options.set_prefix_same_as_start(true);
-        } else {
-            options.set_total_order_seek(true);
-        }
-        let mut rows = raw.raw_iterator_cf_opt(self.handle(raw, range.family), options);
+        let mut rows = self.begin_scan(raw, range.family, &|| {
+            let mut options = options();
+            options.set_iterate_lower_bound(range.lower.as_slice());
+            if let Some(upper) = &range.upper {
+                options.set_iterate_upper_bound(upper.as_slice());
+            }
+            if direction == Direction::Forward
+                && self.options_of(range.family).is_within_prefix(range)
+            {
+                options.set_prefix_same_as_start(true);
+            } else {
+                options.set_total_order_seek(true);
+            }
+            options
+        });
         match direction {
             Direction::Forward => rows.seek(&range.lower),
             Direction::Backward => rows.seek_to_last(),
@@ -179,7 +194,7 @@ impl Db {
                 Direction::Backward => rows.prev(),
             }
         }
-        rows.status().map_err(|error| self.note_damage(error))
+        self.finish_scan(raw, &rows, (range.family, direction), || range.clone())
     }
 
     /// The first row of `range` in `direction`.

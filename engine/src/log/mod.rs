@@ -19,6 +19,7 @@
 
 mod archive;
 pub(crate) mod meta;
+mod newest;
 mod open;
 mod read;
 pub(crate) mod row;

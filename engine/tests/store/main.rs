@@ -6,6 +6,7 @@ mod aggregates;
 mod damage;
 mod db;
 mod derived;
+mod file_boundaries;
 mod identity;
 mod log;
 mod mending;
