@@ -87,9 +87,16 @@ pub(super) async fn read(
     from: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,
 ) -> io::Result<Bytes> {
-    let length = usize::try_from(from.read_u32().await?).unwrap_or(usize::MAX);
+    let header = from.read_u32().await?;
+    let length = usize::try_from(header).unwrap_or(usize::MAX);
     if !(CHECKSUM_BYTES..=bytes_max).contains(&length) {
-        return Err(malformed("a frame has no such length"));
+        // A TLS record starts with its type, here an alert or a handshake, and the major version 3.
+        return Err(malformed(match header.to_be_bytes() {
+            [0x15 | 0x16, 3, ..] => {
+                "the other side uses TLS, but this side has no certificate: set peer_certificate, peer_key and peer_ca"
+            }
+            _ => "frame has an invalid length",
+        }));
     }
     // Room is made as bytes come: a length may be a lie.
     let mut sealed = Vec::with_capacity(length.min(FRAME_BYTES_FULL));
