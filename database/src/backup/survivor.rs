@@ -53,8 +53,7 @@ pub fn examine(data: &Path) -> Result<Survivor> {
     } else {
         SurvivorKind::Alone
     };
-    let times = store.shards().filter_map(|shard| store.index().applied(shard));
-    let newest = times.map(|applied| applied.timestamp.microseconds()).max().filter(|it| *it > 0);
+    let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
     let (complete, database) = (Complete::read(data), store.identity().cluster.to_string());
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
 }

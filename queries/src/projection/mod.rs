@@ -86,7 +86,7 @@ pub use snapshot::Snapshot;
 pub use store::PROJECTION_VERSION;
 pub use time_zones::TimeZones;
 pub use verdict::Verdict;
-pub use verify::{Report, verify};
+pub use verify::{Report, verify, verify_rows};
 pub use violation::{
     AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation, RequiredBy,
     check_continuity, check_ground_time,

@@ -78,6 +78,11 @@ pub fn verify(snapshot: &Snapshot) -> Result<Report> {
     Ok(report)
 }
 
+/// Like [`verify`], but does not compare the rows with their histories, and so does not read the log.
+pub fn verify_rows(snapshot: &Snapshot) -> Result<Report> {
+    check(snapshot)
+}
+
 /// Like [`verify`], but accepts any rows and skips the histories.
 pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
     let mut report = Report::default();

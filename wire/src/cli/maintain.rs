@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::log::{LogOptions, LogStore};
-use rotabase_engine::rebuild::{complete_index, rebuild_derived};
+use rotabase_engine::rebuild::{complete_index, delete_derived, noted_end};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
 use rotabase_queries::error::SqlError;
@@ -44,7 +45,18 @@ pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
 /// Computes everything derived again from the log.
 pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     let data = existing(data)?;
-    let report = rebuild_derived(&open_log(data)?, &committed_end)?;
+    // A member's index can know of more committed entries than its log has recorded.
+    let known_ends: Vec<_> = match LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())
+    {
+        Ok(store) => store.shards().map(|shard| noted_end(&store, shard).ok().flatten()).collect(),
+        Err(StoreError::Corrupted(_)) => Vec::new(),
+        Err(error) => return Err(error.into()),
+    };
+    delete_derived(&data.join(LOG_DIRECTORY))?;
+    let report = complete_index(&open_log(data)?, &|store, shard| {
+        let known = known_ends.get(usize::from(shard.0)).copied().flatten();
+        Ok(committed_end(store, shard)?.max(known))
+    })?;
     delete_projections(&data.join(PROJECTIONS_DIRECTORY)).map_err(SqlError::from)?;
     print(&format!(
         "rebuilt the index from {} log rows with {} events; projections are folded again at the next start",
@@ -59,6 +71,9 @@ pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     let store = open_log(data)?;
     let replica = rotabase_raft::is_follower(&store)?.then(ReplicaOptions::alone);
     let mut problems = verify_log::<Schedule>("log", &store)?;
+    let has_uncommitted = store.shards().any(|shard| {
+        store.index().applied(shard).map(|applied| applied.index) < store.marks(shard).last
+    });
     drop(store);
     if is_member(data) {
         let store = LogStore::open(&data.join(CLUSTER_DIRECTORY), &LogOptions::default())?;
@@ -67,7 +82,7 @@ pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     if problems > 0 {
         return Err(CliError::Unsound(problems));
     }
-    let rows = runtime::new()?.block_on(verify_projections(data, replica))?;
+    let rows = runtime::new()?.block_on(verify_projections(data, replica, has_uncommitted))?;
     for finding in &rows.findings {
         print(finding)?;
     }
@@ -104,18 +119,35 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
 async fn verify_projections(
     data: &Path,
     replica: Option<ReplicaOptions>,
+    has_uncommitted: bool,
 ) -> Result<projection::Report, CliError> {
     let archive = archive_of(data)?;
     let config = DatabaseConfig { replica, archive, ..DatabaseConfig::new(data) };
     let database = Database::open_for_inspection(config).await?;
     let snapshot = database.projections().snapshot();
+    // A crash can leave a member's projections ahead of the entries that it knows to be committed. The histories then
+    // refer to events that stay unreadable until the member rejoins its cluster.
+    let may_be_ahead = is_member(data)
+        && (has_uncommitted || !database.node().applied().covers(snapshot.positions()));
     let checked = tokio::task::spawn_blocking(move || {
-        let mut report = projection::verify(&snapshot)?;
-        report.add_duplicate_leg_ids(&snapshot).map(|()| report)
+        let (mut report, has_histories) = match projection::verify(&snapshot) {
+            Err(StoreError::Corrupted(_)) if may_be_ahead => {
+                (projection::verify_rows(&snapshot)?, false)
+            }
+            report => (report?, true),
+        };
+        report.add_duplicate_leg_ids(&snapshot).map(|()| (report, has_histories))
     });
     let checked = checked.await;
     database.close().await;
-    Ok(checked.map_err(|error| CliError::Stopped(error.to_string()))?.map_err(SqlError::from)?)
+    let checked = checked.map_err(|error| CliError::Stopped(error.to_string()))?;
+    let (report, has_histories) = checked.map_err(SqlError::from)?;
+    if !has_histories {
+        print(
+            "projections: histories not checked, because they include entries whose commit this member has yet to confirm",
+        )?;
+    }
+    Ok(report)
 }
 
 fn open_log(data: &Path) -> Result<Arc<LogStore>, CliError> {
