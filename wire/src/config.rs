@@ -34,12 +34,13 @@ pub const FILE_NAME: &str = "rotabase.toml";
 pub const ENVIRONMENT_PREFIX: &str = "ROTABASE_";
 
 /// Variables with that prefix that are no settings: what is built, where to look for them, and who a replica is.
-const ENVIRONMENT_ELSEWHERE: [&str; 5] = [
+const ENVIRONMENT_ELSEWHERE: [&str; 6] = [
     "ROTABASE_COMMIT",
     "ROTABASE_DATA",
     "ROTABASE_CONFIG",
     "ROTABASE_REPLICA_USER",
     "ROTABASE_REPLICA_PASSWORD",
+    "ROTABASE_REPLICA_CA",
 ];
 
 /// How log lines look.

@@ -47,15 +47,27 @@ impl HttpServer {
         more: Router,
         tls: HttpTls,
     ) -> io::Result<Self> {
-        let address = listener.local_addr()?;
         let router = Router::new()
             .route("/metrics", get(page))
             .route("/healthz", get(alive))
             .route("/readyz", get(ready))
             .with_state(Shared { metrics, health })
-            .merge(more)
-            .layer(from_fn(know_client))
-            .into_make_service_with_connect_info::<Client>();
+            .merge(more);
+        Self::serve(listener, router, tls)
+    }
+
+    /// Responds to probes while the database is closed: `/healthz` succeeds, and all other requests fail with 503.
+    pub(crate) fn start_probes(listener: TcpListener, tls: HttpTls) -> io::Result<Self> {
+        let unavailable =
+            async || (StatusCode::SERVICE_UNAVAILABLE, "node is starting or repairing its data\n");
+        let router = Router::new().route("/healthz", get(async || "ok\n")).fallback(unavailable);
+        Self::serve(listener, router, tls)
+    }
+
+    fn serve(listener: TcpListener, router: Router, tls: HttpTls) -> io::Result<Self> {
+        let address = listener.local_addr()?;
+        let router =
+            router.layer(from_fn(know_client)).into_make_service_with_connect_info::<Client>();
         let listener = LimitedListener::new(listener, tls);
         let (stop, mut stopped) = watch::channel(false);
         let task = tokio::spawn(async move {

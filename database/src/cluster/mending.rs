@@ -52,25 +52,32 @@ pub fn is_damaged(data: &Path) -> bool {
     data.join(NOTE).exists()
 }
 
-/// Mends the log if it was noted that it is damaged, and others have it.
-pub(crate) async fn mend_noted(config: &DatabaseConfig) -> Result<()> {
-    if !is_damaged(&config.path) || !has_source(config) {
+/// Removes the note, if there is one.
+pub(crate) fn forget_damage(data: &Path) -> Result<()> {
+    if !is_damaged(data) {
         return Ok(());
     }
-    let end = || {
-        let removed = fs::remove_file(config.path.join(NOTE));
-        removed.map_err(|error| failed("end the mending", &error))
-    };
+    fs::remove_file(data.join(NOTE)).map_err(|error| failed("finish the repair of the log", &error))
+}
+
+/// Repairs the corrupt log of a database for which [`has_source`] holds.
+pub(crate) async fn mend_log(config: &DatabaseConfig) -> Result<()> {
+    let end = || forget_damage(&config.path);
     let wanted = Arc::new(());
     let Some(missing) = source(config, &wanted)? else {
         // Who opens it is told what is damaged.
         return end();
     };
+    if !is_damaged(&config.path) {
+        // The note makes the next start finish an interrupted exchange of directories.
+        let noted = note_damage(&config.path, "a table file of the log is corrupt");
+        noted.map_err(|error| failed("begin the repair of the log", &error))?;
+    }
+    if config.replica.is_some() {
+        crate::replica::seeding::begin(&config.path)?;
+    }
     let what = fs::read_to_string(config.path.join(NOTE)).unwrap_or_default();
-    tracing::warn!(
-        what = what.trim(),
-        "the log is damaged, and is made anew with what others have of it"
-    );
+    tracing::warn!(what = what.trim(), "log is corrupt; repairing it from other nodes");
     let directories = Directories::of(&config.path);
     let report = if directories.finish_exchange()? {
         None

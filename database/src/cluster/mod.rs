@@ -21,7 +21,7 @@ pub(crate) use catalog::{attach, bring_in, follow};
 pub use member::{CLUSTER_DIRECTORY, is_member};
 pub(crate) use member::{alone, open};
 pub use mending::is_damaged;
-pub(crate) use mending::{has_source, mend_noted, note_damage};
+pub(crate) use mending::{forget_damage, has_source, mend_log, note_damage};
 pub use options::PeerOptions;
 pub use security::{NODE_PROTOCOL, PeerTls, TlsError};
 pub(crate) use security::{certificates, private_key};

@@ -5,7 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::{DbOptions, Disk, Reserve, StoreError};
+use rotabase_engine::db::{Db, DbOptions, Disk, Reserve, StoreError};
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_engine::writer::OnFatal;
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -69,8 +69,22 @@ pub(crate) fn open_log(
 ) -> Result<Arc<DirectoryStore>> {
     let path = config.path.join(LOG_DIRECTORY);
     let options = LogOptions { create, db: db_options(config, reserve), ..LogOptions::default() };
-    let store = DirectoryStore::open(&path, &options, on_fatal())?;
+    let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path))?;
     Ok(store.with_aggregate_bytes(config.aggregate_cache_bytes))
+}
+
+/// Handles a failed write to the log. If a compaction has found a corrupt table file, RocksDB rejects writes without
+/// starting them, so the disk's state is known. The node then closes normally and repairs the file when it reopens.
+fn on_log_failure(data: &Path) -> OnFatal {
+    let (data, abort) = (data.to_owned(), on_fatal());
+    Box::new(move |error: &StoreError| {
+        let files = Db::corrupt_files(&data.join(LOG_DIRECTORY));
+        let is_repairable = matches!(error, StoreError::Corrupted(message)
+            if files.iter().any(|file| message.contains(&file.name)));
+        if !is_repairable || crate::cluster::note_damage(&data, &error.to_string()).is_err() {
+            abort(error);
+        }
+    })
 }
 
 /// After a failed write nobody knows what the disk holds: to go on would be to guess.

@@ -259,11 +259,19 @@ impl Database {
         self.shared.membership().and_then(Cluster::claimed)
     }
 
-    /// Waits until a read replica has what its upstream had when it was first connected to; any other node has caught up
+    /// Waits until a read replica has the data that its upstream had at the first connection. Any other node has caught up
     /// when it is open.
     pub async fn wait_until_caught_up(&self) {
         if let Some(replica) = self.replica() {
             replica.wait_until_caught_up().await;
+        }
+    }
+
+    /// Waits until the node can serve reads. A read replica can once it has caught up, or once all its upstreams have
+    /// failed if it has data from an earlier run.
+    pub async fn wait_until_readable(&self) {
+        if let Some(replica) = self.replica() {
+            replica.wait_until_readable().await;
         }
     }
 

@@ -8,6 +8,7 @@ mod config;
 mod files;
 mod handle;
 mod open;
+mod repair;
 mod settle;
 mod watch;
 
@@ -19,4 +20,6 @@ pub use files::{DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, make_direc
 pub(crate) use files::{on_fatal, open_log};
 pub use handle::Database;
 pub(crate) use handle::Shared;
+pub(crate) use repair::Corruption;
+pub use repair::needs_repair;
 pub(crate) use settle::settle_later;

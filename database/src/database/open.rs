@@ -30,6 +30,7 @@ use super::files::{
     self, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory, open_log,
 };
 use super::handle::{Database, Shared};
+use super::repair::{Corruption, repair};
 use super::settle::{settle, settle_later};
 use super::watch::Watcher;
 use crate::copy::Progress;
@@ -48,6 +49,9 @@ const PROGRESS_POLL: Duration = Duration::from_millis(20);
 
 /// How long an offline check waits for projections that lack part of a transaction.
 const STALLED_MAX: Duration = Duration::from_secs(3);
+
+/// How often an open is retried after it has found corruption: once each for the log, the index and the projections.
+const REPAIRS_MAX: usize = 3;
 
 /// What a database is put together from.
 struct Parts {
@@ -98,18 +102,24 @@ impl Database {
         Box::pin(Self::open_mended(config))
     }
 
-    /// Opens it, once what is known or turns out to be damaged of its log is mended, as far as others have it.
+    /// Opens the database. Repairs corruption that is already recorded, or that the open itself finds.
     async fn open_mended(config: DatabaseConfig) -> Result<Self> {
         make_directory(&config.path)?;
-        crate::cluster::mend_noted(&config).await?;
-        match Self::open_directory(config.clone()).await {
-            Err(error) if is_of_damaged_log(&config, &error) => {
-                let noted = crate::cluster::note_damage(&config.path, &error.message);
-                noted.map_err(|_| error)?;
-                crate::cluster::mend_noted(&config).await?;
-                Self::open_directory(config).await
+        let mut repairs = 0;
+        loop {
+            repair(&config).await?;
+            let known = Corruption::of(&config.path);
+            let error = match Self::open_directory(config.clone()).await {
+                Err(error) if repairs < REPAIRS_MAX => error,
+                opened => return opened,
+            };
+            if Corruption::of(&config.path) == known {
+                if repairs > 0 || !is_of_damaged_log(&config, &error) {
+                    return Err(error);
+                }
+                crate::cluster::note_damage(&config.path, &error.message).map_err(|_| error)?;
             }
-            opened => opened,
+            repairs += 1;
         }
     }
 
@@ -391,6 +401,7 @@ async fn open_store(
         // A replica's log is of the cluster that it follows.
         Some(options) => {
             let hello = crate::replica::introduce(options).await;
+            crate::replica::seeding::begin(&config.path)?;
             let cluster = hello.cluster.parse().map_err(|_| {
                 let message = format!("\"{}\" is no name of a cluster", hello.cluster);
                 SqlError::new(SqlState::DATA_CORRUPTED, message)

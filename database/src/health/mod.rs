@@ -2,10 +2,11 @@
 
 mod metrics;
 mod process;
+mod stall;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -13,7 +14,9 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::projection::ProjectionStatus;
 use tokio::sync::watch;
 
-use crate::database::Database;
+use self::stall::Stalls;
+use crate::cluster::is_damaged;
+use crate::database::{Corruption, Database, needs_repair};
 use crate::metrics::Metrics;
 
 /// How often the database is looked at.
@@ -28,6 +31,9 @@ const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
 /// The same while the node is cut off from them. It is not known to be before they have been silent for a while.
 const CUT_OFF_MAX: Duration = Duration::from_millis(200);
+
+/// The pause between two requests for the leaders' commit positions.
+const BARRIER_RETRY: Duration = Duration::from_secs(1);
 
 /// Whether the node can serve, for the health endpoints.
 pub trait Health: Send + Sync + 'static {
@@ -111,8 +117,11 @@ pub struct DatabaseHealth {
     caught_up: AtomicU64,
     held_back: Mutex<HeldBack>,
     leaders: Mutex<Leaders>,
-    /// What is damaged on disk, as long as it is not mended.
-    damage: Mutex<Option<String>>,
+    stalls: Mutex<Stalls>,
+    /// Corruption in the log or its index.
+    log_damage: Mutex<Option<String>>,
+    /// Corruption in the projections, until their rebuild has finished.
+    projections_damage: Mutex<Option<String>>,
     failure: watch::Sender<Option<String>>,
 }
 
@@ -126,7 +135,9 @@ impl DatabaseHealth {
             caught_up: AtomicU64::new(0),
             held_back: Mutex::default(),
             leaders: Mutex::default(),
-            damage: Mutex::default(),
+            stalls: Mutex::default(),
+            log_damage: Mutex::default(),
+            projections_damage: Mutex::default(),
             failure,
         });
         let weak = Arc::downgrade(&watched);
@@ -138,6 +149,10 @@ impl DatabaseHealth {
                 watched.look();
             }
         });
+        if watched.database.shared().membership().is_some() {
+            let weak = Arc::downgrade(&watched);
+            watched.database.spawn_task(|database, stop| fetch_barrier(database, weak, stop));
+        }
         metrics::register(&watched, metrics);
         process::register(metrics, &watched.database.shared().config.path);
         watched.look();
@@ -151,6 +166,11 @@ impl DatabaseHealth {
         seen.unwrap_or_default()
     }
 
+    /// Whether the database has failed because of corruption that reopening it repairs.
+    pub fn is_closing_for_repair(&self) -> bool {
+        self.failure.borrow().is_some() && needs_repair(&self.database.shared().config.path)
+    }
+
     fn look(&self) {
         let projections = self.database.projections().status();
         if projections.lag_entries() == 0 {
@@ -160,52 +180,58 @@ impl DatabaseHealth {
         let node = self.database.node();
         let leaderless = node.leaderless().next();
         self.leaders.lock().look(leaderless.map(|shard| (shard, node.is_cut_off_from(shard))));
-        self.look_for_damage(projections.damage);
+        let (required, shown) = (
+            self.database.shared().acknowledged_positions(),
+            self.database.projections().positions(),
+        );
+        self.stalls.lock().observe(required, &node.applied(), (&shown, &projections));
+        self.repair_projections(projections.damage);
+        self.repair_log();
         let failed_shard = self.database.shards().into_iter().find_map(|shard| shard.error);
         let failure = projections.failure.map(|error| error.to_string()).or(failed_shard);
-        if failure.is_some() && self.failure.borrow().is_none() {
-            self.failure.send_replace(failure);
+        if let Some(failure) = failure {
+            self.fail(failure);
         }
     }
 
-    /// Has damage mended that others have the data for, or that can be computed again.
-    fn look_for_damage(&self, of_projections: Option<String>) {
-        let of_log = self.database.node().damage();
-        let is_new = {
-            let mut damage = self.damage.lock();
-            let found = of_log.clone().or_else(|| of_projections.clone());
-            let is_new = found.is_some() && *damage != found;
-            damage.clone_from(&found);
-            is_new
-        };
-        if !is_new {
+    /// Records the first failure, which makes the server close the database.
+    fn fail(&self, reason: String) {
+        if self.failure.borrow().is_none() {
+            self.failure.send_replace(Some(reason));
+        }
+    }
+
+    /// Starts to rebuild corrupt projections in the background.
+    fn repair_projections(&self, damage: Option<String>) {
+        let before = std::mem::replace(&mut *self.projections_damage.lock(), damage.clone());
+        let Some(what) = damage.filter(|damage| before.as_ref() != Some(damage)) else { return };
+        tracing::error!(what, "projections are corrupt; rebuilding them from the log");
+        if let Err(error) = self.database.projections().rebuild() {
+            self.fail(format!("could not rebuild the corrupt projections: {error}"));
+        }
+    }
+
+    /// Closes the database if reopening it repairs the log or its index, or lets writes resume.
+    fn repair_log(&self) {
+        let Some(what) = self.database.node().damage() else { return };
+        let data = &self.database.shared().config.path;
+        if is_damaged(data) || Corruption::of(data).affects_index() {
+            return self.fail(format!("log or its index is corrupt: {what}"));
+        }
+        if self.log_damage.lock().is_some() {
             return;
         }
-        if let Some(what) = of_projections {
-            tracing::error!(what, "the projections are damaged, and are folded anew");
-            if let Err(error) = self.database.projections().rebuild() {
-                tracing::error!(%error, "the projections cannot be folded anew");
-            }
-        }
-        let Some(what) = of_log else { return };
         match self.database.note_damaged_log(&what) {
-            Ok(true) => {
-                tracing::error!(
-                    what,
-                    "the log is damaged: the node closes to take from others what it lacks"
-                );
-                self.failure.send_replace(Some(format!("the log is damaged: {what}")));
-            }
-            Ok(false) => {
-                tracing::error!(
-                    what,
-                    "the log is damaged, and no other node has a copy of it: what can be read is served"
-                );
-            }
+            Ok(true) => return self.fail(format!("log is corrupt: {what}")),
+            Ok(false) => tracing::error!(
+                what,
+                "log is corrupt, and no other node has a copy of it; serving the readable data"
+            ),
             Err(error) => {
-                tracing::error!(what, %error, "the log is damaged, which cannot be noted");
+                tracing::error!(what, %error, "log is corrupt; could not schedule its repair");
             }
         }
+        *self.log_damage.lock() = Some(what);
     }
 
     fn elapsed(&self) -> u64 {
@@ -213,14 +239,47 @@ impl DatabaseHealth {
     }
 }
 
+/// Requests the leaders' commit positions until they respond, as the first statement on a member does.
+async fn fetch_barrier(
+    database: Database,
+    health: Weak<DatabaseHealth>,
+    mut stop: watch::Receiver<bool>,
+) {
+    let fetching = async {
+        let barrier = loop {
+            match database.read_barrier().await {
+                Ok(barrier) => break barrier,
+                Err(_) => tokio::time::sleep(BARRIER_RETRY).await,
+            }
+        };
+        if let Some(health) = health.upgrade() {
+            health.stalls.lock().barrier = barrier;
+        }
+    };
+    tokio::select! {
+        () = fetching => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+}
+
 impl Health for DatabaseHealth {
     fn failed(&self) -> Option<String> {
-        self.failure.borrow().clone().or_else(|| self.damage.lock().clone())
+        // A supervisor must not kill a node that is repairing itself.
+        if self.is_closing_for_repair() {
+            return None;
+        }
+        self.failure.borrow().clone().or_else(|| self.log_damage.lock().clone())
     }
 
     fn is_ready(&self) -> Result<(), String> {
+        if let Some(reason) = self.failure.borrow().clone() {
+            return Err(reason);
+        }
+        if let Some(what) = self.projections_damage.lock().as_ref() {
+            return Err(format!("projections are corrupt and are being rebuilt: {what}"));
+        }
         match self.database.replica() {
-            Some(replica) if !replica.has_caught_up() => {
+            Some(replica) if !replica.is_readable() => {
                 return Err("the replica has not caught up yet".to_owned());
             }
             Some(replica) => {
@@ -249,7 +308,7 @@ impl Health for DatabaseHealth {
         if !self.database.projections().status().complete {
             return Err("projections have not caught up yet".to_owned());
         }
-        Ok(())
+        self.stalls.lock().stalled().map_or(Ok(()), Err)
     }
 
     fn lag(&self) -> Duration {

@@ -8,8 +8,10 @@ use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
 
 use super::options::ReplicaOptions;
+use super::seeding;
 use super::status::Replica;
 use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
+use crate::backup::Complete;
 use crate::database::Database;
 
 /// The pause after the first failure; it doubles with each one after it.
@@ -64,7 +66,7 @@ pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
 
 async fn follow_for_ever(database: &Database, replica: &Replica) {
     let mut pause = PAUSE_MIN;
-    for node in replica.options.nodes.iter().cycle() {
+    for (failed_before, node) in replica.options.nodes.iter().cycle().enumerate() {
         let mut heard = false;
         let Err(error) = follow_node(database, replica, node, &mut heard).await;
         let was_connected = replica.upstreams.lock().connected.take().is_some();
@@ -76,12 +78,36 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
         } else {
             tracing::info!(node, %error, "could not follow");
         }
+        if failed_before + 1 >= replica.options.nodes.len() {
+            serve_stored_data(database, replica);
+        }
         if heard {
             pause = PAUSE_MIN;
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
+}
+
+/// Lets a replica that has not caught up serve the data of its previous run, once the projections have applied it.
+fn serve_stored_data(database: &Database, replica: &Replica) {
+    let data = &database.shared().config.path;
+    if replica.is_readable() || seeding::is_incomplete(data) {
+        return;
+    }
+    let projections = database.projections().status();
+    // The log may end in the middle of a transaction. The projections cannot get past that without an upstream.
+    if !projections.complete
+        || (projections.lag_entries() > 0 && projections.open_transactions == 0)
+    {
+        return;
+    }
+    let newest = database.node().newest_time().microseconds();
+    if let Some(at) = Complete::read(data).map(|it| it.at).or((newest > 0).then_some(newest)) {
+        replica.upstreams.lock().freshness.restore(at);
+    }
+    tracing::warn!("no upstream is available; serving the stored data");
+    replica.serves_stored.send_replace(true);
 }
 
 async fn follow_node(
@@ -181,6 +207,7 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
         return;
     }
     let caught_up = replica.caught_up.clone();
+    let data = database.shared().config.path.clone();
     let projections = Arc::clone(database.projections());
     let (reached, waiting) = tokio::sync::oneshot::channel();
     let ready = Box::new(move |result: Result<(), StoreError>| drop(reached.send(result)));
@@ -188,6 +215,7 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
     tokio::spawn(async move {
         let _registered = registered;
         if matches!(waiting.await, Ok(Ok(()))) {
+            seeding::end(&data);
             caught_up.send_replace(true);
         }
     });

@@ -28,6 +28,11 @@ impl Freshness {
         self.heard = Some((at, positions));
     }
 
+    /// Records that the stored data is complete up to `at`, although no heartbeat has confirmed it since the start.
+    pub(super) fn restore(&mut self, at: i64) {
+        self.fresh_at = self.fresh_at.or(Some(at));
+    }
+
     /// Looks which heartbeats are covered by now.
     pub(super) fn settle(&mut self, projections: &Projections) {
         self.settle_by(|positions| projections.reached(positions));

@@ -18,14 +18,17 @@
 mod follow;
 mod freshness;
 mod options;
+pub(crate) mod seeding;
 mod status;
 mod streams;
+mod tls;
 mod upstream;
 
 pub(crate) use follow::{follow, introduce};
 pub use options::ReplicaOptions;
 pub(crate) use status::Replica;
 pub(crate) use streams::{ReplicationStreams, StreamProgress};
+pub use tls::UpstreamTls;
 pub(crate) use upstream::{
     BACKED_UP, BARRIER, CONNECT_TIMEOUT, HEARTBEAT_INTERVAL, Heartbeat, Hello, INSTANT_BARRIER,
     Kind, Message, Upstream, UpstreamError,

@@ -21,6 +21,8 @@ pub(crate) struct Replica {
     clock: Arc<dyn Clock>,
     pub(super) upstreams: Mutex<Upstreams>,
     pub(super) caught_up: watch::Sender<bool>,
+    /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
+    pub(super) serves_stored: watch::Sender<bool>,
     pub(super) stop: watch::Sender<bool>,
     /// The connection over which the upstream is asked for its positions.
     asking: tokio::sync::Mutex<Option<Upstream>>,
@@ -55,6 +57,7 @@ impl Replica {
             clock,
             upstreams: Mutex::default(),
             caught_up: watch::Sender::new(false),
+            serves_stored: watch::Sender::new(false),
             stop: watch::Sender::new(false),
             asking: tokio::sync::Mutex::default(),
         })
@@ -64,6 +67,20 @@ impl Replica {
     pub(crate) async fn wait_until_caught_up(&self) {
         // The sender lives as long as the replica.
         let _ = self.caught_up.subscribe().wait_for(|caught_up| *caught_up).await;
+    }
+
+    /// Waits until [`Replica::is_readable`] holds.
+    pub(crate) async fn wait_until_readable(&self) {
+        let mut serves_stored = self.serves_stored.subscribe();
+        tokio::select! {
+            () = self.wait_until_caught_up() => {}
+            _ = serves_stored.wait_for(|serves| *serves) => {}
+        }
+    }
+
+    /// Whether the replica has caught up, or serves its stored data for lack of an upstream.
+    pub(crate) fn is_readable(&self) -> bool {
+        self.has_caught_up() || *self.serves_stored.borrow()
     }
 
     /// Whether it has caught up once.

@@ -253,7 +253,7 @@ fn bits(number: i64) -> u64 {
 }
 
 /// Host and port of a node.
-fn address(node: &str) -> (&str, u16) {
+pub(super) fn address(node: &str) -> (&str, u16) {
     let (host, port) = match node.rsplit_once(':') {
         Some((host, port)) => match port.parse() {
             Ok(port) => (host, port),

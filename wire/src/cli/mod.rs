@@ -150,14 +150,25 @@ struct ReplicaArguments {
         hide_env_values = true
     )]
     replica_password: Option<String>,
+    /// Require TLS, and verify the upstream's `tls_certificate` against this certificate authority (a PEM file).
+    #[arg(long, env = "ROTABASE_REPLICA_CA", value_name = "FILE")]
+    replica_ca: Option<PathBuf>,
 }
 
 impl ReplicaArguments {
     /// What to follow; none for a node that takes writes.
-    fn options(&self, security: Arc<dyn Security>) -> Result<Option<ReplicaOptions>, CliError> {
+    fn options(&self, config: &crate::config::Config) -> Result<Option<ReplicaOptions>, CliError> {
         let named = self.replica_of.iter().filter(|node| !node.trim().is_empty());
         let nodes = named.map(|node| address::reached(node, LISTEN_PORT));
         let nodes = nodes.collect::<Result<Vec<_>, _>>().map_err(CliError::Cluster)?;
+        let security: Arc<dyn Security> = match (&config.peer_certificate, &self.replica_ca) {
+            (Some(_), None) => config.node_security()?,
+            (None, authority) => Arc::new(crate::replica::UpstreamTls::new(authority.as_deref())?),
+            (Some(_), Some(_)) => {
+                let message = "--replica-ca cannot be combined with peer_certificate: peer_ca verifies the upstream";
+                return Err(CliError::Cluster(message.to_owned()));
+            }
+        };
         Ok((!nodes.is_empty()).then(|| ReplicaOptions {
             nodes,
             user: self.replica_user.clone(),

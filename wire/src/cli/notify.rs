@@ -15,7 +15,7 @@ const CLOSING: Duration = Duration::from_secs(60);
 
 /// Clients are served from now on.
 pub(super) fn ready() {
-    tell("READY=1");
+    tell("READY=1\nSTATUS=accepting connections");
 }
 
 /// The server stops, and waits as long as `grace` for sessions to end. The manager would kill it after a time of its
@@ -23,6 +23,12 @@ pub(super) fn ready() {
 pub(super) fn stopping(grace: Duration) {
     let microseconds = grace.saturating_add(CLOSING).as_micros();
     tell(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={microseconds}"));
+}
+
+/// The server closes its database to repair it, and then reports readiness again. It must not send `STOPPING`: systemd
+/// ignores a later `READY` and kills the process after its stop timeout.
+pub(super) fn repairing() {
+    tell("STATUS=repairing corrupt data");
 }
 
 fn tell(state: &str) {

@@ -30,6 +30,29 @@ const HTTP_PORT_FILE: &str = "http.port";
 /// How long HTTP answers that are being sent may hold up a stop.
 const HTTP_GRACE: Duration = Duration::from_secs(2);
 
+/// Responds to liveness probes on the HTTP port while the database is closed. A repair can take longer than a supervisor
+/// waits.
+pub(crate) struct Probes(Option<HttpServer>);
+
+impl Probes {
+    /// Starts to respond, if possible. [`Serving::start`] reports an unusable port or certificate.
+    pub(crate) async fn start(address: SocketAddr, config: &Config) -> Self {
+        let tls = HttpTls::default();
+        if let (Some(certificate), Some(key)) = (&config.tls_certificate, &config.tls_key) {
+            *tls.write() = Tls::load(certificate, key).ok().as_ref().map(Tls::of_http);
+        }
+        let listener = TcpListener::bind(address).await;
+        Self(listener.and_then(|listener| HttpServer::start_probes(listener, tls)).ok())
+    }
+
+    /// Releases the port.
+    pub(crate) async fn stop(self) {
+        if let Some(server) = self.0 {
+            server.shutdown(HTTP_GRACE).await;
+        }
+    }
+}
+
 /// A server that accepts connections.
 pub(crate) struct Serving {
     server: Server,
@@ -140,22 +163,31 @@ impl Serving {
             reason = self.database_health.wait_for_failure() => Some(reason),
             () = reloading => None,
         };
-        if let Some(reason) = &failure {
-            tracing::error!(reason, "stopping: the database cannot go on");
+        let repairs = failure.is_some() && self.database_health.is_closing_for_repair();
+        if repairs {
+            tracing::error!(reason = failure, "closing the database to repair it");
+            notify::repairing();
+        } else {
+            if let Some(reason) = &failure {
+                tracing::error!(reason, "stopping: the database cannot go on");
+            }
+            notify::stopping(self.reloader.grace());
         }
-        notify::stopping(self.reloader.grace());
-        self.stop().await;
+        self.stop(repairs).await;
         failure.map_or(Ok(()), |reason| Err(CliError::Stopped(reason)))
     }
 
-    async fn stop(self) {
+    async fn stop(self, repairs: bool) {
         let Self { server, http, database, database_health, reloader, port_file, console } = self;
         if !server.shutdown(reloader.grace()).await {
             tracing::warn!("some sessions did not end in time");
         }
+        let (address, config) = (http.address(), reloader.running.lock().clone());
         http.shutdown(HTTP_GRACE).await;
+        let probes = if repairs { Probes::start(address, &config).await } else { Probes(None) };
         drop((database_health, reloader, console));
         database.close().await;
+        probes.stop().await;
         let _ = std::fs::remove_file(port_file);
         tracing::info!("stopped");
     }

@@ -11,12 +11,12 @@ use std::time::Duration;
 use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
-use super::serve::{Serving, hangups, stop_signal};
+use super::serve::{Probes, Serving, hangups, stop_signal};
 use super::{StartArguments, directory, logging, print, runtime};
 use crate::address;
-use crate::cluster::{PeerOptions, is_damaged};
+use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
-use crate::database::{Database, DatabaseConfig};
+use crate::database::{Database, DatabaseConfig, needs_repair};
 use crate::descriptors::Share;
 use crate::env::{SystemClock, SystemRandom};
 
@@ -40,33 +40,34 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         let random = Arc::new(SystemRandom::new());
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
-            replica: replica.options(config.node_security()?)?,
+            replica: replica.options(&config)?,
             peer,
             archive: config.archive_of(data)?,
             ..database_config(data, &config, &random)
         };
-        // A replica waits for an upstream, and for its projections, for as long as it takes.
+        let probes = Probes::start(config.http, &config).await;
+        // A new replica waits for an upstream, and for its projections, for as long as it takes.
         let opened = tokio::select! {
             opened = Database::open_with(database_config) => opened?,
             _ = &mut asked_to_stop => return Ok(()),
         };
-        // A replica is served from when it has caught up with what its upstream had at the start.
-        let caught_up = tokio::select! {
-            () = opened.wait_until_caught_up() => true,
+        let is_readable = tokio::select! {
+            () = opened.wait_until_readable() => true,
             _ = &mut asked_to_stop => false,
         };
-        if !caught_up {
+        if !is_readable {
             opened.close().await;
             return Ok(());
         }
         directory::tell_contents(data, was_there, &opened);
+        probes.stop().await;
         let serving = Serving::start(opened, &config, &source, random).await?;
         addresses = Some(serving.addresses());
         print(&serving.invitation())?;
         serving.run(asked_to_stop, Some(hangups)).await
     });
     match (served, addresses) {
-        (Err(CliError::Stopped(_)), Some(addresses)) if is_damaged(data) => {
+        (Err(CliError::Stopped(_)), Some(addresses)) if needs_repair(data) => {
             Err(start_again(addresses))
         }
         (served, _) => served,

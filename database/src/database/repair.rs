@@ -1,0 +1,71 @@
+//! Repairs recorded corruption while a database is closed.
+//!
+//! | Corrupt data | Repair |
+//! | --- | --- |
+//! | Projections, index, aggregate snapshots | Deleted, and rebuilt from the log as the database opens |
+//! | Log of a member or a read replica | Copied, with the unreadable entries from other nodes |
+//! | Log of a single node | None. It opens with compaction disabled, so that writes succeed. |
+
+use std::path::Path;
+
+use rotabase_engine::db::{CorruptFile, Db};
+use rotabase_engine::rebuild::{DERIVED_FAMILIES, delete_derived};
+use rotabase_queries::error::Result;
+use rotabase_queries::projection::delete_projections;
+
+use super::config::DatabaseConfig;
+use super::files::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
+use crate::cluster::{forget_damage, has_source, is_damaged, is_member, mend_log};
+
+/// The corrupt files that are recorded in a data directory.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Corruption {
+    log: Vec<CorruptFile>,
+    /// Files of the index and the aggregate snapshots.
+    index: Vec<CorruptFile>,
+    projections: Vec<CorruptFile>,
+}
+
+impl Corruption {
+    pub(crate) fn of(data: &Path) -> Self {
+        let files = Db::corrupt_files(&data.join(LOG_DIRECTORY)).into_iter();
+        let (index, log) = files.partition(|file| DERIVED_FAMILIES.contains(&&*file.family));
+        let stores = std::fs::read_dir(data.join(PROJECTIONS_DIRECTORY)).into_iter().flatten();
+        let projections = stores.flatten().flat_map(|it| Db::corrupt_files(&it.path())).collect();
+        Self { log, index, projections }
+    }
+
+    /// Whether the index or the aggregate snapshots are corrupt.
+    pub(crate) fn affects_index(&self) -> bool {
+        !self.index.is_empty()
+    }
+}
+
+/// Whether reopening the database in `data` repairs or isolates corruption that was found while it was open.
+pub fn needs_repair(data: &Path) -> bool {
+    let corruption = Corruption::of(data);
+    is_damaged(data) || corruption.affects_index() || !corruption.projections.is_empty()
+}
+
+/// Repairs the recorded corruption, as far as that is possible.
+pub(super) async fn repair(config: &DatabaseConfig) -> Result<()> {
+    let data = &config.path;
+    let Corruption { log, index, projections } = Corruption::of(data);
+    if let Some(file) = projections.first() {
+        tracing::warn!(file = file.name, "projections are corrupt; rebuilding them from the log");
+        delete_projections(&data.join(PROJECTIONS_DIRECTORY))?;
+    }
+    if let Some(file) = index.first() {
+        tracing::warn!(file = file.name, "index is corrupt; rebuilding it from the log");
+        delete_derived(&data.join(LOG_DIRECTORY))?;
+    }
+    let is_log_corrupt = !log.is_empty() || (is_damaged(data) && index.is_empty());
+    if is_log_corrupt && has_source(config) {
+        mend_log(config).await
+    } else if is_log_corrupt && is_member(data) {
+        // An offline command opened the member. The repair remains due at its next start.
+        Ok(())
+    } else {
+        forget_damage(data)
+    }
+}

@@ -1,0 +1,27 @@
+//! Marks the directory of a replica that has yet to catch up with an upstream for the first time. Such a replica holds an
+//! arbitrary part of the log, so it waits for an upstream instead of serving it.
+
+use std::fs::{self, File};
+use std::path::Path;
+
+use rotabase_queries::error::{Result, SqlError};
+
+const MARKER_FILE: &str = "SEEDING";
+
+/// Sets the marker durably. Called before the log is created, or truncated by a repair.
+pub(crate) fn begin(data: &Path) -> Result<()> {
+    let created = File::create(data.join(MARKER_FILE)).and_then(|_| File::open(data)?.sync_all());
+    created.map_err(|error| SqlError::of_file("could not mark the replica as incomplete", &error))
+}
+
+pub(super) fn is_incomplete(data: &Path) -> bool {
+    data.join(MARKER_FILE).exists()
+}
+
+pub(super) fn end(data: &Path) {
+    if is_incomplete(data)
+        && let Err(error) = fs::remove_file(data.join(MARKER_FILE))
+    {
+        tracing::warn!(%error, "could not mark the replica as complete");
+    }
+}
