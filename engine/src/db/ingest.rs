@@ -103,7 +103,8 @@ impl<'d> Ingestion<'d> {
         let family = self.db.handle(self.raw, self.family);
         // Under universal compaction, RocksDB before 9.0 can give the files an old sequence number, so that reads return
         // overwritten values. An open snapshot forces a new one.
-        let _snapshot = self.raw.snapshot();
+        let _snapshot =
+            self.db.options_of(self.family).is_merged_late().then(|| self.raw.snapshot());
         let ingested = self.raw.ingest_external_file_cf_opts(family, &options, paths);
         ingested.map_err(|error| self.db.note_damage(error))
     }

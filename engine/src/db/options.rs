@@ -113,6 +113,11 @@ impl FamilyOptions {
         if self.merged_late { bytes } else { bytes.min(MERGED_BYTES_MAX) }
     }
 
+    /// Whether the family uses universal compaction.
+    pub(crate) fn is_merged_late(&self) -> bool {
+        self.merged_late
+    }
+
     /// The family's name.
     pub fn name(&self) -> &str {
         &self.name
