@@ -64,7 +64,12 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         let serving = Serving::start(opened, &config, &source, random).await?;
         addresses = Some(serving.addresses());
         print(&serving.invitation())?;
-        serving.run(asked_to_stop, Some(hangups)).await
+        let served = serving.run(asked_to_stop.as_mut(), Some(hangups)).await;
+        // A stop signal that arrived while the database closed cancels the restart. The next start repairs the data.
+        if served.is_err() && tokio::time::timeout(Duration::ZERO, asked_to_stop).await.is_ok() {
+            addresses = None;
+        }
+        served
     });
     match (served, addresses) {
         (Err(CliError::Stopped(_)), Some(addresses)) if needs_repair(data) => {
