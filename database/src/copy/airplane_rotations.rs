@@ -14,7 +14,7 @@ use rotabase_raft::Request;
 use rustc_hash::{FxHashMap, FxHashSet};
 use uuid::Uuid;
 
-use super::input::Converter;
+use super::input::CopyConverter;
 use super::rotation_names::{RotationNames, is_blank};
 use crate::session::api::{Notice, Severity};
 
@@ -28,11 +28,11 @@ const NAMED_MAX: usize = 20;
 #[derive(Default)]
 pub(super) struct AirplaneRotations {
     names: RotationNames,
-    rows: Vec<Row>,
+    rows: Vec<AssignmentRow>,
 }
 
 /// A row of the input.
-struct Row {
+struct AssignmentRow {
     line: u64,
     registration: Registration,
     rotation: RotationId,
@@ -40,7 +40,7 @@ struct Row {
 
 /// An existing rotation of an airplane, with the time from its first departure to its last arrival.
 #[derive(Clone, Copy)]
-struct Older {
+struct ExistingRotation {
     rotation: RotationId,
     span: Option<(UtcTime, UtcTime)>,
 }
@@ -49,7 +49,7 @@ struct Older {
 #[derive(Default)]
 struct Airplane {
     /// Existing rotations that the input does not list, and that may therefore be replaced.
-    older: Vec<Older>,
+    older: Vec<ExistingRotation>,
     /// The rotations from the input that the airplane already has or has been assigned so far.
     flown: FxHashSet<RotationId>,
 }
@@ -58,7 +58,7 @@ impl AirplaneRotations {
     /// Buffers a row. Returns `false` if the WHERE clause excludes it.
     pub(super) fn row(
         &mut self,
-        converter: &Converter,
+        converter: &CopyConverter,
         line: u64,
         mut row: Vec<Option<Datum>>,
     ) -> Result<bool> {
@@ -76,12 +76,12 @@ impl AirplaneRotations {
             let message = format!("a file of airplane_rotations has at most {ROWS_MAX} rows");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        self.rows.push(Row { line, registration, rotation: found? });
+        self.rows.push(AssignmentRow { line, registration, rotation: found? });
         Ok(true)
     }
 
     /// Resolves a row's rotation. Either rotation column may hold an id or a name.
-    fn rotation(&mut self, converter: &Converter, row: &[Option<Datum>]) -> Result<RotationId> {
+    fn rotation(&mut self, converter: &CopyConverter, row: &[Option<Datum>]) -> Result<RotationId> {
         let mut found: Option<RotationId> = None;
         for column in [ROTATION_ID, ROTATION] {
             let rotation = match &row[column] {
@@ -104,7 +104,7 @@ impl AirplaneRotations {
     /// Resolves a rotation id or name. If the row also has an `id`, the name need not be unique.
     fn named(
         &mut self,
-        converter: &Converter,
+        converter: &CopyConverter,
         text: &str,
         id: Option<RotationId>,
     ) -> Result<RotationId> {
@@ -125,21 +125,21 @@ impl AirplaneRotations {
     }
 
     /// Sends the commands for all rows, after the whole input has been read.
-    pub(super) fn finish(self, converter: &mut Converter) -> Result<()> {
+    pub(super) fn finish(self, converter: &mut CopyConverter) -> Result<()> {
         let mut airplanes = self.airplanes(converter)?;
         let mut replaced = Vec::new();
-        for Row { line, registration, rotation } in self.rows {
+        for AssignmentRow { line, registration, rotation } in self.rows {
             let airplane = airplanes.entry(registration).or_default();
             if !airplane.flown.insert(rotation) {
                 continue;
             }
             let span = converter.snapshot.rotation(rotation)?;
             let span = span.and_then(|row| row.first_departure.zip(row.last_arrival));
-            let (covered, older): (Vec<Older>, Vec<Older>) =
+            let (covered, older): (Vec<ExistingRotation>, Vec<ExistingRotation>) =
                 airplane.older.drain(..).partition(|it| it.is_covered(span));
             airplane.older = older;
             let id = AggregateId::Airplane(registration);
-            for Older { rotation: old, .. } in covered {
+            for ExistingRotation { rotation: old, .. } in covered {
                 converter.send(line, [Request::new(id, Command::UnassignRotation(Some(old)))])?;
                 replaced.push((registration, rotation, old));
             }
@@ -157,11 +157,11 @@ impl AirplaneRotations {
     }
 
     /// Loads the existing assignments of the airplanes in the input.
-    fn airplanes(&self, converter: &Converter) -> Result<FxHashMap<Registration, Airplane>> {
+    fn airplanes(&self, converter: &CopyConverter) -> Result<FxHashMap<Registration, Airplane>> {
         let named: FxHashSet<(Registration, RotationId)> =
             self.rows.iter().map(|row| (row.registration, row.rotation)).collect();
         let mut airplanes: FxHashMap<Registration, Airplane> = FxHashMap::default();
-        for Row { registration, .. } in &self.rows {
+        for AssignmentRow { registration, .. } in &self.rows {
             if airplanes.contains_key(registration) {
                 continue;
             }
@@ -173,7 +173,7 @@ impl AirplaneRotations {
                     continue;
                 }
                 let span = flown.ends.map(|ends| (ends.first.departure, ends.last.arrival));
-                airplane.older.push(Older { rotation, span });
+                airplane.older.push(ExistingRotation { rotation, span });
             }
             airplanes.insert(*registration, airplane);
         }
@@ -181,7 +181,7 @@ impl AirplaneRotations {
     }
 }
 
-impl Older {
+impl ExistingRotation {
     /// Returns whether the time span `newer` covers at least half of this rotation.
     fn is_covered(&self, newer: Option<(UtcTime, UtcTime)>) -> bool {
         let (Some((from, to)), Some((newer_from, newer_to))) = (self.span, newer) else {
@@ -194,7 +194,7 @@ impl Older {
 
 /// Returns the command that assigns a rotation. During a rolling upgrade this succeeds only for an airplane's only
 /// rotation (`is_only`), with the command that the previous release supports.
-fn add(converter: &Converter, rotation: RotationId, is_only: bool) -> Result<Command> {
+fn add(converter: &CopyConverter, rotation: RotationId, is_only: bool) -> Result<Command> {
     match &converter.several_rotations {
         Ok(()) => Ok(Command::AddRotation(rotation)),
         Err(_) if is_only => Ok(Command::AssignRotation(rotation)),
@@ -204,7 +204,7 @@ fn add(converter: &Converter, rotation: RotationId, is_only: bool) -> Result<Com
 
 /// Returns a notice that lists the replaced rotations, if there are any.
 fn notice(
-    converter: &Converter,
+    converter: &CopyConverter,
     replaced: &[(Registration, RotationId, RotationId)],
 ) -> Result<Option<Notice>> {
     let name = |id: RotationId| -> Result<String> {
@@ -256,7 +256,7 @@ mod tests {
     #[test]
     fn rotation_is_replaced_when_half_covered() {
         let span = |from, to| Some((UtcTime(from), UtcTime(to)));
-        let older = Older { rotation: RotationId(Uuid::nil()), span: span(0, 100) };
+        let older = ExistingRotation { rotation: RotationId(Uuid::nil()), span: span(0, 100) };
         for (newer, is_covered) in [
             (span(50, 300), true),
             (span(51, 300), false),
@@ -267,6 +267,6 @@ mod tests {
         ] {
             assert_eq!(older.is_covered(newer), is_covered, "{newer:?}");
         }
-        assert!(!Older { span: None, ..older }.is_covered(span(0, 100)));
+        assert!(!ExistingRotation { span: None, ..older }.is_covered(span(0, 100)));
     }
 }

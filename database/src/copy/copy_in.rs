@@ -12,7 +12,7 @@ use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_raft::{PIECE_REQUESTS_MAX, Request, WriteError};
 use tokio::sync::mpsc;
 
-use super::input::{Converter, Output, ReadRows};
+use super::input::{CommandSink, CopyConverter, ReadRows};
 use super::progress::Entry;
 use super::spool::{Spool, Spooled};
 use super::store::store;
@@ -107,7 +107,7 @@ pub(crate) async fn finish_copy(
     statement: &running::Statement,
 ) -> Result<String> {
     let spooled = spool.complete()?;
-    let source = Source::File { copy: &copy, spooled: &spooled, entry: &entry };
+    let source = CommandSource::File { copy: &copy, spooled: &spooled, entry: &entry };
     let stored = store(access, &source, statement).await;
     let ReadRows { rows, notices } = stored.map_err(|error| match copy.options.on_conflict {
         CopyConflict::Refuse => error,
@@ -124,7 +124,7 @@ pub(crate) async fn finish_copy(
 }
 
 /// A function that computes commands and notices from a snapshot.
-pub(crate) type Planning = dyn Fn(&Snapshot, &mut Output) -> Result<()> + Send + Sync;
+pub(crate) type Planning = dyn Fn(&Snapshot, &mut CommandSink) -> Result<()> + Send + Sync;
 
 /// Stores the commands of `plan` through the bulk path of COPY, which allows very large statements. `table` is the
 /// table that errors name. The plan runs again if a concurrent write invalidates its reads.
@@ -134,7 +134,8 @@ pub(crate) async fn store_planned(
     plan: Arc<Planning>,
     statement: &running::Statement,
 ) -> Result<()> {
-    let ReadRows { notices, .. } = store(access, &Source::Plan { table, plan }, statement).await?;
+    let ReadRows { notices, .. } =
+        store(access, &CommandSource::Plan { table, plan }, statement).await?;
     for Notice { severity, error } in notices {
         access.notices.add(severity, error);
     }
@@ -142,13 +143,13 @@ pub(crate) async fn store_planned(
 }
 
 /// The origin of the commands of a COPY or a procedure. It can be read several times.
-pub(super) enum Source<'s> {
+pub(super) enum CommandSource<'s> {
     File { copy: &'s CopyFrom, spooled: &'s Spooled, entry: &'s Arc<Entry> },
     Plan { table: &'static str, plan: Arc<Planning> },
 }
 
-/// One pass over a [`Source`], which produces commands on a background thread.
-pub(super) struct Input {
+/// One pass over a [`CommandSource`], which produces commands on a background thread.
+pub(super) struct CommandStream {
     /// The target table.
     pub(super) table: &'static str,
     /// A snapshot that is no newer than the one from which the commands are computed.
@@ -157,27 +158,28 @@ pub(super) struct Input {
     reading: tokio::task::JoinHandle<Result<ReadRows>>,
 }
 
-impl Input {
+impl CommandStream {
     /// Starts converting `source` into commands against the current snapshot.
     pub(super) async fn read(
         access: &mut Access,
-        source: &Source<'_>,
+        source: &CommandSource<'_>,
         statement: &running::Statement,
     ) -> Result<Self> {
         wait_until_current(access, statement).await?;
         let basis = newest_snapshot(access)?;
         let (chunks, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
         let (table, reading) = match source {
-            Source::File { copy, spooled, entry } => {
+            CommandSource::File { copy, spooled, entry } => {
                 access.transaction.note_unconditional_reads(kinds_read(copy));
-                let converter = Converter::new(access, copy, chunks, statement)?;
+                let converter = CopyConverter::new(access, copy, chunks, statement)?;
                 let (reader, entry) = (spooled.reader()?, Arc::clone(entry));
                 let reading = blocking(move || converter.run(reader, &entry));
                 (table_of(&copy.target), tokio::spawn(reading))
             }
-            Source::Plan { table, plan } => {
+            CommandSource::Plan { table, plan } => {
                 let (snapshot, plan) = (basis.clone(), Arc::clone(plan));
-                let planning = blocking(move || Output::new(chunks).planned(&snapshot, &*plan));
+                let planning =
+                    blocking(move || CommandSink::new(chunks).planned(&snapshot, &*plan));
                 (*table, tokio::spawn(planning))
             }
         };

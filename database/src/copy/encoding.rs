@@ -26,19 +26,19 @@ pub(super) fn utf8(
         [0xff, 0xfe, rest @ ..] | [0xfe, 0xff, rest @ ..] if !rest.contains(&0) => {
             return Err(cut_utf16(head[0]));
         }
-        [0xff, 0xfe, ..] => (2, Some(Code::Utf16 { little: true })),
-        [0xfe, 0xff, ..] => (2, Some(Code::Utf16 { little: false })),
+        [0xff, 0xfe, ..] => (2, Some(SourceEncoding::Utf16 { little: true })),
+        [0xfe, 0xff, ..] => (2, Some(SourceEncoding::Utf16 { little: false })),
         // Valid UTF-8 input has no zero bytes, so this is UTF-16 without a byte order mark.
-        [first, 0, ..] if *first != 0 => (0, Some(Code::Utf16 { little: true })),
-        [0, second, ..] if *second != 0 => (0, Some(Code::Utf16 { little: false })),
+        [first, 0, ..] if *first != 0 => (0, Some(SourceEncoding::Utf16 { little: true })),
+        [0, second, ..] if *second != 0 => (0, Some(SourceEncoding::Utf16 { little: false })),
         _ if encoding.is_utf8() => (0, None),
-        _ => (0, Some(Code::Other(encoding.decoder()))),
+        _ => (0, Some(SourceEncoding::Other(encoding.decoder()))),
     };
     head.drain(..mark);
     let input = std::io::Cursor::new(head).chain(input);
     Ok(match code {
         None => Box::new(input),
-        Some(code) => Box::new(Decoded::new(input, code)),
+        Some(code) => Box::new(Utf8Reader::new(input, code)),
     })
 }
 
@@ -54,15 +54,15 @@ fn cut_utf16(first: u8) -> SqlError {
 const NO_CHARACTER: u8 = 0xff;
 
 /// The source encoding of an input.
-enum Code {
+enum SourceEncoding {
     Utf16 { little: bool },
     Other(Decoder),
 }
 
 /// A reader that transcodes its input to UTF-8.
-struct Decoded<R> {
+struct Utf8Reader<R> {
     input: R,
-    code: Code,
+    code: SourceEncoding,
     /// Input that is not decoded yet. An incomplete UTF-16 character stays here between reads.
     bytes: Vec<u8>,
     /// Decoded output, of which the bytes from `at` onward are unread.
@@ -70,8 +70,8 @@ struct Decoded<R> {
     at: usize,
 }
 
-impl<R: Read> Decoded<R> {
-    fn new(input: R, code: Code) -> Self {
+impl<R: Read> Utf8Reader<R> {
+    fn new(input: R, code: SourceEncoding) -> Self {
         Self { input, code, bytes: Vec::new(), ready: Vec::new(), at: 0 }
     }
 
@@ -83,11 +83,11 @@ impl<R: Read> Decoded<R> {
             let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
             let read = (&mut self.input).take(limit).read_to_end(&mut self.bytes)?;
             match &mut self.code {
-                Code::Utf16 { little } => {
+                SourceEncoding::Utf16 { little } => {
                     let little = *little;
                     self.decode_utf16(little, read == 0);
                 }
-                Code::Other(decoder) => {
+                SourceEncoding::Other(decoder) => {
                     let mut text = String::new();
                     let decoded = decoder.decode(&self.bytes, read == 0, &mut text);
                     self.ready = text.into_bytes();
@@ -125,7 +125,7 @@ impl<R: Read> Decoded<R> {
     }
 }
 
-impl<R: Read> Read for Decoded<R> {
+impl<R: Read> Read for Utf8Reader<R> {
     fn read(&mut self, out: &mut [u8]) -> std::io::Result<usize> {
         if self.at == self.ready.len() {
             self.fill()?;

@@ -26,13 +26,13 @@ use tokio::sync::mpsc;
 use super::binary::BinaryRecords;
 use super::copy_in::{BAD_RECORDS_SHOWN, CHUNK_COMMANDS, Chunk, Planning};
 use super::encoding::utf8;
-use super::heading::{Beginning, Shape};
+use super::header::{InputHead, InputShape};
+use super::leg_rotations::{self, LegRotations};
 use super::progress::Entry;
 use super::record::{self, Format, Record};
-use super::remarks::{Airports, Doubtful, is_ambiguous_date};
-use super::rotations::{self, LegRotations};
 use super::spool::disk_error;
 use super::table::{TableRows, layouts};
+use super::warnings::{Airports, SuspiciousValues, is_ambiguous_date};
 use crate::leg_ids::LegIdSource;
 use crate::read::{exec_context, newest_snapshot};
 use crate::session::access::Access;
@@ -40,7 +40,7 @@ use crate::session::api::{Notice, Severity};
 use crate::session::running;
 use crate::ssim::SsimOptions;
 use crate::ssim_merge::{self, LoadOptions};
-use crate::write::SEVERAL;
+use crate::write::SEVERAL_ROTATIONS_FEATURE;
 
 const READ_BYTES: usize = 256 << 10;
 
@@ -56,16 +56,16 @@ pub(crate) struct ReadRows {
 }
 
 /// COPY input with its target table and column layouts.
-struct Records {
+struct RecordInput {
     reader: Input,
     table: &'static str,
-    shape: Shape,
+    shape: InputShape,
 }
 
 /// Reads the records of a COPY and converts them into commands.
-pub(crate) struct Converter {
+pub(crate) struct CopyConverter {
     pub(crate) copy: CopyFrom,
-    pub(crate) output: Output,
+    pub(crate) output: CommandSink,
     settings: Arc<Settings>,
     now: i64,
     pub(crate) snapshot: Snapshot,
@@ -78,12 +78,12 @@ pub(crate) struct Converter {
     /// `Ok` if all nodes support airplanes with several rotations, and otherwise the error to report.
     pub(crate) several_rotations: Result<()>,
     /// Ambiguous dates that were read month first.
-    dates: RefCell<Doubtful>,
+    dates: RefCell<SuspiciousValues>,
     cancel: Cancel,
 }
 
 /// The sink for commands, which batches them into chunks and collects errors and notices.
-pub(crate) struct Output {
+pub(crate) struct CommandSink {
     chunks: mpsc::Sender<Chunk>,
     chunk: Chunk,
     faults: Vec<SqlError>,
@@ -97,7 +97,7 @@ pub(crate) struct Output {
     pub(crate) leg_ids: LegIdSource,
 }
 
-impl Output {
+impl CommandSink {
     pub(crate) fn new(chunks: mpsc::Sender<Chunk>) -> Self {
         Self {
             chunks,
@@ -190,7 +190,7 @@ fn one_line(fault: &SqlError) -> String {
     }
 }
 
-impl Converter {
+impl CopyConverter {
     /// Creates a converter with the session's settings and current snapshot.
     pub(crate) fn new(
         access: &mut Access,
@@ -218,7 +218,7 @@ impl Converter {
         let shared = access.database.shared();
         Ok(Self {
             copy: copy.clone(),
-            output: Output::new(chunks),
+            output: CommandSink::new(chunks),
             settings: access.settings.shared(),
             now: access.now(),
             snapshot,
@@ -226,7 +226,7 @@ impl Converter {
             random: Arc::clone(&shared.config.random),
             filter,
             existing,
-            several_rotations: access.require_planning(SEVERAL),
+            several_rotations: access.require_planning(SEVERAL_ROTATIONS_FEATURE),
             dates: RefCell::default(),
             cancel: statement.cancel(),
         })
@@ -254,8 +254,11 @@ impl Converter {
                 count
             }
             CopyTarget::LegRotations(columns) => {
-                let text =
-                    self.begin(reader, (rotations::TABLE, &LEG_ROTATIONS_COLUMNS), vec![columns])?;
+                let text = self.begin(
+                    reader,
+                    (leg_rotations::TABLE, &LEG_ROTATIONS_COLUMNS),
+                    vec![columns],
+                )?;
                 let mut rotations = LegRotations::new(&text.shape.layouts[0]);
                 let rows = self.read_records(text, entry, &mut |this, record, _| {
                     rotations.row(this, record).map(|()| true)
@@ -294,10 +297,10 @@ impl Converter {
         mut reader: Input,
         (table, names): (&'static str, &'static [&'static str]),
         layouts: Vec<Vec<usize>>,
-    ) -> Result<Records> {
+    ) -> Result<RecordInput> {
         let located = |error| located(error, table, 1);
         let options = &self.copy.options;
-        let mut beginning = Beginning::default();
+        let mut beginning = InputHead::default();
         if options.format != CopyFormat::Binary {
             let encoding = options.encoding.unwrap_or(self.settings.encoding);
             reader = utf8(reader, encoding).map_err(located)?;
@@ -305,11 +308,12 @@ impl Converter {
             let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
             let read = (&mut reader).take(limit).read_to_end(&mut head);
             read.map_err(|error| disk_error(&error))?;
-            beginning = Beginning::of(&head, options);
+            beginning = InputHead::of(&head, options);
             reader = Box::new(std::io::Cursor::new(head).chain(reader));
         }
-        let shape = Shape::of((table, names), layouts, &self.copy, beginning).map_err(located)?;
-        Ok(Records { reader, table, shape })
+        let shape =
+            InputShape::of((table, names), layouts, &self.copy, beginning).map_err(located)?;
+        Ok(RecordInput { reader, table, shape })
     }
 
     /// Splits the input into records, calls `take` for each, and returns the number of copied rows.
@@ -318,17 +322,17 @@ impl Converter {
     /// record selects the layout for all of them.
     fn read_records(
         &mut self,
-        records: Records,
+        records: RecordInput,
         entry: &Entry,
         take: &mut dyn FnMut(&mut Self, &Record, usize) -> Result<bool>,
     ) -> Result<u64> {
-        let Records { mut reader, table, shape } = records;
+        let RecordInput { mut reader, table, shape } = records;
         let mut options = self.copy.options.clone();
         let mut header = options.header == CopyHeader::Match;
         if shape.heading {
             options.header = CopyHeader::Present;
         }
-        let mut source = Source::new(&options);
+        let mut source = RecordParser::new(&options);
         let (mut rows, mut layout, mut is_first) = (0, None, true);
         let mut buffer = vec![0; READ_BYTES];
         loop {
@@ -435,12 +439,12 @@ impl Converter {
 }
 
 /// The record parser for the input's format.
-enum Source {
+enum RecordParser {
     Text(Box<record::Records>),
     Binary(BinaryRecords),
 }
 
-impl Source {
+impl RecordParser {
     fn new(options: &CopyOptions) -> Self {
         if options.format == CopyFormat::Binary {
             return Self::Binary(BinaryRecords::default());

@@ -16,12 +16,12 @@ pub(super) struct RotationNames {
     /// The rotations found or created so far, by their exact name in the input.
     known: FxHashMap<String, RotationId>,
     /// All rotations by normalised name. It is loaded when an exact lookup first fails.
-    folded: Option<FxHashMap<String, Alike>>,
+    folded: Option<FxHashMap<String, NameMatch>>,
 }
 
 /// The rotations that share one normalised name.
 #[derive(Debug)]
-enum Alike {
+enum NameMatch {
     One(RotationId, String),
     /// The name is ambiguous. Holds two of the original names, for the error message.
     Several(String, String),
@@ -47,8 +47,8 @@ impl RotationNames {
     fn find_alike(&mut self, name: &str, snapshot: &Snapshot) -> Result<Option<RotationId>> {
         match self.folded(snapshot)?.get(&folded(name)) {
             None => Ok(None),
-            Some(Alike::One(id, _)) => Ok(Some(*id)),
-            Some(Alike::Several(one, other)) => {
+            Some(NameMatch::One(id, _)) => Ok(Some(*id)),
+            Some(NameMatch::Several(one, other)) => {
                 let message = format!("rotation \"{name}\" may be \"{one}\" or \"{other}\"");
                 Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).with_hint(
                     "Write the name as the rotation has it, or name the rotation by its id.",
@@ -57,7 +57,7 @@ impl RotationNames {
         }
     }
 
-    fn folded(&mut self, snapshot: &Snapshot) -> Result<&mut FxHashMap<String, Alike>> {
+    fn folded(&mut self, snapshot: &Snapshot) -> Result<&mut FxHashMap<String, NameMatch>> {
         if self.folded.is_none() {
             let mut all = FxHashMap::default();
             snapshot.visit_rotation_names(&mut |id, name| add(&mut all, id, name))?;
@@ -75,15 +75,15 @@ impl RotationNames {
     }
 }
 
-fn add(all: &mut FxHashMap<String, Alike>, id: RotationId, name: &str) {
+fn add(all: &mut FxHashMap<String, NameMatch>, id: RotationId, name: &str) {
     let alike = all.entry(folded(name));
     alike
         .and_modify(|alike| {
-            if let Alike::One(_, other) = alike {
-                *alike = Alike::Several(std::mem::take(other), name.to_owned());
+            if let NameMatch::One(_, other) = alike {
+                *alike = NameMatch::Several(std::mem::take(other), name.to_owned());
             }
         })
-        .or_insert_with(|| Alike::One(id, name.to_owned()));
+        .or_insert_with(|| NameMatch::One(id, name.to_owned()));
 }
 
 /// Returns the id for a new rotation with this name: the first one in a sequence derived from the name that has never

@@ -53,18 +53,18 @@ pub(crate) async fn copy_ssim_out(
     let writing =
         blocking(move || write(&legs, filter.as_ref(), &context, created, &pieces, &entry));
     let writing = tokio::spawn(writing);
-    let source = File { waiting, writing: Some(writing), notices: Vec::new(), statement };
+    let source = SsimExport { waiting, writing: Some(writing), notices: Vec::new(), statement };
     Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
 }
 
 /// The filed SSIM attributes of the legs of one flight.
 #[derive(Default)]
-struct Filed {
+struct FiledAttributes {
     flight: Option<FlightId>,
     attributes: FxHashMap<LegId, SsimAttributes>,
 }
 
-impl Filed {
+impl FiledAttributes {
     /// Returns the attributes that the last SSIM file gave a leg, if any. Legs arrive in flight order, so only one
     /// flight is cached.
     fn of(&mut self, leg: &Leg, context: &ExecContext) -> Result<Option<&SsimAttributes>> {
@@ -114,7 +114,7 @@ fn write(
     let mut scan = legs.scan(context, &access, &columns)?;
     let mut writer = SsimWriter::new(created);
     let (mut rows, mut out, mut count) = (Vec::new(), Vec::new(), 0);
-    let mut filed = Filed::default();
+    let mut filed = FiledAttributes::default();
     let gone =
         || SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request");
     let mut more = true;
@@ -161,14 +161,14 @@ fn is_wanted(filter: Option<&Evaluator>, row: &[Datum]) -> Result<bool> {
 }
 
 /// The output stream of an SSIM export, which a blocking thread fills.
-struct File {
+struct SsimExport {
     waiting: mpsc::Receiver<Vec<u8>>,
     writing: Option<tokio::task::JoinHandle<Result<Written>>>,
     notices: Vec<Notice>,
     statement: running::Statement,
 }
 
-impl File {
+impl SsimExport {
     async fn step(&mut self) -> Result<CopyStep> {
         if let Some(bytes) = self.statement.wait(self.waiting.recv()).await? {
             let ends = memchr::memchr_iter(b'\n', &bytes).map(|at| at + 1).collect();
@@ -186,7 +186,7 @@ impl File {
     }
 }
 
-impl CopySource for File {
+impl CopySource for SsimExport {
     fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
         self.step().boxed()
     }

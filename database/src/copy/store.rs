@@ -12,13 +12,13 @@ use rotabase_queries::projection::{LegIdChanges, Snapshot};
 use rotabase_raft::remote::Moves;
 use rotabase_raft::{Request, Subject, Write, WriteError};
 
-use super::copy_in::{Input, Source, raced, with_line};
+use super::copy_in::{CommandSource, CommandStream, raced, with_line};
 use super::input::ReadRows;
 use crate::leg_ids::{self, LegIdSource};
 use crate::read::{lock_wait_ended, read_newest};
 use crate::session::access::Access;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
 use crate::write::send;
 
@@ -36,7 +36,7 @@ const RECOMPUTATIONS_MAX: u32 = 16;
 type Subjects = BTreeSet<Subject<Schedule>>;
 
 /// Why an attempt was not stored, with the error for the client if there is no further attempt.
-enum Unstored {
+enum LoadFailure {
     /// A leader has changed. Nothing was stored, and the next leader may accept it.
     Moved(SqlError),
     /// Concurrent writers have changed or reserved these rows and aggregates.
@@ -44,13 +44,13 @@ enum Unstored {
     Failed(SqlError),
 }
 
-impl From<SqlError> for Unstored {
+impl From<SqlError> for LoadFailure {
     fn from(error: SqlError) -> Self {
         Self::Failed(error)
     }
 }
 
-impl Unstored {
+impl LoadFailure {
     /// Classifies an error that concerns no particular command.
     fn of(error: WriteError<Schedule>, moves: &Moves) -> Self {
         let (is_late, is_moved) = (matches!(error, WriteError::Conflict), moves.explain(&error));
@@ -66,11 +66,11 @@ impl Unstored {
 /// Stores the commands of a source. In a transaction they are kept for COMMIT, like those of any statement.
 pub(super) async fn store(
     access: &mut Access,
-    source: &Source<'_>,
+    source: &CommandSource<'_>,
     statement: &running::Statement,
 ) -> Result<ReadRows> {
-    if access.transaction.block().is_some() {
-        let input = Input::read(access, source, statement).await?;
+    if access.transaction.open().is_some() {
+        let input = CommandStream::read(access, source, statement).await?;
         let decided = decide_in_transaction(access, input, statement).await;
         return decided.map_err(|error| statement.explain(error));
     }
@@ -78,14 +78,18 @@ pub(super) async fn store(
     loop {
         match attempt(access, source, &lost, &mut moves, statement).await {
             Ok(rows) => return Ok(rows),
-            Err(Unstored::Moved(_))
+            Err(LoadFailure::Moved(_))
                 if statement.wait(moves.wait(access.database.node())).await? => {}
-            Err(Unstored::Late(_, mut subjects)) if recomputations < RECOMPUTATIONS_MAX => {
+            Err(LoadFailure::Late(_, mut subjects)) if recomputations < RECOMPUTATIONS_MAX => {
                 recomputations += 1;
                 lost.append(&mut subjects);
-                access.visibility.note_heard_of_others();
+                access.visibility.note_concurrent_write();
             }
-            Err(Unstored::Moved(error) | Unstored::Late(error, _) | Unstored::Failed(error)) => {
+            Err(
+                LoadFailure::Moved(error)
+                | LoadFailure::Late(error, _)
+                | LoadFailure::Failed(error),
+            ) => {
                 return Err(statement.explain(error));
             }
         }
@@ -95,21 +99,21 @@ pub(super) async fn store(
 /// Reserves the contended subjects in `lost`, reads the source once and stores its commands.
 async fn attempt(
     access: &mut Access,
-    source: &Source<'_>,
+    source: &CommandSource<'_>,
     lost: &Subjects,
     moves: &mut Moves,
     statement: &running::Statement,
-) -> Result<ReadRows, Unstored> {
+) -> Result<ReadRows, LoadFailure> {
     let mut write = access.database.node().begin(access.metadata());
     if !lost.is_empty() {
         let held = tokio::select! { biased;
             held = write.hold(lost) => held,
             error = lock_wait_ended(access, statement) => return Err(error.into()),
         };
-        let positions = held.map_err(|error| Unstored::of(error, moves))?;
+        let positions = held.map_err(|error| LoadFailure::of(error, moves))?;
         access.visibility.wait_for(&positions, statement).await?;
     }
-    let mut input = Input::read(access, source, statement).await?;
+    let mut input = CommandStream::read(access, source, statement).await?;
     let mut new_legs = NewLegs::default();
     let decided = decide(access, &mut write, &mut input, &mut new_legs, moves, statement).await;
     match decided {
@@ -120,7 +124,7 @@ async fn attempt(
             }
             Ok(rows)
         }
-        Err(moved @ Unstored::Moved(_)) => {
+        Err(moved @ LoadFailure::Moved(_)) => {
             // The source is read again only after its reader has ended.
             let _ = input.ended().await;
             Err(moved)
@@ -146,18 +150,18 @@ struct NewLegs {
 async fn decide(
     access: &mut Access,
     write: &mut Write<Schedule>,
-    input: &mut Input,
+    input: &mut CommandStream,
     new_legs: &mut NewLegs,
     moves: &mut Moves,
     statement: &running::Statement,
-) -> Result<bool, Unstored> {
+) -> Result<bool, LoadFailure> {
     let mut has_commands = false;
     while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
         if chunk.requests.is_empty() {
             continue;
         }
         has_commands = true;
-        access.look_for_time_zones(&chunk.requests)?;
+        access.check_time_zone_changes(&chunk.requests)?;
         if chunk.leg_ids.needs_check() {
             new_legs.source = chunk.leg_ids;
             leg_ids::note_requests(&mut new_legs.ids, &chunk.requests);
@@ -172,13 +176,13 @@ async fn decide(
             WriteError::Refused { request, .. } => {
                 has_changed(access, &subjects[*request], &input.basis, statement).await?
             }
-            _ => return Err(Unstored::of(error, moves)),
+            _ => return Err(LoadFailure::of(error, moves)),
         };
         let error = with_line(error, input.table, &chunk.lines);
         return Err(if is_late {
-            Unstored::Late(error, subjects.into_iter().collect())
+            LoadFailure::Late(error, subjects.into_iter().collect())
         } else {
-            Unstored::Failed(error)
+            LoadFailure::Failed(error)
         });
     }
     Ok(has_commands)
@@ -200,12 +204,12 @@ async fn has_changed(
 /// Reads the remainder of the input after a failure. After a conflict, also collects its aggregates for the next
 /// attempt to reserve.
 async fn drain(
-    input: &mut Input,
-    unstored: &mut Unstored,
+    input: &mut CommandStream,
+    unstored: &mut LoadFailure,
     statement: &running::Statement,
 ) -> Result<()> {
     while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
-        if let Unstored::Late(_, subjects) = unstored {
+        if let LoadFailure::Late(_, subjects) = unstored {
             subjects.extend(chunk.requests.iter().map(|request| (request.id, None)));
         }
     }
@@ -219,23 +223,23 @@ async fn commit(
     new_legs: NewLegs,
     moves: &Moves,
     statement: &running::Statement,
-) -> Result<(), Unstored> {
+) -> Result<(), LoadFailure> {
     let checked = leg_ids::check(&mut write, access.database.projections(), new_legs.ids);
     let stored = match statement.wait(checked).await? {
         Ok(()) => write.commit(COMMIT_DEADLINE).await,
         // Another write has taken an id that the load found free. The next attempt finds that leg.
         Err(error) if leg_ids::is_taken(&error) && new_legs.source == LegIdSource::FoundFree => {
-            return Err(Unstored::Late(raced(sqlstate::write_error(error)), Subjects::new()));
+            return Err(LoadFailure::Late(raced(sqlstate::write_error(error)), Subjects::new()));
         }
         Err(error) => Err(error),
     };
-    access.note_stored(&stored.map_err(|error| Unstored::of(error, moves))?);
+    access.note_stored(&stored.map_err(|error| LoadFailure::of(error, moves))?);
     Ok(())
 }
 
 async fn decide_in_transaction(
     access: &mut Access,
-    mut input: Input,
+    mut input: CommandStream,
     statement: &running::Statement,
 ) -> Result<ReadRows> {
     let mut refused = None;
@@ -246,8 +250,8 @@ async fn decide_in_transaction(
         let sent = send(access, chunk.requests, statement.timeout(), false, chunk.leg_ids);
         refused = match sent.await {
             Ok(_) => None,
-            Err(Undecided::Write(error)) => Some(with_line(error, input.table, &chunk.lines)),
-            Err(error @ Undecided::Block(_)) => Some(error.into_sql_error(statement)),
+            Err(SubmitError::Write(error)) => Some(with_line(error, input.table, &chunk.lines)),
+            Err(error @ SubmitError::Transaction(_)) => Some(error.into_sql_error(statement)),
         };
     }
     let loaded = input.ended().await?;

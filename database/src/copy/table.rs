@@ -18,11 +18,11 @@ use rotabase_raft::{Request, WriteError};
 use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::AirplaneRotations;
-use super::existing::Existing;
-use super::heading::Shape;
-use super::input::Converter;
+use super::header::InputShape;
+use super::input::CopyConverter;
+use super::on_conflict::ExistingRows;
 use super::record::Record;
-use super::remarks::{self, Doubtful, MINUTES_HINT};
+use super::warnings::{self, MINUTES_HINT, SuspiciousValues};
 use crate::leg_ids::LegIdSource;
 use crate::sqlstate::write_error;
 
@@ -65,10 +65,10 @@ pub(super) struct TableRows {
     layouts: Vec<Vec<Field>>,
     /// The index of the minimum ground time column, if the table has one.
     ground_time: Option<usize>,
-    ground_times: Doubtful,
+    ground_times: SuspiciousValues,
     time_zones: TimeZones,
     /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
-    existing: Option<Existing>,
+    existing: Option<ExistingRows>,
     /// The commands of legs that are re-timed or reassigned, each with its line. Legs may swap time slots, so these
     /// commands are ordered only after the last record.
     moved: Vec<(u64, CommandRequests)>,
@@ -96,8 +96,8 @@ impl TableRows {
         table: &Arc<dyn Relation>,
         target: Target,
         columns: &[usize],
-        shape: &Shape,
-        converter: &mut Converter,
+        shape: &InputShape,
+        converter: &mut CopyConverter,
     ) -> Result<Self> {
         let options = &converter.copy.options;
         let forced = |which: &CopyColumns, column: usize| match which {
@@ -127,9 +127,9 @@ impl TableRows {
             target,
             layouts,
             ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
-            ground_times: Doubtful::default(),
+            ground_times: SuspiciousValues::default(),
             time_zones,
-            existing: existing.map(|it| Existing::new(Arc::clone(table), target, it, action)),
+            existing: existing.map(|it| ExistingRows::new(Arc::clone(table), target, it, action)),
             flown: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
             moved: Vec::new(),
             leg_ids: FxHashSet::default(),
@@ -140,7 +140,7 @@ impl TableRows {
     /// `ON_CONFLICT ignore` excludes it.
     pub(super) fn row(
         &mut self,
-        converter: &mut Converter,
+        converter: &mut CopyConverter,
         record: &Record,
         layout: usize,
     ) -> Result<bool> {
@@ -179,7 +179,7 @@ impl TableRows {
             }
         }
         if let Some(column) = self.ground_time {
-            self.look_at_ground_time(record, layout, column, row[column].as_ref());
+            self.check_ground_time(record, layout, column, row[column].as_ref());
         }
         if self.existing.is_some() && self.target == Target::Legs && moves_legs(&change.requests) {
             if self.moved.len() >= LEGS_MAX {
@@ -195,7 +195,7 @@ impl TableRows {
 
     /// Records that the input gives a leg's id. Without `ON_CONFLICT`, rejects an id that exists or occurs in an earlier line.
     /// Concurrent writes are checked later ([`crate::leg_ids`]).
-    fn note_leg_id(&mut self, converter: &mut Converter, id: LegId) -> Result<()> {
+    fn note_leg_id(&mut self, converter: &mut CopyConverter, id: LegId) -> Result<()> {
         if self.existing.is_some() {
             converter.output.leg_ids = LegIdSource::FoundFree;
             return Ok(());
@@ -211,7 +211,7 @@ impl TableRows {
     }
 
     /// Sends the deferred commands of moved legs, in an order that avoids temporary overlaps.
-    fn send_moved(&mut self, converter: &mut Converter) -> Result<()> {
+    fn send_moved(&mut self, converter: &mut CopyConverter) -> Result<()> {
         let mut moved = std::mem::take(&mut self.moved);
         let order =
             arrange(&mut moved.iter_mut().map(|(_, requests)| requests).collect::<Vec<_>>());
@@ -229,14 +229,14 @@ impl TableRows {
         Ok(())
     }
 
-    fn look_at_ground_time(
+    fn check_ground_time(
         &mut self,
         record: &Record,
         layout: usize,
         column: usize,
         read: Option<&Datum>,
     ) {
-        let Some(read) = read.filter(|it| remarks::is_doubtful(it)) else { return };
+        let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
         let at = self.layouts[layout].iter().position(|field| field.column == column);
         // A value with an explicit unit is intentional, and a binary value is unambiguous.
         if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
@@ -247,10 +247,10 @@ impl TableRows {
     }
 
     /// Sends the deferred commands and queues the notices, after the last record.
-    pub(super) fn finish(mut self, converter: &mut Converter) -> Result<()> {
+    pub(super) fn finish(mut self, converter: &mut CopyConverter) -> Result<()> {
         self.send_moved(converter)?;
         let ground_times = self.ground_times.notice("minimum ground time", MINUTES_HINT);
-        let existing = self.existing.as_ref().and_then(Existing::notice);
+        let existing = self.existing.as_ref().and_then(ExistingRows::notice);
         for notice in ground_times.into_iter().chain(existing) {
             converter.notice(notice);
         }
@@ -261,7 +261,7 @@ impl TableRows {
     /// be silently lost.
     fn check_maintained(
         &self,
-        converter: &Converter,
+        converter: &CopyConverter,
         record: &Record,
         at: usize,
         field: &Field,
@@ -283,7 +283,7 @@ fn not_a_version(found: &str) -> SqlError {
         .with_hint("To give other columns than these, name them in the statement or in a heading.")
 }
 
-fn value(converter: &Converter, record: &Record, at: usize, field: &Field) -> Result<Datum> {
+fn value(converter: &CopyConverter, record: &Record, at: usize, field: &Field) -> Result<Datum> {
     let null = converter.copy.options.null.as_str();
     if field.force_not_null && record.field(at).is_none() {
         return converter.parse(field.ty, null);

@@ -47,7 +47,7 @@ impl Acknowledged {
 
     /// Returns whether the projections include all acknowledged writes, after applying any pending events. This check
     /// is cheap.
-    pub(crate) fn is_shown(&self, projections: &Projections) -> bool {
+    pub(crate) fn is_visible(&self, projections: &Projections) -> bool {
         self.found.load(Ordering::Acquire) >= self.heard.load(Ordering::Acquire)
             && projections.catch_up_with(&self.positions)
     }

@@ -45,12 +45,12 @@ pub(crate) struct Channels {
 struct Mailbox {
     number: u64,
     pid: i32,
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<NotificationQueue>,
     wakeup: Arc<Wakeup>,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct NotificationQueue {
     notifications: VecDeque<Notification>,
     bytes: usize,
     lost: usize,
@@ -129,7 +129,7 @@ impl Mailbox {
 
 /// A LISTEN, UNLISTEN or NOTIFY that takes effect when its transaction commits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Change {
+enum PendingAction {
     Listen(String),
     Unlisten(String),
     UnlistenAll,
@@ -139,11 +139,11 @@ enum Change {
 /// One session's channels and the pending actions of its transaction. Dropping it unregisters the session from all
 /// channels.
 #[derive(Debug)]
-pub(crate) struct Listening {
+pub(crate) struct SessionChannels {
     channels: Arc<Channels>,
     mailbox: Arc<Mailbox>,
     listening: BTreeSet<String>,
-    changes: Vec<Change>,
+    changes: Vec<PendingAction>,
     /// The channel and payload of each pending notification, used to drop duplicates within a transaction.
     notified: BTreeSet<(String, String)>,
     /// The name of each savepoint and the length of `changes` when it was set.
@@ -152,7 +152,7 @@ pub(crate) struct Listening {
     shown: Arc<Notifications>,
 }
 
-impl Listening {
+impl SessionChannels {
     /// Creates the state for a session that listens on no channel.
     pub(crate) fn new(
         channels: &Arc<Channels>,
@@ -180,26 +180,26 @@ impl Listening {
             let message = format!("a session can listen on {CHANNELS_MAX} channels at most");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        self.change(Change::Listen(channel.to_owned()))
+        self.change(PendingAction::Listen(channel.to_owned()))
     }
 
     /// Queues an UNLISTEN until the transaction commits. `None` means all channels.
     pub(crate) fn unlisten(&mut self, channel: Option<&str>) -> Result<()> {
-        let all = || Change::UnlistenAll;
-        self.change(channel.map_or_else(all, |channel| Change::Unlisten(channel.to_owned())))
+        let all = || PendingAction::UnlistenAll;
+        self.change(channel.map_or_else(all, |channel| PendingAction::Unlisten(channel.to_owned())))
     }
 
     /// Queues the notifications that statements have requested until the transaction commits.
     pub(crate) fn take_requested(&mut self) -> Result<()> {
         for (channel, payload) in self.shown.take() {
             if self.notified.insert((channel.clone(), payload.clone())) {
-                self.change(Change::Notify(channel, payload))?;
+                self.change(PendingAction::Notify(channel, payload))?;
             }
         }
         Ok(())
     }
 
-    fn change(&mut self, change: Change) -> Result<()> {
+    fn change(&mut self, change: PendingAction) -> Result<()> {
         if self.changes.len() >= REQUESTED_NOTIFICATIONS_MAX {
             return Err(too_many());
         }
@@ -218,8 +218,10 @@ impl Listening {
         self.changes.truncate(self.savepoints[at].1);
         self.savepoints.truncate(at + 1);
         let kept = self.changes.iter().filter_map(|change| match change {
-            Change::Notify(channel, payload) => Some((channel.clone(), payload.clone())),
-            Change::Listen(_) | Change::Unlisten(_) | Change::UnlistenAll => None,
+            PendingAction::Notify(channel, payload) => Some((channel.clone(), payload.clone())),
+            PendingAction::Listen(_) | PendingAction::Unlisten(_) | PendingAction::UnlistenAll => {
+                None
+            }
         });
         self.notified = kept.collect();
     }
@@ -231,16 +233,16 @@ impl Listening {
         }
         for change in std::mem::take(&mut self.changes) {
             match change {
-                Change::Listen(channel) => {
+                PendingAction::Listen(channel) => {
                     self.channels.listen(&channel, &self.mailbox);
                     self.listening.insert(channel);
                 }
-                Change::Unlisten(channel) => {
+                PendingAction::Unlisten(channel) => {
                     self.channels.unlisten(&channel, &self.mailbox);
                     self.listening.remove(&channel);
                 }
-                Change::UnlistenAll => self.end(),
-                Change::Notify(channel, payload) => {
+                PendingAction::UnlistenAll => self.end(),
+                PendingAction::Notify(channel, payload) => {
                     self.channels.send(self.mailbox.pid, &channel, &payload);
                 }
             }
@@ -260,7 +262,7 @@ impl Listening {
     }
 
     /// Discards the notifications that a failed statement requested.
-    pub(crate) fn shown_is_void(&self) {
+    pub(crate) fn discard_requested(&self) {
         self.shown.take();
     }
 
@@ -277,7 +279,7 @@ impl Listening {
     }
 }
 
-impl Drop for Listening {
+impl Drop for SessionChannels {
     fn drop(&mut self) {
         self.end();
     }
@@ -287,16 +289,16 @@ impl Drop for Listening {
 mod tests {
     use super::*;
 
-    fn session(channels: &Arc<Channels>, pid: i32) -> Listening {
-        Listening::new(channels, pid, &Arc::default(), &Arc::default())
+    fn session(channels: &Arc<Channels>, pid: i32) -> SessionChannels {
+        SessionChannels::new(channels, pid, &Arc::default(), &Arc::default())
     }
 
-    fn notify(session: &mut Listening, channel: &str, payload: &str) {
+    fn notify(session: &mut SessionChannels, channel: &str, payload: &str) {
         session.shown.request(channel, payload).expect("a notification");
         session.take_requested().expect("room");
     }
 
-    fn payloads(session: &Listening) -> Vec<String> {
+    fn payloads(session: &SessionChannels) -> Vec<String> {
         session.take().0.into_iter().map(|it| it.payload).collect()
     }
 

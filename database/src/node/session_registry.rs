@@ -11,19 +11,19 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::Statement;
 
 use crate::session::redaction::without_password;
-use crate::session::running::Running;
+use crate::session::running::CancelState;
 
 /// All open sessions of a node, keyed by a serial number.
 #[derive(Debug, Default)]
 pub(crate) struct Registry {
     /// The numbers of opened sessions, committed transactions and rolled-back transactions, in this order.
     pub(crate) counts: [AtomicU64; 3],
-    sessions: Mutex<(u64, BTreeMap<u64, Arc<Known>>)>,
+    sessions: Mutex<(u64, BTreeMap<u64, Arc<SessionActivity>>)>,
 }
 
 /// The identity and current activity of one session. Times are microseconds since 2000-01-01 UTC, or 0 if unset.
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct SessionActivity {
     pid: i32,
     user: String,
     database: String,
@@ -36,15 +36,15 @@ pub(crate) struct Known {
     transaction_start: AtomicI64,
     query_start: AtomicI64,
     state_change: AtomicI64,
-    running: Arc<Running>,
+    running: Arc<CancelState>,
     tls: bool,
     /// The prepared statements and cursors that the session last published for the catalog views.
-    open: Mutex<Open>,
+    open: Mutex<OpenObjects>,
 }
 
 /// The prepared statements and the cursors of a session.
 #[derive(Debug, Default)]
-pub(crate) struct Open {
+pub(crate) struct OpenObjects {
     pub(crate) prepared: Vec<PreparedRow>,
     pub(crate) cursors: Vec<CursorRow>,
 }
@@ -54,7 +54,7 @@ pub(crate) struct Open {
 pub(crate) struct SessionEntry {
     registry: Arc<Registry>,
     number: u64,
-    known: Arc<Known>,
+    known: Arc<SessionActivity>,
 }
 
 /// The connection details with which a session registers.
@@ -76,10 +76,10 @@ impl Registry {
         self: &Arc<Self>,
         identity: Identity,
         now: i64,
-        running: Arc<Running>,
+        running: Arc<CancelState>,
     ) -> Result<SessionEntry> {
         let Identity { pid, user, sessions_max, database, peer, tls, application_name } = identity;
-        let known = Arc::new(Known {
+        let known = Arc::new(SessionActivity {
             pid,
             user,
             database,
@@ -121,12 +121,13 @@ impl Registry {
 
     /// Returns a row for each session, oldest first.
     pub(crate) fn rows(&self) -> Vec<SessionRow> {
-        let sessions: Vec<Arc<Known>> = self.sessions.lock().1.values().cloned().collect();
+        let sessions: Vec<Arc<SessionActivity>> =
+            self.sessions.lock().1.values().cloned().collect();
         sessions.iter().map(|known| known.row()).collect()
     }
 
     /// Calls `look` with the prepared statements and cursors that session `pid` has published.
-    pub(crate) fn open<T: Default>(&self, pid: i32, look: impl FnOnce(&Open) -> T) -> T {
+    pub(crate) fn open<T: Default>(&self, pid: i32, look: impl FnOnce(&OpenObjects) -> T) -> T {
         let sessions = self.sessions.lock();
         let known = sessions.1.values().find(|known| known.pid == pid);
         known.map(|known| look(&known.open.lock())).unwrap_or_default()
@@ -159,7 +160,7 @@ impl SessionEntry {
     }
 
     /// Locks the session's published list of prepared statements and cursors.
-    pub(crate) fn open(&self) -> MutexGuard<'_, Open> {
+    pub(crate) fn open(&self) -> MutexGuard<'_, OpenObjects> {
         self.known.open.lock()
     }
 
@@ -190,7 +191,7 @@ impl Drop for SessionEntry {
     }
 }
 
-impl Known {
+impl SessionActivity {
     fn statement_text(&self) -> String {
         let statement = self.statement.lock().clone();
         statement.map(|it| without_password(it.text()).into_owned()).unwrap_or_default()

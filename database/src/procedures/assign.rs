@@ -7,8 +7,8 @@ use rotabase_queries::planning::{LeftBecause, assign};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::Request;
 
-use super::{check_privileges, counted, first_lines, tell};
-use crate::copy::{Output, store_planned};
+use super::{add_notice, check_privileges, counted, first_lines};
+use crate::copy::{CommandSink, store_planned};
 use crate::roles::Privilege::{Insert, Select};
 use crate::session::access::Access;
 use crate::session::running;
@@ -20,7 +20,7 @@ pub(super) async fn assign_open_rotations(
 ) -> Result<()> {
     check_privileges(access, &[(Select, "legs"), (Insert, "airplane_rotations")])?;
     access.require_planning("an airplane with several rotations")?;
-    let plan = |snapshot: &Snapshot, output: &mut Output| {
+    let plan = |snapshot: &Snapshot, output: &mut CommandSink| {
         let assigned = assign(snapshot)?;
         let requests = assigned.commands().map(|it| Request::new(it.id, it.command));
         output.send(0, requests)?;
@@ -31,7 +31,7 @@ pub(super) async fn assign_open_rotations(
             message = format!("{message}; {} left without one", counted(left, "rotation"));
         }
         let lines = assigned.left.iter().map(|(name, why)| format!("{name}: {}", reason(*why)));
-        tell(output, message, &first_lines(left, lines));
+        add_notice(output, message, &first_lines(left, lines));
         Ok(())
     };
     store_planned(access, "airplane_rotations", Arc::new(plan), statement).await

@@ -14,8 +14,8 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::Request;
 use rustc_hash::FxHashMap;
 
-use super::{check_privileges, counted, tell};
-use crate::copy::{Output, store_planned};
+use super::{add_notice, check_privileges, counted};
+use crate::copy::{CommandSink, store_planned};
 use crate::roles::Privilege::{Insert, Select, Update};
 use crate::session::access::Access;
 use crate::session::running;
@@ -32,7 +32,7 @@ pub(super) async fn chain_open_legs(
     let open = open_legs(arguments)?;
     let (cancel, config) = (statement.cancel(), &access.database.shared().config);
     let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
-    let plan = move |snapshot: &Snapshot, output: &mut Output| {
+    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
         let legs = open.read(snapshot, &|| cancel.check())?;
         let minimums = minimums(snapshot, &legs)?;
         let onward = onward_flights(snapshot, &legs)?;
@@ -50,7 +50,7 @@ pub(super) async fn chain_open_legs(
             let onward = counted(chained.onward, "onward flight");
             message = format!("{message}; {onward} linked as filed");
         }
-        tell(output, message, &[]);
+        add_notice(output, message, &[]);
         Ok(())
     };
     store_planned(access, "legs", Arc::new(plan), statement).await
@@ -131,7 +131,7 @@ fn send(
     legs: &[Leg],
     chained: &ChainedLegs,
     new_id: &mut dyn FnMut() -> RotationId,
-    output: &mut Output,
+    output: &mut CommandSink,
 ) -> Result<()> {
     let mut names = HashSet::new();
     for rotation in &chained.rotations {

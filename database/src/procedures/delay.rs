@@ -12,13 +12,13 @@ use rotabase_queries::types::compare::span;
 use rotabase_queries::types::{Datum, Interval, PgType};
 use rotabase_raft::Request;
 
-use super::{check_privileges, counted, first_lines, tell};
-use crate::copy::{Output, store_planned};
+use super::{add_notice, check_privileges, counted, first_lines};
+use crate::copy::{CommandSink, store_planned};
 use crate::roles::Privilege::{Select, Update};
 use crate::session::access::Access;
 use crate::session::running;
 use crate::sqlstate;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// Re-times a leg, and delays the following legs as far as minimum ground times require.
 pub(super) async fn delay_leg(
@@ -35,8 +35,8 @@ pub(super) async fn delay_leg(
     let microseconds = i64::try_from(span(*by))
         .map_err(|_| SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
     let asked = Delay { leg: LegId(*leg), by: microseconds };
-    let reads = access.transaction.block().and_then(Block::serializable_reads);
-    let plan = move |snapshot: &Snapshot, output: &mut Output| {
+    let reads = access.transaction.open().and_then(OpenTransaction::serializable_reads);
+    let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
         let Some(delayed) = delay(snapshot, asked)? else {
             let message = format!("leg {} does not exist", asked.leg);
             return Err(SqlError::new(NO_DATA_FOUND, message));
@@ -59,7 +59,7 @@ pub(super) async fn delay_leg(
             let by = after.block.departure().0 - before.block.departure().0;
             format!("{} by {}", name(before), moved_by(by))
         });
-        tell(output, message, &first_lines(pushed.len(), lines));
+        add_notice(output, message, &first_lines(pushed.len(), lines));
         Ok(())
     };
     store_planned(access, "legs", Arc::new(plan), statement).await

@@ -16,7 +16,7 @@ use rotabase_queries::exec::{AggregateKind, Evaluator};
 use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
 
-use crate::copy::Output;
+use crate::copy::CommandSink;
 use crate::read::{exec_context, wait_until_current};
 use crate::roles::Privilege;
 use crate::session::access::Access;
@@ -69,7 +69,7 @@ fn check_privileges(access: &Access, needed: &[(Privilege, &str)]) -> Result<()>
 }
 
 /// Queues a notice with a procedure's result, and one line of detail for each of `details`.
-fn tell(output: &mut Output, message: String, details: &[String]) {
+fn add_notice(output: &mut CommandSink, message: String, details: &[String]) {
     let mut notice = SqlError::new(SqlState("00000"), message);
     notice.detail = (!details.is_empty()).then(|| details.join("\n"));
     output.notice(Severity::Notice, notice);

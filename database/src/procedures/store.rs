@@ -22,9 +22,9 @@ use crate::leg_ids::{self, LegIdSource};
 use crate::read::{blocking, lock_wait_ended, newest_snapshot};
 use crate::session::access::Access;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::{Block, References};
+use crate::transaction::block::{OpenTransaction, References};
 use crate::write::{missing_cascade, send};
 
 /// The maximum time that deciding one batch of commands may wait for other statements.
@@ -39,7 +39,7 @@ pub(super) type Work<T> = (Vec<CommandRequest>, T);
 /// A function that computes a procedure's work from a snapshot. It runs on a blocking thread.
 pub(super) type Compute<T> = Arc<dyn Fn(&Snapshot, &Cancel) -> Result<Work<T>> + Send + Sync>;
 
-type Ended<T> = std::result::Result<T, Unstored<Schedule, SqlError>>;
+type AttemptResult<T> = std::result::Result<T, Unstored<Schedule, SqlError>>;
 
 /// Computes a procedure's work and stores it, or adds it to the open transaction. `undoes` are the ids of the changes
 /// that it undoes.
@@ -55,7 +55,7 @@ pub(super) async fn store<T: Send + 'static>(
     if commands.is_empty() {
         return Ok(done);
     }
-    if procedure.access.transaction.block().is_some() {
+    if procedure.access.transaction.open().is_some() {
         return procedure.keep(commands).await.map(|()| done);
     }
     let node = procedure.access.database.node().clone();
@@ -64,7 +64,7 @@ pub(super) async fn store<T: Send + 'static>(
         Ok(()) => Ok(done),
         Err(Unstored::Failed(error)) => Err(error),
         Err(Unstored::Late(subjects)) => {
-            procedure.access.visibility.note_heard_of_others();
+            procedure.access.visibility.note_concurrent_write();
             node.store_computed(&mut procedure, subjects).await
         }
         Err(Unstored::Moved(_)) => node.store_computed(&mut procedure, Vec::new()).await,
@@ -91,13 +91,13 @@ impl<T: Send + 'static> Procedure<'_, T> {
     async fn keep(&mut self, commands: Vec<CommandRequest>) -> Result<()> {
         let Self { access, statement, undoes, .. } = self;
         let requests = commands.into_iter().map(|it| Request::new(it.id, it.command)).collect();
-        let events = access.transaction.block().map_or(0, Block::events);
+        let events = access.transaction.open().map_or(0, OpenTransaction::events);
         // Only an undo brings legs back under their former ids.
         let ids = if undoes.is_empty() { LegIdSource::Generated } else { LegIdSource::FoundFree };
         let sent = send(access, requests, statement.timeout(), true, ids).await;
         sent.map_err(|error| error.into_sql_error(statement))?;
-        if let Some(block) = access.transaction.block_mut() {
-            block.note_undone(events, undoes);
+        if let Some(txn) = access.transaction.open_mut() {
+            txn.note_undone(events, undoes);
         }
         Ok(())
     }
@@ -107,7 +107,7 @@ impl<T: Send + 'static> Procedure<'_, T> {
         &mut self,
         mut write: Write<Schedule>,
         commands: Vec<CommandRequest>,
-    ) -> Ended<()> {
+    ) -> AttemptResult<()> {
         let subject = |it: &CommandRequest| (it.id, Schedule::changed_part(&it.command));
         let subjects: Vec<Subject<Schedule>> = commands.iter().map(subject).collect();
         let mut ids = LegIdChanges::default();
@@ -173,7 +173,7 @@ impl<T: Send + 'static> Computed<Schedule> for Procedure<'_, T> {
         Metadata { undoes: self.undoes.clone().into(), ..self.access.metadata() }
     }
 
-    async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> Ended<T> {
+    async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> AttemptResult<T> {
         let shown = self.access.visibility.wait_for(after, self.statement).await;
         shown.map_err(Unstored::Failed)?;
         let snapshot = self.access.database.shared().projections.snapshot();
@@ -189,6 +189,6 @@ impl<T: Send + 'static> Computed<Schedule> for Procedure<'_, T> {
     }
 
     fn failed(&self, error: WriteError<Schedule>) -> SqlError {
-        Undecided::from(error).into_sql_error(self.statement)
+        SubmitError::from(error).into_sql_error(self.statement)
     }
 }

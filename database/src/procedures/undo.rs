@@ -16,7 +16,7 @@ use crate::leg_ids::repair::is_repair;
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::running;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// PL/pgSQL's `no_data_found`, used for an unknown change.
 const NO_DATA_FOUND: SqlState = SqlState("P0002");
@@ -30,7 +30,7 @@ pub(super) async fn undo(
     let privileges = UndoPrivileges::of(access)?;
     access.require_planning("undo")?;
     let changes = changes(arguments)?;
-    let undone = access.transaction.block().map(Block::undone);
+    let undone = access.transaction.open().map(OpenTransaction::undone);
     if let Some(change) = undone.into_iter().flatten().find(|it| changes.contains(it)) {
         return Err(refused(&change, "It was undone by this transaction."));
     }

@@ -17,7 +17,7 @@ use crate::session::access::Access;
 use crate::session::api::{Execution, Prepared, Rows, RowsTag};
 use crate::session::bound::{BoundStatement, SessionStatement};
 use crate::session::client::Session;
-use crate::session::cursor::{Again, Backward, Cursor, CursorKind};
+use crate::session::cursor::{Backward, Cursor, CursorKind, Rerun};
 use crate::session::portals::{Formats, Portal, PortalState, Portals, RowCursor, cannot_run};
 use crate::session::running;
 
@@ -30,7 +30,7 @@ pub(crate) async fn declare_cursor(
     statement: running::Statement,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
-    if access.transaction.block().is_none() && !declare.hold {
+    if access.transaction.open().is_none() && !declare.hold {
         let message = "DECLARE CURSOR can only be used in transaction blocks";
         return Err(SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message));
     }
@@ -42,7 +42,7 @@ pub(crate) async fn declare_cursor(
         Some(true) => Backward::Kept,
         None if declare.hold => Backward::Kept,
         None if declare.query.locks.is_none() && scans_backward(&declare.query.plan) => {
-            Backward::Again(again(bound, &context, &statement, &permits))
+            Backward::Rerun(again(bound, &context, &statement, &permits))
         }
         None | Some(false) => Backward::Never,
     };
@@ -77,7 +77,7 @@ fn again(
     context: &ExecContext,
     statement: &running::Statement,
     permits: &Arc<Semaphore>,
-) -> Again {
+) -> Rerun {
     let (bound, context, permits) = (Arc::clone(bound), context.clone(), Arc::clone(permits));
     let repeat = statement.repeat();
     Box::new(move |timeout| {

@@ -3,7 +3,7 @@
 
 mod blocking;
 mod cursor;
-mod instant;
+mod fixed_snapshot;
 mod past;
 mod query;
 mod row_locks;
@@ -11,11 +11,11 @@ mod snapshot;
 
 pub(crate) use blocking::{blocking, permit};
 pub(crate) use cursor::declare_cursor;
-pub(crate) use past::{check_present, look_back};
+pub(crate) use past::{check_present, load_past_snapshots};
 pub(crate) use query::{Stream, collect, query};
 pub(crate) use row_locks::{
-    Locked, lock_rows, lock_wait_ended, lock_written, locks_written, query_locking, read_newest,
-    run_locking_queries,
+    LockedRows, lock_rows, lock_wait_ended, lock_written, locks_written, query_locking,
+    read_newest, run_locking_queries,
 };
 pub(crate) use snapshot::{
     exec_context, newest_snapshot, read_snapshot, reading, wait_until_current, wait_until_readable,

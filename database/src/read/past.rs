@@ -18,10 +18,10 @@ use crate::session::running;
 
 /// How long a leader may take to commit a decision. A point in time more recent than this may have changes that are not
 /// applied yet. A decision that outlasts its client's timeout is usually lost with its leader.
-const UNDER_WAY_MICROSECONDS: i64 = 60_000_000;
+const IN_FLIGHT_MICROSECONDS: i64 = 60_000_000;
 
 /// Adds a snapshot to `context` for each AS OF clause of a plan.
-pub(crate) async fn look_back(
+pub(crate) async fn load_past_snapshots(
     access: &Access,
     instants: &[Arc<Instant>],
     context: &mut ExecContext,
@@ -87,7 +87,7 @@ pub(super) async fn snapshot_as_of(
 fn is_near(access: &Access, at: Timestamp) -> bool {
     // Allow for the maximum clock skew of a leader.
     let offset = access.database.shared().config.clock_offset_max.as_micros();
-    let age = UNDER_WAY_MICROSECONDS.saturating_add(i64::try_from(offset).unwrap_or(i64::MAX));
+    let age = IN_FLIGHT_MICROSECONDS.saturating_add(i64::try_from(offset).unwrap_or(i64::MAX));
     at >= Timestamp::from_microseconds(access.now().saturating_sub(age))
 }
 

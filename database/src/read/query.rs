@@ -83,7 +83,7 @@ pub(crate) async fn collect(
         let rows = Box::pin(blocking(move || gather(Cursor::open(plan, context)?))).await;
         rows.map_err(|error| statement.explain(error))?
     } else {
-        Box::pin(collect_beside(access, plan, context.clone(), statement)).await?
+        Box::pin(collect_on_thread(access, plan, context.clone(), statement)).await?
     };
     Ok((rows, context))
 }
@@ -107,7 +107,7 @@ async fn collect_measured(
     Ok(rows)
 }
 
-async fn collect_beside(
+async fn collect_on_thread(
     access: &Access,
     plan: Arc<Plan>,
     context: ExecContext,

@@ -19,7 +19,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{LockError, Row, RowLock};
 use uuid::Uuid;
 
-use super::past::look_back;
+use super::past::load_past_snapshots;
 use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
 use crate::session::access::Access;
@@ -28,14 +28,14 @@ use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::sqlstate;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 use crate::transaction::check_writable;
 
 /// The rows that a statement has locked.
-pub(crate) type Locked = BTreeSet<Row<Schedule>>;
+pub(crate) type LockedRows = BTreeSet<Row<Schedule>>;
 
 /// A lock that a query needs, with the index of the row's table in the locking clause and the row's key.
-struct Wanted {
+struct WantedLock {
     lock: RowLock<Schedule>,
     table: usize,
     key: Datum,
@@ -50,7 +50,7 @@ pub(crate) async fn query_locking(
     parameters: &[Datum],
 ) -> Result<Execution> {
     let rows = lock_and_read(access, locking, bound, statement, parameters).await;
-    if access.transaction.block().is_none() {
+    if access.transaction.open().is_none() {
         // Outside a transaction, the locks end with the statement.
         access.transaction.unlock_rows();
     }
@@ -81,7 +81,7 @@ pub(crate) async fn run_locking_queries(
         Ok(())
     };
     let locked: Result<()> = locking.await;
-    if access.transaction.block().is_none() {
+    if access.transaction.open().is_none() {
         // A statement that writes has a transaction, so nothing depends on these locks.
         access.transaction.unlock_rows();
     }
@@ -104,7 +104,7 @@ async fn lock_and_read(
         )?;
     }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
-    let mut locked = Locked::new();
+    let mut locked = LockedRows::new();
     loop {
         let plan = locking.plan_without(&others);
         let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
@@ -112,8 +112,8 @@ async fn lock_and_read(
         let planned = keyed.rows()?;
         wait_until_current(access, statement).await?;
         let mut context = exec_context(access, statement, parameters.to_vec())?;
-        look_back(access, &planned.instants, &mut context, statement).await?;
-        if !access.transaction.block().is_some_and(Block::is_fixed) {
+        load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
+        if !access.transaction.open().is_some_and(OpenTransaction::is_fixed) {
             // Only the rows that are returned count as read, and only once they are locked.
             context.reads = None;
         }
@@ -151,7 +151,7 @@ async fn lock_and_read(
 /// Waits for statements that had changed rows without committing when these rows were locked.
 async fn wait_for_writers(
     access: &Access,
-    locked: &[Wanted],
+    locked: &[WantedLock],
     statement: &running::Statement,
 ) -> Result<()> {
     let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
@@ -181,7 +181,9 @@ fn note_locked(
     rows: &[Vec<Datum>],
     snapshot: &Snapshot,
 ) -> Result<()> {
-    let Some(reads) = access.transaction.block().map(Block::checked_reads) else { return Ok(()) };
+    let Some(reads) = access.transaction.open().map(OpenTransaction::checked_reads) else {
+        return Ok(());
+    };
     for values in rows {
         for table in tables {
             let Some((id, part)) = table.row(values)? else { continue };
@@ -226,7 +228,7 @@ pub(crate) async fn lock_rows(
 /// cannot be recomputed if its commit finds a conflict. It is limited to single nodes, because each lock would cost a
 /// round trip in a cluster.
 pub(crate) fn locks_written(access: &Access) -> bool {
-    access.transaction.block().is_some_and(|block| block.implicit)
+    access.transaction.open().is_some_and(|txn| txn.implicit)
         && access.parts.snapshot().is_none()
         && access.database.shared().is_alone()
 }
@@ -236,7 +238,7 @@ pub(crate) fn locks_written(access: &Access) -> bool {
 pub(crate) async fn lock_written(
     access: &mut Access,
     written: Vec<RowLock<Schedule>>,
-    locked: &mut Locked,
+    locked: &mut LockedRows,
     before: &Snapshot,
     statement: &running::Statement,
 ) -> Result<bool> {
@@ -270,7 +272,7 @@ pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statem
 }
 
 /// Returns whether the aggregate of any of `rows` has changed since the snapshot `before`.
-fn have_changed(access: &mut Access, rows: &Locked, before: &Snapshot) -> Result<bool> {
+fn have_changed(access: &mut Access, rows: &LockedRows, before: &Snapshot) -> Result<bool> {
     let now = read_snapshot(access)?;
     for (aggregate, _) in rows {
         if now.version(aggregate)? != before.version(aggregate)? {
@@ -284,15 +286,15 @@ fn have_changed(access: &mut Access, rows: &Locked, before: &Snapshot) -> Result
 fn rows_to_lock(
     tables: &[LockedTable],
     rows: &[Vec<Datum>],
-    locked: &Locked,
-) -> Result<Vec<Wanted>> {
+    locked: &LockedRows,
+) -> Result<Vec<WantedLock>> {
     let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
     for values in rows {
         for (index, table) in tables.iter().enumerate() {
             let Some(row) = table.row(values)? else { continue };
             if !locked.contains(&row) && seen.insert(row) {
                 let lock = RowLock { row, shared: table.shared };
-                wanted.push(Wanted { lock, table: index, key: table.key(values).clone() });
+                wanted.push(WantedLock { lock, table: index, key: table.key(values).clone() });
             }
         }
     }

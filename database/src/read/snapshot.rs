@@ -10,10 +10,10 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 
 use super::blocking::blocking;
-use super::{instant, past};
+use super::{fixed_snapshot, past};
 use crate::session::access::Access;
 use crate::session::running;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// Waits until the session's consistency level is satisfied and returns the execution context for a query. The context
 /// has the latest snapshot, or that of `rotabase.as_of`, and one snapshot for each AS OF clause.
@@ -38,7 +38,7 @@ pub(crate) async fn reading(
             context.snapshot = past::snapshot_as_of(access, as_of, statement).await?;
             context.reads = None;
         }
-        past::look_back(access, instants, &mut context, statement).await?;
+        past::load_past_snapshots(access, instants, &mut context, statement).await?;
         Ok(context)
     })
     .await
@@ -52,11 +52,11 @@ pub(crate) fn exec_context(
 ) -> Result<ExecContext> {
     let snapshot = read_snapshot(access)?;
     let now = access.now();
-    let block = access.transaction.block();
+    let txn = access.transaction.open();
     Ok(ExecContext {
         eval: EvalContext {
             settings: access.settings.shared(),
-            transaction_time: block.map_or(now, |block| block.started),
+            transaction_time: txn.map_or(now, |txn| txn.started),
             statement_time: now,
             sources: access.resources.clone(),
             cancel: statement.cancel(),
@@ -64,7 +64,7 @@ pub(crate) fn exec_context(
         resources: Arc::clone(&access.resources),
         parameters: parameters.into(),
         snapshot,
-        reads: block.and_then(Block::reads),
+        reads: txn.and_then(OpenTransaction::reads),
         past: PastSnapshots::default(),
     })
 }
@@ -81,22 +81,22 @@ pub(crate) fn read_snapshot(access: &mut Access) -> Result<Snapshot> {
 /// Returns the latest snapshot, or the transaction's view if a transaction is open.
 pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {
     let newest = access.database.shared().projections.snapshot();
-    if access.transaction.block().is_none() {
+    if access.transaction.open().is_none() {
         return Ok(newest);
     }
     let now = access.now();
-    let Some(block) = access.transaction.block_mut() else { return Ok(newest) };
+    let Some(txn) = access.transaction.open_mut() else { return Ok(newest) };
     // Do not advance between the parts of a statement, which are all decided on one snapshot.
     if access.parts.snapshot().is_none() {
-        block.advance(&newest)?;
+        txn.advance(&newest)?;
     }
-    block.snapshot(now)
+    txn.snapshot(now)
 }
 
 /// Returns whether [`wait_until_readable`] can be skipped, which is the common case.
 fn is_readable(access: &Access) -> bool {
     access.database.projections().note_reader();
-    access.transaction.block().is_none() && access.visibility.is_shown(&access.settings)
+    access.transaction.open().is_none() && access.visibility.is_visible(&access.settings)
 }
 
 /// Waits until the projections satisfy the session's consistency level.
@@ -105,12 +105,12 @@ pub(crate) async fn wait_until_readable(
     statement: &running::Statement,
 ) -> Result<()> {
     access.database.projections().note_reader();
-    if access.transaction.block().is_some_and(|block| block.is_fixed() && block.has_view()) {
+    if access.transaction.open().is_some_and(|txn| txn.is_fixed() && txn.has_view()) {
         // The transaction's snapshot is already fixed.
         return prepare_view(access).await;
     }
-    access.visibility.wait_until_shown(&access.settings, statement).await?;
-    instant::begin_at_an_instant(access, statement).await?;
+    access.visibility.wait_until_visible(&access.settings, statement).await?;
+    fixed_snapshot::ensure_fixed_snapshot(access, statement).await?;
     prepare_view(access).await
 }
 
@@ -126,17 +126,17 @@ pub(crate) async fn wait_until_current(
 
 /// Updates the transaction's view on a blocking thread if many of its events are not applied to the view yet.
 async fn prepare_view(access: &mut Access) -> Result<()> {
-    let is_far_behind = access.transaction.block().is_some_and(Block::is_far_behind);
+    let is_far_behind = access.transaction.open().is_some_and(OpenTransaction::is_far_behind);
     if access.parts.snapshot().is_some() || !is_far_behind {
         return Ok(());
     }
-    let Some(mut block) = access.transaction.lend_block() else { return Ok(()) };
+    let Some(mut txn) = access.transaction.lend_open() else { return Ok(()) };
     let (now, newest) = (access.now(), access.database.shared().projections.snapshot());
-    let (block, made) = blocking(move || {
-        let made = block.advance(&newest).and_then(|()| block.snapshot(now));
-        Ok((block, made.map(|_| ())))
+    let (txn, made) = blocking(move || {
+        let made = txn.advance(&newest).and_then(|()| txn.snapshot(now));
+        Ok((txn, made.map(|_| ())))
     })
     .await?;
-    access.transaction.put_back(block);
+    access.transaction.put_back(txn);
     made
 }

@@ -15,7 +15,7 @@ use rotabase_queries::exec::explain::Measured;
 use rotabase_raft::{Outcome, Request};
 use uuid::Uuid;
 
-use super::names::Names;
+use super::catalog::SessionCatalog;
 use super::notices::Notices;
 use super::settings::SessionSettings;
 use super::visibility::Visibility;
@@ -36,7 +36,7 @@ pub(crate) struct Access {
     pub(crate) settings: SessionSettings,
     pub(crate) notices: Notices,
     /// The session's role and its view of the catalog.
-    pub(crate) names: Names,
+    pub(crate) names: SessionCatalog,
     /// The writes that the session's reads must see.
     pub(crate) visibility: Visibility,
     /// The open transaction, with its uncommitted reads and writes.
@@ -60,12 +60,12 @@ impl Access {
 
     /// Returns the start time of the open transaction, or the current time if there is none.
     pub(crate) fn transaction_time(&self) -> i64 {
-        self.transaction.block().map_or_else(|| self.now(), |block| block.started)
+        self.transaction.open().map_or_else(|| self.now(), |txn| txn.started)
     }
 
     /// Returns whether an explicit or implicit transaction is open.
     pub(crate) fn in_transaction(&self) -> bool {
-        self.transaction.block().is_some() || self.settings.in_transaction()
+        self.transaction.open().is_some() || self.settings.in_transaction()
     }
 
     /// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
@@ -98,21 +98,21 @@ impl Access {
             application: application.unwrap_or_else(|| settings.application_name.clone()),
             correlation: correlation.or_else(|| self.settings.correlation().map(str::to_owned)),
             transaction: self.transaction.name(),
-            note: note.filter(|_| self.all_know_planning()),
+            note: note.filter(|_| self.cluster_supports_planning()),
             undoes: Box::default(),
         }
     }
 
     /// Returns whether every node of the cluster can read the data of the planning features: notes, undo records, time
     /// zones and airplanes with several rotations.
-    pub(crate) fn all_know_planning(&self) -> bool {
+    pub(crate) fn cluster_supports_planning(&self) -> bool {
         self.database.node().protocol_level() >= PLANNING_PROTOCOL
     }
 
     /// Fails with 55000 during a rolling upgrade while some node cannot read the data of the planning feature named by
     /// `what`.
     pub(crate) fn require_planning(&self, what: &str) -> Result<()> {
-        if self.all_know_planning() {
+        if self.cluster_supports_planning() {
             return Ok(());
         }
         let message = format!("{what} needs a newer version on all nodes of the cluster");
@@ -122,7 +122,7 @@ impl Access {
 
     /// Handles commands that change airport time zones. Every node must support time zones, and later leg inserts must
     /// see the change.
-    pub(crate) fn look_for_time_zones(&mut self, requests: &[Request<Schedule>]) -> Result<()> {
+    pub(crate) fn check_time_zone_changes(&mut self, requests: &[Request<Schedule>]) -> Result<()> {
         let commands = || requests.iter().filter_map(|request| request.command.as_ref());
         if commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
             self.require_planning("a time zone")?;

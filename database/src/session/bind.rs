@@ -14,13 +14,13 @@ use rotabase_queries::types::PgType;
 use super::access::Access;
 use super::api::PLAN_CHANGED;
 use super::bound::{BoundStatement, SessionStatement};
-use super::preparation::{before_statement, briefly, in_background};
-use super::running::{self, Running};
+use super::planning_thread::{before_statement, briefly, in_background};
+use super::running::{self, CancelState};
 
 /// Binds and plans a statement against the session's current catalog.
 pub(crate) async fn bind(
     access: &Access,
-    running: &Arc<Running>,
+    running: &Arc<CancelState>,
     statement: &Arc<Statement>,
     declared: &[PgType],
 ) -> Result<Arc<BoundStatement>> {
@@ -62,7 +62,7 @@ impl BindingNames {
 /// Binds a statement that is being prepared, or reuses another session's plan from the plan cache.
 pub(crate) async fn bind_prepared(
     access: &Access,
-    running: &Arc<Running>,
+    running: &Arc<CancelState>,
     text: &str,
     statement: &Arc<Statement>,
     declared: &[PgType],
@@ -84,7 +84,7 @@ pub(crate) async fn bind_prepared(
 /// its reference count.
 pub(crate) async fn bound_form<'p>(
     access: &Access,
-    running: &Arc<Running>,
+    running: &Arc<CancelState>,
     prepared: &'p SessionStatement,
 ) -> Result<Cow<'p, Arc<BoundStatement>>> {
     if let Some(bound) = current_form(access, prepared) {
@@ -113,7 +113,7 @@ pub(crate) fn current_form<'p>(
 /// parameters and columns, so this fails if the result columns would change.
 async fn bind_again(
     access: &Access,
-    running: &Arc<Running>,
+    running: &Arc<CancelState>,
     prepared: &SessionStatement,
     before: &BoundStatement,
 ) -> Result<Arc<BoundStatement>> {

@@ -23,24 +23,24 @@ use super::api::{
 };
 use super::bind::{bound_form, current_form};
 use super::bound::{BoundStatement, SessionStatement};
-use super::following::Followed;
 use super::panics::{catch_async_panic, catch_panic};
+use super::planning_thread::parse;
 use super::portals::Portals;
-use super::preparation::parse;
 use super::prepare::unbound;
 use super::redaction::redact_violation;
-use super::running::Running;
-use super::visibility::tells_of_others;
+use super::running::CancelState;
+use super::server_defaults::AdoptedDefaults;
+use super::visibility::reveals_concurrent_write;
 use super::wakeup::Wakeup;
 use crate::copy::{CopyIn, copy_from, copy_to, finish_copy};
-use crate::node::channels::Listening;
+use crate::node::channels::SessionChannels;
 use crate::node::session_registry::SessionEntry;
 use crate::procedures::call;
 use crate::read::{declare_cursor, query, query_locking, run_locking_queries};
 use crate::transaction::{Status, check_writable, set_mode};
 use crate::utility::create_view;
 use crate::write::{
-    StatementParts, in_one_write, insert, insert_series, needs_open_write, recompute_if_late,
+    StatementParts, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
     run_all_parts, takes_series, truncate, update_or_delete,
 };
 
@@ -52,13 +52,13 @@ pub struct Session {
     pub(crate) statements: Statements<SessionStatement>,
     pub(crate) portals: Portals<SessionStatement>,
     /// The channels that it listens on.
-    pub(crate) listening: Listening,
+    pub(crate) listening: SessionChannels,
     /// The cancellation state, shared with cancel handles.
-    pub(crate) running: Arc<Running>,
+    pub(crate) running: Arc<CancelState>,
     /// The session's entry in the node's session registry.
     pub(crate) entry: SessionEntry,
     /// The server settings that the session has adopted.
-    pub(crate) followed: Followed,
+    pub(crate) followed: AdoptedDefaults,
     /// The COPY FROM STDIN that is receiving input, if any.
     pub(crate) copy: Option<CopyIn>,
     pub(crate) wakeup: Arc<Wakeup>,
@@ -74,7 +74,7 @@ impl Session {
         options: ExecuteOptions,
     ) -> Result<Execution> {
         let now = self.access.now();
-        let started = self.access.transaction.block().map(|block| block.started);
+        let started = self.access.transaction.open().map(|txn| txn.started);
         self.access.settings.begin(started.unwrap_or(now));
         self.entry.begin(&prepared.statement.statement, now);
         let was_open = self.access.in_transaction() || !self.access.transaction.is_idle();
@@ -93,14 +93,14 @@ impl Session {
         match &mut result {
             Ok(_) => {
                 self.notify()?;
-                self.tell_verdict().await;
+                self.report_verdict().await;
             }
             Err(error) => self.statement_failed(error),
         }
         if !self.access.in_transaction() && self.access.transaction.is_idle() && !was_open {
             self.entry.end_transaction(result.is_ok());
         }
-        let transaction = self.access.transaction.block().map(|block| block.started);
+        let transaction = self.access.transaction.open().map(|txn| txn.started);
         self.entry.end(self.transaction_status(), transaction, self.access.now());
         result
     }
@@ -134,8 +134,8 @@ impl Session {
         let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
         self.begin_implicit(&bound.bound, in_sequence || locks_and_writes);
         let access = &mut self.access;
-        if let Some(block) = access.transaction.block_mut() {
-            block.queried |= looks_at_data(&bound.bound);
+        if let Some(txn) = access.transaction.open_mut() {
+            txn.queried |= accesses_data(&bound.bound);
         }
         let statement = self.running.begin(access.settings.statement_timeout());
         let resolved;
@@ -146,7 +146,7 @@ impl Session {
         } else {
             bound
         };
-        if needs_open_write(&bound.bound) && access.transaction.block().is_none() {
+        if needs_open_write(&bound.bound) && access.transaction.open().is_none() {
             return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
         }
         match &bound.bound {
@@ -160,11 +160,11 @@ impl Session {
             }
             Bound::Insert(rows) => {
                 let written = insert(access, rows, bound, &statement, parameters).await;
-                recompute_if_late(access, bound, &statement, written).await
+                recompute_if_stale(access, bound, &statement, written).await
             }
             Bound::Update(_) | Bound::Delete(_) => {
                 let written = update_or_delete(access, bound, &statement, parameters).await;
-                recompute_if_late(access, bound, &statement, written).await
+                recompute_if_stale(access, bound, &statement, written).await
             }
             Bound::With(_) => Box::pin(run_all_parts(access, bound, &parameters, &statement)).await,
             Bound::CopyFrom(copy) => {
@@ -202,7 +202,7 @@ impl Session {
             Bound::Truncate(tables) => Box::pin(truncate(access, tables, bound, &statement)).await,
             Bound::Call(called) => Box::pin(call(access, called, &statement, parameters)).await,
             Bound::Skipped(skipped) => {
-                access.notices.tell(&skipped.notices);
+                access.notices.add_all(&skipped.notices);
                 match &skipped.rest {
                     Some(rest) => Box::pin(self.utility(rest, &statement)).await,
                     None => Ok(Execution::Done(skipped.tag.to_owned())),
@@ -241,7 +241,7 @@ impl Session {
     /// Sends the statement's notifications, or queues them until the open transaction commits.
     fn notify(&mut self) -> Result<()> {
         self.listening.take_requested()?;
-        if self.access.transaction.block().is_none() {
+        if self.access.transaction.open().is_none() {
             self.listening.commit();
         }
         Ok(())
@@ -259,11 +259,11 @@ impl Session {
 
     fn statement_failed(&mut self, error: &mut SqlError) {
         redact_violation(&self.access.names, error);
-        if tells_of_others(error) {
-            self.access.visibility.note_heard_of_others();
+        if reveals_concurrent_write(error) {
+            self.access.visibility.note_concurrent_write();
         }
         self.fail_transaction();
-        self.listening.shown_is_void();
+        self.listening.discard_requested();
     }
 
     /// Discards the state that a statement left behind when it panicked, and fails its transaction.
@@ -273,10 +273,10 @@ impl Session {
         self.access.measuring = None;
         self.copy = None;
         self.statement_failed(&mut error);
-        if self.access.transaction.block().is_none() {
+        if self.access.transaction.open().is_none() {
             self.access.transaction.unlock_rows();
         }
-        let transaction = self.access.transaction.block().map(|block| block.started);
+        let transaction = self.access.transaction.open().map(|txn| txn.started);
         self.entry.end(self.transaction_status(), transaction, self.access.now());
         error
     }
@@ -294,7 +294,7 @@ impl Session {
     /// Returns the bound statement if its pipelined executions, each in its own transaction, may be in flight together.
     fn series(&self, prepared: &Prepared<SessionStatement>) -> Option<Arc<BoundStatement>> {
         let access = &self.access;
-        let is_alone = access.transaction.is_idle() && access.transaction.block().is_none();
+        let is_alone = access.transaction.is_idle() && access.transaction.open().is_none();
         let has_timeout = access.settings.statement_timeout().is_some();
         if !is_alone
             || has_timeout
@@ -323,14 +323,14 @@ impl Session {
         };
         let (running, entry) = (self.running.begin(None), &self.entry);
         let begin = |now| entry.begin(&prepared.statement.statement, now);
-        let inserting = insert_series(&mut self.access, &bound, runs, &running, begin);
+        let inserting = insert_pipelined(&mut self.access, &bound, runs, &running, begin);
         let mut results = Box::pin(inserting).await;
         for result in &mut results {
             if let Err(error) = result {
                 redact_violation(&self.access.names, error);
-                self.access.visibility.note_heard_of_others();
+                self.access.visibility.note_concurrent_write();
                 self.fail_transaction();
-                self.listening.shown_is_void();
+                self.listening.discard_requested();
             }
             self.entry.end_transaction(result.is_ok());
             self.entry.end(b'I', None, self.access.now());
@@ -346,7 +346,7 @@ impl Session {
             result = Err(error);
         }
         match &mut result {
-            Ok(_) => self.tell_verdict().await,
+            Ok(_) => self.report_verdict().await,
             Err(error) => self.statement_failed(error),
         }
         result
@@ -368,7 +368,7 @@ impl Session {
             self.statement_failed(&mut error);
             return Err(error);
         }
-        if self.access.transaction.block().is_none() && self.access.transaction.is_idle() {
+        if self.access.transaction.open().is_none() && self.access.transaction.is_idle() {
             self.access.transaction.unlock_advisory();
         }
         // A statement may have called `pg_notify` while its rows were being streamed.
@@ -439,7 +439,7 @@ impl Session {
         Box::pin(async move {
             let commit = async {
                 self.commit_implicit().await?;
-                self.tell_verdict().await;
+                self.report_verdict().await;
                 Ok(())
             };
             let result = catch_async_panic(commit).await;
@@ -462,7 +462,7 @@ fn check_may_write(access: &Access, bound: &Bound) -> Result<()> {
 }
 
 /// Returns whether a statement reads or writes data, after which the transaction's modes can no longer change.
-fn looks_at_data(bound: &Bound) -> bool {
+fn accesses_data(bound: &Bound) -> bool {
     matches!(
         bound,
         Bound::Query(_)

@@ -8,16 +8,16 @@ use rotabase_queries::exec::Settings;
 
 use super::access::Access;
 use super::api::{Backend, Login, SessionStart, Severity, Statements};
+use super::catalog::SessionCatalog;
 use super::client::Session;
-use super::following::Followed;
-use super::names::Names;
 use super::notices::Notices;
 use super::portals::Portals;
-use super::running::Running;
+use super::running::CancelState;
+use super::server_defaults::AdoptedDefaults;
 use super::settings::{SessionSettings, check_default};
 use super::visibility::Visibility;
 use crate::database::{DATABASE_NAME, Database, is_database_name};
-use crate::node::channels::Listening;
+use crate::node::channels::SessionChannels;
 use crate::node::session_registry::Identity;
 use crate::roles::{Objects, PUBLIC_ROLE};
 use crate::scram::ScramVerifier;
@@ -98,12 +98,13 @@ impl Session {
         let defaults = shared.defaults();
         let mut options: Vec<(String, String)> = defaults.1.by_name().into_iter().collect();
         let authenticated = start.user;
-        let mut names = Names::new(database.clone(), authenticated.clone(), start.may_follow);
+        let mut names =
+            SessionCatalog::new(database.clone(), authenticated.clone(), start.may_follow);
         names.act_as(&authenticated, &authenticated);
         let mut notices = Notices::default();
         let stored = stored_defaults(&names, &mut notices);
         let own = stored.iter().chain(&start.settings).map(|(name, _)| name);
-        let followed = Followed::new(defaults, own);
+        let followed = AdoptedDefaults::new(defaults, own);
         options.extend(stored);
         start.settings.iter().try_for_each(|(name, _)| names.check_may_set(name))?;
         options.extend(start.settings);
@@ -117,10 +118,10 @@ impl Session {
             now,
         )?;
         if database.replica().is_some() {
-            settings.be_on_replica();
+            settings.add_replica_settings();
         }
-        settings.be_on_server(&shared.running.shown_settings());
-        let running = Arc::new(Running::default());
+        settings.add_server_settings(&shared.running.shown_settings());
+        let running = Arc::new(CancelState::default());
         let identity = Identity {
             pid: start.pid,
             sessions_max: sessions_max(&names.objects(), &authenticated),
@@ -133,7 +134,7 @@ impl Session {
         let entry = shared.sessions.enter(identity, now, Arc::clone(&running))?;
         let wakeup = Arc::default();
         let notifications = Arc::clone(&settings.shared().notifications);
-        let listening = Listening::new(&shared.channels, start.pid, &wakeup, &notifications);
+        let listening = SessionChannels::new(&shared.channels, start.pid, &wakeup, &notifications);
         let mut access = Access {
             resources: Arc::new(shared.resources()),
             settings,
@@ -174,7 +175,7 @@ fn sessions_max(objects: &Objects, user: &str) -> Option<u32> {
 
 /// Returns the session defaults stored for all roles and for this role. An invalid value is skipped with a warning, so
 /// that it cannot lock the role out.
-fn stored_defaults(names: &Names, notices: &mut Notices) -> Vec<(String, String)> {
+fn stored_defaults(names: &SessionCatalog, notices: &mut Notices) -> Vec<(String, String)> {
     let objects = names.objects();
     let roles = [PUBLIC_ROLE, names.user()].into_iter().filter_map(|name| objects.roles.get(name));
     let mut defaults = Vec::new();

@@ -25,7 +25,7 @@ const FETCHED_AT_ONCE: i64 = 10_000;
 const FETCHED: RowsTag = RowsTag::Counted("FETCH");
 
 /// Reruns a cursor's query with the given statement timeout.
-pub(crate) type Again =
+pub(crate) type Rerun =
     Box<dyn Fn(Option<Duration>) -> BoxFuture<'static, Result<Rows>> + Send + Sync>;
 
 /// How a cursor supports backward fetches.
@@ -35,7 +35,7 @@ pub(crate) enum Backward {
     /// The cursor buffers every row that it reads.
     Kept,
     /// The first backward fetch reruns the query, and rows are buffered from then on.
-    Again(Again),
+    Rerun(Rerun),
 }
 
 /// The options with which a cursor was created.
@@ -282,7 +282,7 @@ impl Cursor {
     async fn keep(&mut self, timeout: Option<Duration>) -> Result<()> {
         let again = match &self.kind.backward {
             Backward::Kept => return Ok(()),
-            Backward::Again(again) => again,
+            Backward::Rerun(again) => again,
             Backward::Never => {
                 let message = "cursor can only scan forward";
                 let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);

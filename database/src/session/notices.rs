@@ -20,7 +20,7 @@ impl Notices {
     }
 
     /// Queues each of `notices` with severity NOTICE.
-    pub(crate) fn tell(&mut self, notices: &[SqlError]) {
+    pub(crate) fn add_all(&mut self, notices: &[SqlError]) {
         for notice in notices {
             self.add(Severity::Notice, notice.clone());
         }

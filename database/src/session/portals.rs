@@ -106,14 +106,14 @@ impl fmt::Debug for RowCursor {
 /// The object stored under a portal name.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "portals are many, and cursors few")]
-enum Held<S> {
+enum PortalOrCursor<S> {
     Portal(Portal<S>),
     Cursor(Box<Cursor>),
 }
 
 #[derive(Debug)]
-struct Named<S> {
-    held: Held<S>,
+struct NamedPortal<S> {
+    held: PortalOrCursor<S>,
     /// The creation order: the number of portals that the session created earlier.
     number: u64,
 }
@@ -121,16 +121,16 @@ struct Named<S> {
 /// The named portals of a session.
 #[derive(Debug)]
 pub struct Portals<S> {
-    by_name: BTreeMap<String, Named<S>>,
+    by_name: BTreeMap<String, NamedPortal<S>>,
     /// The number of portals ever created.
     opened: u64,
     /// The value of `opened` when the transaction began.
-    before_block: u64,
+    before_transaction: u64,
 }
 
 impl<S> Default for Portals<S> {
     fn default() -> Self {
-        Self { by_name: BTreeMap::new(), opened: 0, before_block: 0 }
+        Self { by_name: BTreeMap::new(), opened: 0, before_transaction: 0 }
     }
 }
 
@@ -159,43 +159,49 @@ impl<S> Portals<S> {
         Ok(())
     }
 
-    fn add(&mut self, name: &str, held: Held<S>) {
-        self.by_name.insert(name.to_owned(), Named { held, number: self.opened });
+    fn add(&mut self, name: &str, held: PortalOrCursor<S>) {
+        self.by_name.insert(name.to_owned(), NamedPortal { held, number: self.opened });
         self.opened += 1;
     }
 
     /// Stores a portal created by Bind. Fails if the name is taken.
     pub fn bind(&mut self, name: &str, portal: Portal<S>) -> Result<()> {
         self.check_free(name)?;
-        self.add(name, Held::Portal(portal));
+        self.add(name, PortalOrCursor::Portal(portal));
         Ok(())
     }
 
     /// Returns a portal's result columns, if it returns rows, and its result formats.
     pub fn shape(&self, name: &str) -> Result<(Option<Arc<[OutputColumn]>>, &Formats)> {
         match &self.by_name.get(name).ok_or_else(|| no_portal(name))?.held {
-            Held::Portal(portal) => Ok((portal.prepared.columns.clone(), &portal.formats)),
-            Held::Cursor(cursor) => Ok((Some(Arc::clone(cursor.columns())), cursor.formats())),
+            PortalOrCursor::Portal(portal) => {
+                Ok((portal.prepared.columns.clone(), &portal.formats))
+            }
+            PortalOrCursor::Cursor(cursor) => {
+                Ok((Some(Arc::clone(cursor.columns())), cursor.formats()))
+            }
         }
     }
 
     /// Takes a portal out for execution. [`Portals::put_back`] returns it.
     pub fn take(&mut self, name: &str) -> Result<Taken<S>> {
         match &mut self.by_name.get_mut(name).ok_or_else(|| no_portal(name))?.held {
-            Held::Portal(portal) => Ok(Taken::Portal(Portal {
+            PortalOrCursor::Portal(portal) => Ok(Taken::Portal(Portal {
                 prepared: Arc::clone(&portal.prepared),
                 parameters: std::mem::take(&mut portal.parameters),
                 formats: std::mem::take(&mut portal.formats),
                 state: std::mem::replace(&mut portal.state, PortalState::Spent),
             })),
-            Held::Cursor(cursor) => Ok(Taken::Cursor(cursor.formats().clone(), cursor.tag())),
+            PortalOrCursor::Cursor(cursor) => {
+                Ok(Taken::Cursor(cursor.formats().clone(), cursor.tag()))
+            }
         }
     }
 
     /// Puts a taken portal back, unless its own execution closed it.
     pub fn put_back(&mut self, name: &str, portal: Portal<S>) {
-        if let Some(Named { held, .. }) = self.by_name.get_mut(name) {
-            *held = Held::Portal(portal);
+        if let Some(NamedPortal { held, .. }) = self.by_name.get_mut(name) {
+            *held = PortalOrCursor::Portal(portal);
         }
     }
 
@@ -212,7 +218,8 @@ impl<S> Portals<S> {
     /// Fails if the name is taken or the session has too many cursors.
     pub(crate) fn check_declared(&self, name: &str) -> Result<()> {
         self.check_free(name)?;
-        let cursors = self.by_name.values().filter(|it| matches!(it.held, Held::Cursor(_)));
+        let cursors =
+            self.by_name.values().filter(|it| matches!(it.held, PortalOrCursor::Cursor(_)));
         if cursors.count() >= CURSORS_MAX {
             let message = format!("a session has at most {CURSORS_MAX} cursors");
             return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
@@ -222,15 +229,15 @@ impl<S> Portals<S> {
 
     /// Stores a cursor. The caller must have checked that the name is free.
     pub(crate) fn declare(&mut self, name: &str, cursor: Cursor) {
-        self.add(name, Held::Cursor(Box::new(cursor)));
+        self.add(name, PortalOrCursor::Cursor(Box::new(cursor)));
     }
 
     /// Takes a portal created by Bind in order to convert it into a cursor. Returns `None` if it is already a cursor.
     pub(crate) fn take_bound(&mut self, name: &str) -> Result<Option<Portal<S>>> {
         match self.by_name.get(name).map(|it| &it.held) {
             None => Err(no_cursor(name)),
-            Some(Held::Cursor(_)) => Ok(None),
-            Some(Held::Portal(_)) => match self.take(name)? {
+            Some(PortalOrCursor::Cursor(_)) => Ok(None),
+            Some(PortalOrCursor::Portal(_)) => match self.take(name)? {
                 Taken::Portal(portal) => Ok(Some(portal)),
                 Taken::Cursor(..) => Ok(None),
             },
@@ -239,15 +246,15 @@ impl<S> Portals<S> {
 
     /// Replaces the portal `name` with the cursor that it was converted into.
     pub(crate) fn replace(&mut self, name: &str, cursor: Cursor) {
-        if let Some(Named { held, .. }) = self.by_name.get_mut(name) {
-            *held = Held::Cursor(Box::new(cursor));
+        if let Some(NamedPortal { held, .. }) = self.by_name.get_mut(name) {
+            *held = PortalOrCursor::Cursor(Box::new(cursor));
         }
     }
 
     /// Returns the cursor called `name`.
     pub(crate) fn cursor_mut(&mut self, name: &str) -> Result<&mut Cursor> {
         match self.by_name.get_mut(name).map(|it| &mut it.held) {
-            Some(Held::Cursor(cursor)) => Ok(cursor),
+            Some(PortalOrCursor::Cursor(cursor)) => Ok(cursor),
             _ => Err(no_cursor(name)),
         }
     }
@@ -263,29 +270,29 @@ impl<S> Portals<S> {
     }
 
     /// Records the start of an explicit transaction.
-    pub(crate) fn begin_block(&mut self) {
-        self.before_block = self.opened;
+    pub(crate) fn begin_transaction(&mut self) {
+        self.before_transaction = self.opened;
     }
 
     /// Closes all portals but held cursors at the end of a transaction. A rollback also closes the held cursors that
     /// the transaction declared.
-    pub(crate) fn end_block(&mut self, committed: bool) {
-        let before_block = if committed { u64::MAX } else { self.before_block };
-        self.by_name.retain(|_, it| it.is_held() && it.number < before_block);
+    pub(crate) fn end_transaction(&mut self, committed: bool) {
+        let before_transaction = if committed { u64::MAX } else { self.before_transaction };
+        self.by_name.retain(|_, it| it.is_held() && it.number < before_transaction);
     }
 
     /// Closes all portals but held cursors at the end of an implicit transaction.
     pub(crate) fn end_statement(&mut self) {
         if !self.by_name.is_empty() {
-            self.end_block(true);
+            self.end_transaction(true);
         }
     }
 }
 
-impl<S> Named<S> {
+impl<S> NamedPortal<S> {
     /// Returns whether this is a cursor declared WITH HOLD.
     fn is_held(&self) -> bool {
-        matches!(&self.held, Held::Cursor(cursor) if cursor.is_held())
+        matches!(&self.held, PortalOrCursor::Cursor(cursor) if cursor.is_held())
     }
 }
 

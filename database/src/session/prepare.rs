@@ -13,7 +13,7 @@ use super::api::{Execution, Prepared};
 use super::bind::{bind, bind_prepared, bound_form, is_current};
 use super::bound::{BoundStatement, SessionStatement};
 use super::client::Session;
-use super::preparation::{before_statement, briefly, parse};
+use super::planning_thread::{before_statement, briefly, parse};
 use super::settings::SessionSettings;
 use crate::read::{blocking, exec_context};
 use crate::transaction::Status;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{SqlError, SqlState};
 
-use super::names::Names;
+use super::catalog::SessionCatalog;
 use crate::roles::Privilege;
 
 /// The placeholder for redacted text.
@@ -25,7 +25,7 @@ pub fn without_password(text: &str) -> Cow<'_, str> {
 }
 
 /// As in PostgreSQL, a constraint violation shows key values only to a role that can read the table.
-pub(crate) fn redact_violation(names: &Names, error: &mut SqlError) {
+pub(crate) fn redact_violation(names: &SessionCatalog, error: &mut SqlError) {
     let (Some(table), Some(constraint)) = (&error.table, &error.constraint) else { return };
     if names.check_privilege(Privilege::Select, PUBLIC, table).is_ok() {
         return;

@@ -25,32 +25,32 @@ const CANCELLED: u8 = 2;
 
 /// Returns the timeouts for a write: `statement_timeout` limits the wait until a leader accepts it, and a fixed
 /// deadline limits the wait for its outcome.
-pub(crate) fn patience(timeout: Option<Duration>) -> Patience {
+pub(crate) fn write_timeouts(timeout: Option<Duration>) -> Patience {
     let taken_up = timeout.map_or(COMMAND_DEADLINE, |timeout| timeout.min(COMMAND_DEADLINE));
     Patience { taken_up, ended: COMMAND_DEADLINE }
 }
 
 /// A session's cancellation state, shared with its cancel handles.
 #[derive(Debug, Default)]
-pub(crate) struct Running {
-    current: Mutex<Option<Arc<Stop>>>,
+pub(crate) struct CancelState {
+    current: Mutex<Option<Arc<CancelSignal>>>,
     /// The flags [`ASKED`] and [`CANCELLED`]. A session without a connection sets neither.
     client: AtomicU8,
     /// The signal of a finished statement that was not cancelled, kept for reuse by the next one.
-    spare: Mutex<Option<Arc<Stop>>>,
+    spare: Mutex<Option<Arc<CancelSignal>>>,
     /// The part of the next statement's timeout that parsing and planning it have used.
     time_used: Mutex<Duration>,
 }
 
 /// The cancellation signal of one statement.
 #[derive(Debug, Default)]
-pub(crate) struct Stop {
+pub(crate) struct CancelSignal {
     cancel: Cancel,
     timed_out: AtomicBool,
     notify: Notify,
 }
 
-impl Running {
+impl CancelState {
     /// Marks the start or the end of a client request. Either clears an earlier cancellation.
     pub(crate) fn client_waits(&self, waits: bool) {
         self.client.store(if waits { ASKED } else { 0 }, Ordering::SeqCst);
@@ -85,7 +85,7 @@ impl Running {
     }
 }
 
-impl Stop {
+impl CancelSignal {
     fn stop(&self) {
         self.cancel.cancel();
         self.notify.notify_waiters();
@@ -104,11 +104,11 @@ impl Stop {
 /// A guard for a running statement, which carries its cancellation signal and timeout. Dropping it ends the statement.
 #[derive(Debug)]
 pub(crate) struct Statement {
-    running: Arc<Running>,
-    stop: Arc<Stop>,
+    running: Arc<CancelState>,
+    stop: Arc<CancelSignal>,
     /// The signal of the statement that was running when this one started. That statement may still be streaming rows,
     /// so it becomes current again afterwards.
-    before: Option<Arc<Stop>>,
+    before: Option<Arc<CancelSignal>>,
     timer: Option<tokio::task::JoinHandle<()>>,
     timeout: Option<Duration>,
     /// When the timer was started, and the part of the timeout that was used before.
@@ -229,7 +229,7 @@ mod tests {
 
     #[tokio::test]
     async fn timeout_is_reported_as_statement_timeout() {
-        let running = Arc::new(Running::default());
+        let running = Arc::new(CancelState::default());
         let statement = running.begin(Some(Duration::from_millis(1)));
         let error = statement.wait(std::future::pending::<()>()).await.expect_err("stopped");
         assert_eq!(error.message, "canceling statement due to statement timeout");
@@ -238,7 +238,7 @@ mod tests {
 
     #[tokio::test]
     async fn cancel_reaches_streaming_statement_after_a_later_one_ends() {
-        let running = Arc::new(Running::default());
+        let running = Arc::new(CancelState::default());
         let rows = running.begin(None);
         drop(running.begin(None));
         running.cancel();
@@ -247,7 +247,7 @@ mod tests {
 
     #[tokio::test]
     async fn cancel_applies_to_statements_started_before_the_response() {
-        let running = Arc::new(Running::default());
+        let running = Arc::new(CancelState::default());
         running.client_waits(true);
         running.cancel();
         let asked = running.begin(None);
@@ -262,7 +262,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn paused_statement_ignores_timeout_and_cancel() {
         let second = Some(Duration::from_secs(1));
-        let running = Arc::new(Running::default());
+        let running = Arc::new(CancelState::default());
         let mut rows = running.begin(second);
         rows.pause();
         running.cancel();
@@ -279,7 +279,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_phases_of_a_statement_share_one_timeout() {
         let timeout = Some(Duration::from_secs(10));
-        let running = Arc::new(Running::default());
+        let running = Arc::new(CancelState::default());
         for _ in 0..2 {
             let phase = running.begin(timeout);
             tokio::time::sleep(Duration::from_secs(4)).await;
@@ -294,7 +294,7 @@ mod tests {
 
     #[tokio::test]
     async fn cancel_affects_only_the_running_statement() {
-        let running = Arc::new(Running::default());
+        let running = Arc::new(CancelState::default());
         drop(running.begin(None));
         running.cancel();
         let statement = running.begin(None);

@@ -18,7 +18,7 @@ const NAMED_MAX: usize = 10;
 impl Session {
     /// Queues the verdict notice for the last stored change, if `rotabase.verdict` is on. The change is already
     /// committed, so a failure here only raises a warning.
-    pub(crate) async fn tell_verdict(&mut self) {
+    pub(crate) async fn report_verdict(&mut self) {
         let Some(change) = self.access.take_stored() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {
             let message = format!("what the change did to violations is not known: {error}");

@@ -20,13 +20,13 @@ use crate::sqlstate;
 const COMMANDS_AHEAD_MAX: usize = 4096;
 
 /// The maximum throttling delay, so that stalled projections do not block writers.
-const AHEAD_PATIENCE: Duration = Duration::from_secs(2);
+const THROTTLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a statement waits for missing log entries while its node is partitioned from the cluster.
-const CUT_OFF_PATIENCE: Duration = Duration::from_secs(5);
+const PARTITION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The interval at which a waiting statement checks whether the node is partitioned.
-const CUT_OFF_LOOK: Duration = Duration::from_millis(250);
+const PARTITION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The log positions that a session's statements must see.
 #[derive(Debug)]
@@ -39,17 +39,17 @@ pub(crate) struct Visibility {
     written: Positions,
     /// Whether the write in flight changes airport time zones.
     changes_time_zones: bool,
-    ahead: Ahead,
+    ahead: WriteThrottle,
 }
 
 /// The throttling state: the number of commands since the last wait, and the positions written at that time.
 #[derive(Debug, Default)]
-struct Ahead {
+struct WriteThrottle {
     commands: usize,
     before: Positions,
 }
 
-impl Ahead {
+impl WriteThrottle {
     /// Returns the positions to wait for if a throttling wait is due. `written` covers all of the session's writes.
     fn due(&mut self, written: &Positions) -> Option<Positions> {
         if self.commands < COMMANDS_AHEAD_MAX {
@@ -64,7 +64,7 @@ impl Visibility {
     /// Creates the state for a new session, which must see every write that the node has acknowledged.
     pub(crate) fn new(database: Database) -> Self {
         let seen = database.shared().acknowledged_positions();
-        let (written, ahead) = (Positions::default(), Ahead::default());
+        let (written, ahead) = (Positions::default(), WriteThrottle::default());
         Self { database, seen, written, changes_time_zones: false, ahead }
     }
 
@@ -98,18 +98,18 @@ impl Visibility {
     }
 
     /// Records that an error reveals another session's write, which later reads on this node must see.
-    pub(crate) fn note_heard_of_others(&self) {
+    pub(crate) fn note_concurrent_write(&self) {
         self.database.shared().acknowledged.note_others();
     }
 
     /// Returns whether the projections already satisfy the session's consistency level, which is the common case.
-    pub(crate) fn is_shown(&self, settings: &SessionSettings) -> bool {
+    pub(crate) fn is_visible(&self, settings: &SessionSettings) -> bool {
         let (shared, projections) = (self.database.shared(), self.database.projections());
         match settings.consistency() {
             Consistency::Eventual => true,
             Consistency::Session => {
                 settings.read_after().is_none()
-                    && shared.acknowledged.is_shown(projections)
+                    && shared.acknowledged.is_visible(projections)
                     && projections.reached(&self.seen)
             }
             Consistency::Strong => false,
@@ -117,7 +117,7 @@ impl Visibility {
     }
 
     /// Waits until the projections satisfy the session's consistency level.
-    pub(crate) async fn wait_until_shown(
+    pub(crate) async fn wait_until_visible(
         &self,
         settings: &SessionSettings,
         statement: &running::Statement,
@@ -152,7 +152,7 @@ impl Visibility {
     pub(crate) async fn wait_if_ahead(&mut self, statement: &running::Statement) -> Result<()> {
         let Some(before) = self.ahead.due(&self.written) else { return Ok(()) };
         let waiting = Box::pin(self.wait_for(&before, statement));
-        match tokio::time::timeout(AHEAD_PATIENCE, waiting).await {
+        match tokio::time::timeout(THROTTLE_TIMEOUT, waiting).await {
             Ok(Err(error)) if error.state == SqlState::QUERY_CANCELED => Err(error),
             Ok(_) | Err(_) => Ok(()),
         }
@@ -195,15 +195,19 @@ impl Visibility {
         }
     }
 
-    /// Completes with an error once the node has been removed, or has been partitioned for [`CUT_OFF_PATIENCE`].
+    /// Completes with an error once the node has been removed, or has been partitioned for [`PARTITION_TIMEOUT`].
     async fn cut_off(&self) -> SqlError {
         let mut alone = Duration::ZERO;
-        while alone < CUT_OFF_PATIENCE {
+        while alone < PARTITION_TIMEOUT {
             if self.database.is_removed() {
                 return sqlstate::write_error(WriteError::Removed);
             }
-            tokio::time::sleep(CUT_OFF_LOOK).await;
-            alone = if self.database.is_cut_off() { alone + CUT_OFF_LOOK } else { Duration::ZERO };
+            tokio::time::sleep(PARTITION_CHECK_INTERVAL).await;
+            alone = if self.database.is_cut_off() {
+                alone + PARTITION_CHECK_INTERVAL
+            } else {
+                Duration::ZERO
+            };
         }
         SqlError::new(
             SqlState::CANNOT_CONNECT_NOW,
@@ -216,7 +220,7 @@ impl Visibility {
 }
 
 /// Returns whether an error reveals a write by another session.
-pub(crate) fn tells_of_others(error: &SqlError) -> bool {
+pub(crate) fn reveals_concurrent_write(error: &SqlError) -> bool {
     matches!(
         error.state,
         SqlState::UNIQUE_VIOLATION
@@ -240,7 +244,8 @@ mod tests {
 
     #[test]
     fn bulk_writer_waits_for_its_previous_batch() {
-        let mut ahead = Ahead { commands: COMMANDS_AHEAD_MAX - 1, ..Ahead::default() };
+        let mut ahead =
+            WriteThrottle { commands: COMMANDS_AHEAD_MAX - 1, ..WriteThrottle::default() };
         assert_eq!(ahead.due(&at(1)), None);
         ahead.commands += 1;
         assert_eq!(ahead.due(&at(2)), Some(Positions::default()));

@@ -62,6 +62,6 @@ mod tests {
         let waiting = tokio::spawn(async move { waiting.notified().await });
         tokio::task::yield_now().await;
         wakeup.notify_one();
-        waiting.await.expect("it was told");
+        waiting.await.expect("the waiter finishes");
     }
 }

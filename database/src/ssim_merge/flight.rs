@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, FlightDesignator, Leg,
 use rotabase_queries::projection::LegRow;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::tally::Tally;
+use super::counts::ImportCounts;
 use crate::ssim;
 
 /// The number of itinerary variations that a leg id can encode.
@@ -19,7 +19,7 @@ const ID_VARIATIONS: i32 = 1 << 10;
 
 /// The merge options for the flights of one carrier.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Terms {
+pub(super) struct MergeOptions {
     /// Whether the file overrides planners' edits even where it agrees with the last file.
     pub(super) overwrite: bool,
     /// Whether legs from earlier files that this one lacks are cancelled.
@@ -67,7 +67,7 @@ impl FileLeg {
 
 /// A change that the merge makes to one leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(super) enum LegChange {
     /// A new leg.
     Scheduled(Leg),
     /// A stored leg and its new values.
@@ -78,16 +78,16 @@ pub(super) enum Change {
 
 /// The result of merging one flight.
 #[derive(Debug, Default)]
-pub(super) struct Compared {
+pub(super) struct FlightMerge {
     /// The changes, each with the number of the record that caused it, or 0 if there is none.
-    pub(super) changes: Vec<(u64, Change)>,
+    pub(super) changes: Vec<(u64, LegChange)>,
     /// The legs of the flight's new filing.
     pub(super) filed: Vec<FileLeg>,
-    pub(super) tally: Tally,
+    pub(super) tally: ImportCounts,
 }
 
 /// A filed or stored leg that a leg of the file can be matched with.
-struct Known<'a> {
+struct KnownLeg<'a> {
     day: i32,
     /// The leg in the last filing, if it has one.
     filed: Option<&'a FileLeg>,
@@ -98,7 +98,7 @@ struct Known<'a> {
     is_matched: bool,
 }
 
-impl Known<'_> {
+impl KnownLeg<'_> {
     fn id(&self) -> LegId {
         let now = self.now.map(|row| row.leg.id);
         self.filed.map(|filed| filed.leg.id).or(now).expect("one of both is there")
@@ -125,16 +125,16 @@ impl Known<'_> {
 /// `file` and `filed` must be ordered by day. `taken` are the ids in this flight's range that legs of other flights
 /// have, usually because a planner has renumbered them.
 pub(super) fn compare(
-    terms: &Terms,
+    terms: &MergeOptions,
     file: Vec<FileLeg>,
     filed: &[FileLeg],
     stored: &[LegRow],
     taken: &[LegId],
-) -> Compared {
+) -> FlightMerge {
     let mut known = known(filed, stored);
-    let mut ids: FxHashSet<LegId> = known.iter().map(Known::id).collect();
+    let mut ids: FxHashSet<LegId> = known.iter().map(KnownLeg::id).collect();
     ids.extend(taken);
-    let mut compared = Compared::default();
+    let mut compared = FlightMerge::default();
     compared.filed.reserve(file.len());
     let mut rest = known.as_mut_slice();
     let mut file = file.into_iter().peekable();
@@ -156,7 +156,7 @@ pub(super) fn compare(
             for (leg, index) in of_day.drain(..).zip(indexes) {
                 match index.map(|index| &known[index]) {
                     Some(known) if !(terms.overwrite && known.has_lost_its_id(taken)) => {
-                        compared.met(terms, leg, known);
+                        compared.merge_matched(terms, leg, known);
                     }
                     _ => compared.new_leg(leg, &mut ids),
                 }
@@ -169,13 +169,13 @@ pub(super) fn compare(
 }
 
 /// Pairs the filed legs with their stored legs, adds the stored legs without a filing, and orders all by day.
-fn known<'a>(filed: &'a [FileLeg], stored: &'a [LegRow]) -> Vec<Known<'a>> {
+fn known<'a>(filed: &'a [FileLeg], stored: &'a [LegRow]) -> Vec<KnownLeg<'a>> {
     let mut by_id: FxHashMap<LegId, &LegRow> = stored.iter().map(|row| (row.leg.id, row)).collect();
     let mut known = Vec::with_capacity(filed.len().max(stored.len()));
     for filed in filed {
         let now = by_id.remove(&filed.leg.id);
         let (day, is_loaded) = (filed.day(), true);
-        known.push(Known { day, filed: Some(filed), now, is_loaded, is_matched: false });
+        known.push(KnownLeg { day, filed: Some(filed), now, is_loaded, is_matched: false });
     }
     if !by_id.is_empty() {
         let days = local_days(stored, &by_id);
@@ -184,7 +184,7 @@ fn known<'a>(filed: &'a [FileLeg], stored: &'a [LegRow]) -> Vec<Known<'a>> {
             let is_loaded = ssim::is_from_ssim(&now.leg);
             let day = days.get(&(day, now.leg.itinerary_variation)).filter(|_| is_loaded);
             let day = day.copied().unwrap_or(now.leg.designator.day_of_origin.0);
-            known.push(Known { day, filed: None, now: Some(now), is_loaded, is_matched: false });
+            known.push(KnownLeg { day, filed: None, now: Some(now), is_loaded, is_matched: false });
         }
     }
     known.sort_by_key(|known| (known.day, !known.is_loaded));
@@ -219,7 +219,7 @@ fn date(time: UtcTime, offset_minutes: i32) -> i32 {
 ///
 /// The rules run from the strictest to the loosest, and each known leg matches at most once. A leg created by a planner
 /// matches only if it departs from the same airport.
-fn matches(file: &[FileLeg], known: &mut [Known<'_>]) -> Vec<Option<usize>> {
+fn matches(file: &[FileLeg], known: &mut [KnownLeg<'_>]) -> Vec<Option<usize>> {
     type Key = (Option<AirportCode>, Option<i32>, Option<(UtcTime, UtcTime)>, Option<i32>);
     type KeyOf = fn(&Leg) -> Key;
     let rules: [(KeyOf, bool); 7] = [
@@ -275,30 +275,30 @@ fn times(leg: &Leg) -> Option<(UtcTime, UtcTime)> {
     Some((leg.block.departure(), leg.block.arrival()))
 }
 
-impl Compared {
+impl FlightMerge {
     /// Returns whether any leg is added, cancelled or given another designator.
     pub(super) fn changes_designators(&self) -> bool {
         self.changes.iter().any(|(_, change)| match change {
-            Change::Rescheduled(row, leg) => row.leg.designator != leg.designator,
-            Change::Scheduled(_) | Change::Cancelled(_) => true,
+            LegChange::Rescheduled(row, leg) => row.leg.designator != leg.designator,
+            LegChange::Scheduled(_) | LegChange::Cancelled(_) => true,
         })
     }
 
     /// Merges a leg of the file with the known leg that it matches.
-    fn met(&mut self, terms: &Terms, mut file: FileLeg, known: &Known<'_>) {
+    fn merge_matched(&mut self, terms: &MergeOptions, mut file: FileLeg, known: &KnownLeg<'_>) {
         file.leg.id = known.id();
         match known.now {
             None if !terms.overwrite => self.tally.kept_cancelled(),
             None => {
                 self.tally.scheduled += 1;
-                self.changes.push((file.record, Change::Scheduled(file.leg)));
+                self.changes.push((file.record, LegChange::Scheduled(file.leg)));
             }
             Some(now) => {
                 let filed = known.filed.filter(|_| !terms.overwrite);
                 let leg = merged(filed.map(|filed| &filed.leg), &file.leg, &now.leg);
-                self.tally.met(&now.leg, &leg, &file.leg, known.filed.is_some());
+                self.tally.merge_matched(&now.leg, &leg, &file.leg, known.filed.is_some());
                 if leg != now.leg {
-                    self.changes.push((file.record, Change::Rescheduled(*now, leg)));
+                    self.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
                 }
             }
         }
@@ -309,12 +309,12 @@ impl Compared {
     fn new_leg(&mut self, mut file: FileLeg, ids: &mut FxHashSet<LegId>) {
         file.leg.id = free_id(&file.leg, ids);
         self.tally.scheduled += 1;
-        self.changes.push((file.record, Change::Scheduled(file.leg)));
+        self.changes.push((file.record, LegChange::Scheduled(file.leg)));
         self.filed.push(file);
     }
 
     /// Cancels the unmatched imported legs of a day on which the file has the flight.
-    fn left_out(&mut self, known: &[Known<'_>]) {
+    fn left_out(&mut self, known: &[KnownLeg<'_>]) {
         for known in known.iter().filter(|known| known.is_loaded && !known.is_matched) {
             self.cancel(known);
         }
@@ -322,7 +322,7 @@ impl Compared {
 
     /// Handles a day on which the file lacks the flight. With REPLACE, imported legs within the file's period are
     /// cancelled. Other legs are kept.
-    fn absent(&mut self, terms: &Terms, known: &[Known<'_>]) {
+    fn absent(&mut self, terms: &MergeOptions, known: &[KnownLeg<'_>]) {
         for known in known {
             let is_covered = |period: Period| period.covers(known.day, known.leg());
             let is_lacking = known.is_loaded && terms.period.is_some_and(is_covered);
@@ -335,10 +335,10 @@ impl Compared {
         }
     }
 
-    fn cancel(&mut self, known: &Known<'_>) {
+    fn cancel(&mut self, known: &KnownLeg<'_>) {
         if let Some(now) = known.now {
             self.tally.cancelled += 1;
-            self.changes.push((0, Change::Cancelled(*now)));
+            self.changes.push((0, LegChange::Cancelled(*now)));
         }
     }
 }

@@ -13,10 +13,10 @@
 //!
 //! The crate `rotabase_ssim` parses the file, and [`crate::copy`] stores the commands.
 
+mod counts;
 pub(crate) mod filing;
 mod flight;
 mod rotation;
-mod tally;
 #[cfg(test)]
 mod tests;
 
@@ -37,7 +37,7 @@ use rotabase_queries::projection::{
 use rotabase_raft::Request;
 use rustc_hash::FxHashMap;
 
-use crate::copy::input::Output;
+use crate::copy::input::CommandSink;
 use crate::copy::progress::Entry;
 use crate::copy::spool::disk_error;
 use crate::leg_ids::LegIdSource;
@@ -45,9 +45,9 @@ use crate::session::api::Severity;
 use crate::ssim::{
     SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary, leg_id_bounds,
 };
-use flight::{Change, Compared, FileLeg, Period, Terms, compare};
-use rotation::{Changed, replan};
-use tally::Tally;
+use counts::ImportCounts;
+use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
+use rotation::{RotationLegChange, replan};
 
 const READ_BYTES: usize = 256 << 10;
 
@@ -71,7 +71,7 @@ pub(crate) fn load(
     reader: Box<dyn Read + Send>,
     options: &LoadOptions,
     snapshot: &Snapshot,
-    output: &mut Output,
+    output: &mut CommandSink,
     entry: &Entry,
     cancel: &Cancel,
 ) -> Result<u64> {
@@ -87,8 +87,8 @@ pub(crate) fn load(
     records.sort_by_key(|record| (record.template().designator.flight, record.number));
     let is_empty = snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?;
     let may_be_named = snapshot.count(Count::NamedLegs)? > 0;
-    let load = Load { options, snapshot, is_empty, may_be_named, cancel };
-    let mut loaded = Loaded::default();
+    let load = Import { options, snapshot, is_empty, may_be_named, cancel };
+    let mut loaded = ImportState::default();
     let mut records = records.as_slice();
     let mut carriers = periods(&summary.carriers);
     for record in records {
@@ -185,14 +185,14 @@ fn periods(carriers: &[SsimCarrier]) -> BTreeMap<Carrier, Option<Period>> {
 
 /// The accumulated results of the flights merged so far.
 #[derive(Default)]
-struct Loaded {
-    tally: Tally,
+struct ImportState {
+    tally: ImportCounts,
     /// The changes to legs in rotations, which are applied after all flights are merged.
-    in_rotations: BTreeMap<RotationId, Vec<Changed>>,
+    in_rotations: BTreeMap<RotationId, Vec<RotationLegChange>>,
 }
 
 /// The inputs of one import.
-struct Load<'a> {
+struct Import<'a> {
     options: &'a LoadOptions,
     snapshot: &'a Snapshot,
     /// Whether the database has no legs and no filings, so that all lookups can be skipped.
@@ -203,8 +203,8 @@ struct Load<'a> {
 }
 
 /// The result of merging one flight, with its old and new filing.
-struct OfFlight {
-    compared: Compared,
+struct MergedFlight {
+    compared: FlightMerge,
     before: Filing,
     /// The new filing, if it differs from `before`.
     filing: Option<Filing>,
@@ -226,18 +226,18 @@ fn legs_of(records: &[SsimRecord]) -> Vec<FileLeg> {
     legs
 }
 
-impl Load<'_> {
+impl Import<'_> {
     /// Merges all flights of a carrier, including stored flights that `records` do not mention.
     fn carrier(
         &self,
         carrier: Carrier,
         period: Option<Period>,
         records: &[SsimRecord],
-        loaded: &mut Loaded,
-        output: &mut Output,
+        loaded: &mut ImportState,
+        output: &mut CommandSink,
     ) -> Result<()> {
         let LoadOptions { overwrite, replace, .. } = *self.options;
-        let terms = Terms { overwrite, replace, period, in_full: false };
+        let terms = MergeOptions { overwrite, replace, period, in_full: false };
         let flight = |record: &SsimRecord| record.template().designator.flight;
         let mut by_flight: BTreeMap<FlightId, &[SsimRecord]> = records
             .chunk_by(|one, next| flight(one) == flight(next))
@@ -252,7 +252,7 @@ impl Load<'_> {
             }
         }
         let flights: Vec<(FlightId, &[SsimRecord])> = by_flight.into_iter().collect();
-        let terms = Terms { in_full, ..terms };
+        let terms = MergeOptions { in_full, ..terms };
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         for together in flights.chunks(FLIGHTS_TOGETHER * threads.min(THREADS_MAX)) {
             self.cancel.check()?;
@@ -266,15 +266,16 @@ impl Load<'_> {
     /// Merges `flights` in parallel and returns the results in the same order.
     fn together(
         &self,
-        terms: &Terms,
+        terms: &MergeOptions,
         flights: &[(FlightId, &[SsimRecord])],
-    ) -> Result<Vec<(FlightId, OfFlight)>> {
-        let some = |flights: &[(FlightId, &[SsimRecord])]| -> Result<Vec<(FlightId, OfFlight)>> {
-            let of_flight = |(flight, records): &(FlightId, &[SsimRecord])| {
-                Ok((*flight, self.flight(terms, *flight, records)?))
+    ) -> Result<Vec<(FlightId, MergedFlight)>> {
+        let some =
+            |flights: &[(FlightId, &[SsimRecord])]| -> Result<Vec<(FlightId, MergedFlight)>> {
+                let of_flight = |(flight, records): &(FlightId, &[SsimRecord])| {
+                    Ok((*flight, self.flight(terms, *flight, records)?))
+                };
+                flights.iter().map(of_flight).collect()
             };
-            flights.iter().map(of_flight).collect()
-        };
         let mut pieces = flights.chunks(FLIGHTS_TOGETHER);
         let Some(first) = pieces.next() else { return Ok(Vec::new()) };
         std::thread::scope(|scope| {
@@ -290,11 +291,16 @@ impl Load<'_> {
     }
 
     /// Merges a flight's records with its last filing and its stored legs.
-    fn flight(&self, terms: &Terms, flight: FlightId, records: &[SsimRecord]) -> Result<OfFlight> {
+    fn flight(
+        &self,
+        terms: &MergeOptions,
+        flight: FlightId,
+        records: &[SsimRecord],
+    ) -> Result<MergedFlight> {
         if self.is_empty {
             let compared = compare(terms, legs_of(records), &[], &[], &[]);
             let filing = Some(filing::of(&compared.filed));
-            return Ok(OfFlight { compared, before: Filing::default(), filing });
+            return Ok(MergedFlight { compared, before: Filing::default(), filing });
         }
         let before = self.snapshot.filing(flight)?;
         let mut filed = filing::dated(&before)?;
@@ -325,12 +331,12 @@ impl Load<'_> {
             && compared.filed.iter().zip(&filed).all(same)
             && !terms.in_full;
         let filing = (!is_same).then(|| filing::of(&compared.filed));
-        Ok(OfFlight { compared, filing: filing.filter(|it| *it != before), before })
+        Ok(MergedFlight { compared, filing: filing.filter(|it| *it != before), before })
     }
 
     /// Applies the changes to legs in rotations and counts their effect on violations. This needs the changes of all
     /// flights.
-    fn rotations(&self, loaded: &mut Loaded, output: &mut Output) -> Result<()> {
+    fn rotations(&self, loaded: &mut ImportState, output: &mut CommandSink) -> Result<()> {
         let mut minimums = FxHashMap::default();
         let mut ends = OtherEnds::new();
         for (rotation, changes) in std::mem::take(&mut loaded.in_rotations) {
@@ -392,23 +398,23 @@ impl Load<'_> {
     }
 }
 
-impl Loaded {
+impl ImportState {
     /// Sends the commands for a flight's open legs and its filing, and defers the changes to legs in rotations.
-    fn take(&mut self, flight: FlightId, of: OfFlight, output: &mut Output) -> Result<()> {
-        let OfFlight { compared, before, filing } = of;
+    fn take(&mut self, flight: FlightId, of: MergedFlight, output: &mut CommandSink) -> Result<()> {
+        let MergedFlight { compared, before, filing } = of;
         let id = AggregateId::Flight(flight);
         for (record, change) in compared.changes {
             let (row, after) = match change {
-                Change::Scheduled(leg) => {
+                LegChange::Scheduled(leg) => {
                     let command = Command::ScheduleOpenLeg(Box::new(leg));
                     output.send(record, [Request::new(id, command)])?;
                     continue;
                 }
-                Change::Rescheduled(row, leg) => (row, Some(leg)),
-                Change::Cancelled(row) => (row, None),
+                LegChange::Rescheduled(row, leg) => (row, Some(leg)),
+                LegChange::Cancelled(row) => (row, None),
             };
             if let Some(rotation) = row.owner.rotation() {
-                let changed = Changed { record, before: row.leg, after };
+                let changed = RotationLegChange { record, before: row.leg, after };
                 self.in_rotations.entry(rotation).or_default().push(changed);
                 continue;
             }

@@ -11,7 +11,7 @@ use rotabase_raft::Request;
 
 /// An import's change to one leg of a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Changed {
+pub(super) struct RotationLegChange {
     pub(super) record: u64,
     pub(super) before: Leg,
     /// The new values, or `None` if the leg is cancelled.
@@ -31,11 +31,11 @@ pub(super) struct Replanned {
 
 /// A set of non-overlapping block times, keyed by departure.
 #[derive(Debug, Default)]
-struct Times(BTreeMap<UtcTime, (BlockTime, LegId)>);
+struct OccupiedTimes(BTreeMap<UtcTime, (BlockTime, LegId)>);
 
-impl Times {
+impl OccupiedTimes {
     /// Returns whether `leg` overlaps no other leg in the set.
-    fn has_room(&self, leg: &Leg) -> bool {
+    fn is_free_for(&self, leg: &Leg) -> bool {
         let departure = leg.block.departure();
         let is_free = |(_, (block, id)): (_, &(BlockTime, LegId))| {
             *id == leg.id || !block.overlaps(leg.block)
@@ -57,15 +57,19 @@ impl Times {
 
 /// Applies `changes` to a rotation that has `legs`. If two legs would overlap, the re-timed one becomes open, or the
 /// later one if both were re-timed.
-pub(super) fn replan(rotation: RotationId, legs: &[Leg], changes: Vec<Changed>) -> Replanned {
+pub(super) fn replan(
+    rotation: RotationId,
+    legs: &[Leg],
+    changes: Vec<RotationLegChange>,
+) -> Replanned {
     let id = AggregateId::Rotation(rotation);
     let mut replanned = Replanned::default();
     let changed: BTreeSet<LegId> = changes.iter().map(|changed| changed.before.id).collect();
-    let mut times = Times::default();
+    let mut times = OccupiedTimes::default();
     for leg in legs {
         times.insert(leg);
     }
-    let mut settled = Times::default();
+    let mut settled = OccupiedTimes::default();
     for leg in legs.iter().filter(|leg| !changed.contains(&leg.id)) {
         settled.insert(leg);
         replanned.legs.push(*leg);
@@ -76,8 +80,8 @@ pub(super) fn replan(rotation: RotationId, legs: &[Leg], changes: Vec<Changed>) 
         it.after.map(|leg| (leg.block != it.before.block, leg.block.departure(), leg.id))
     });
     let mut moves = Vec::with_capacity(changes.len());
-    for Changed { record, before, after } in changes {
-        let stays = after.filter(|leg| settled.has_room(leg));
+    for RotationLegChange { record, before, after } in changes {
+        let stays = after.filter(|leg| settled.is_free_for(leg));
         if let Some(leg) = stays {
             settled.insert(&leg);
             replanned.legs.push(leg);
@@ -101,11 +105,16 @@ pub(super) fn replan(rotation: RotationId, legs: &[Leg], changes: Vec<Changed>) 
 impl Replanned {
     /// Emits the commands for `moves`. One backward and one forward pass re-time each leg whose new slot is free. The
     /// remaining legs are all removed and then added at their new times.
-    fn apply(&mut self, id: AggregateId, mut moves: Vec<(u64, Leg, Leg)>, mut times: Times) {
+    fn apply(
+        &mut self,
+        id: AggregateId,
+        mut moves: Vec<(u64, Leg, Leg)>,
+        mut times: OccupiedTimes,
+    ) {
         for _ in 0..2 {
             moves.reverse();
             moves.retain(|(record, before, after)| {
-                let moves = times.has_room(after);
+                let moves = times.is_free_for(after);
                 if moves {
                     times.remove(before);
                     times.insert(after);

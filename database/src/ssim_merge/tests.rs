@@ -51,7 +51,12 @@ fn open(leg: Leg) -> LegRow {
 
 /// Merges `file` into a flight with the filing `last` and the stored legs `now`. Returns the result and the legs
 /// afterwards.
-fn next_file(terms: &Terms, last: &[Leg], now: &[Leg], file: &[Leg]) -> (Compared, Vec<Leg>) {
+fn next_file(
+    terms: &MergeOptions,
+    last: &[Leg],
+    now: &[Leg],
+    file: &[Leg],
+) -> (FlightMerge, Vec<Leg>) {
     let filed: Vec<FileLeg> = last.iter().copied().map(of_file).collect();
     let stored: Vec<LegRow> = now.iter().copied().map(open).collect();
     let compared =
@@ -59,8 +64,8 @@ fn next_file(terms: &Terms, last: &[Leg], now: &[Leg], file: &[Leg]) -> (Compare
     let mut legs: BTreeMap<LegId, Leg> = now.iter().map(|leg| (leg.id, *leg)).collect();
     for (_, change) in &compared.changes {
         match change {
-            Change::Scheduled(leg) | Change::Rescheduled(_, leg) => legs.insert(leg.id, *leg),
-            Change::Cancelled(row) => legs.remove(&row.leg.id),
+            LegChange::Scheduled(leg) | LegChange::Rescheduled(_, leg) => legs.insert(leg.id, *leg),
+            LegChange::Cancelled(row) => legs.remove(&row.leg.id),
         };
     }
     (compared, legs.into_values().collect())
@@ -73,8 +78,8 @@ fn renumbered_variation_keeps_the_leg_id() {
     file[2] = leg(2, "FRA-MUC", 9, 1, 2);
     file[3].itinerary_variation = 3;
     file[4].itinerary_variation = 3;
-    let (compared, legs) = next_file(&Terms::default(), &last, &last, &file);
-    assert_eq!(compared.tally, Tally { retimed: 1, same: 4, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &last, &last, &file);
+    assert_eq!(compared.tally, ImportCounts { retimed: 1, same: 4, ..ImportCounts::default() });
     assert_eq!(legs.len(), 5);
     assert!(legs.iter().zip(&last).all(|(now, then)| now.id == then.id));
     assert_eq!(legs[2].block, file[2].block);
@@ -87,15 +92,21 @@ fn renumbered_variation_keeps_the_leg_id() {
 fn intermediate_stops_are_added_and_removed() {
     let direct = [leg(0, "FRA-JFK", 8, 1, 1)];
     let stop = [leg(0, "FRA-DUS", 8, 1, 1), leg(0, "DUS-JFK", 10, 2, 1)];
-    let (compared, legs) = next_file(&Terms::default(), &direct, &direct, &stop);
-    assert_eq!(compared.tally, Tally { scheduled: 1, retimed: 1, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &direct, &direct, &stop);
+    assert_eq!(
+        compared.tally,
+        ImportCounts { scheduled: 1, retimed: 1, ..ImportCounts::default() }
+    );
     assert_eq!(legs.len(), 2);
-    let (compared, legs) = next_file(&Terms::default(), &stop, &stop, &direct);
-    assert_eq!(compared.tally, Tally { retimed: 1, cancelled: 1, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &stop, &stop, &direct);
+    assert_eq!(
+        compared.tally,
+        ImportCounts { retimed: 1, cancelled: 1, ..ImportCounts::default() }
+    );
     assert_eq!(legs, direct);
     let elsewhere = [leg(0, "DUS-JFK", 8, 1, 1)];
-    let (compared, legs) = next_file(&Terms::default(), &direct, &direct, &elsewhere);
-    assert_eq!(compared.tally, Tally { retimed: 1, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &direct, &direct, &elsewhere);
+    assert_eq!(compared.tally, ImportCounts { retimed: 1, ..ImportCounts::default() });
     assert_eq!(legs, [Leg { id: direct[0].id, ..elsewhere[0] }]);
 }
 
@@ -106,15 +117,18 @@ fn planner_edits_are_kept_where_the_file_is_unchanged() {
     let mut now =
         vec![Leg { block: leg(0, "FRA-MUC", 9, 1, 1).block, ..last[0] }, last[2], last[3]];
     now[1].aircraft_type = "321".parse().ok();
-    let (compared, legs) = next_file(&Terms::default(), &last, &now, &last);
-    assert_eq!(compared.tally, Tally { same: 4, kept: 3, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &last);
+    assert_eq!(compared.tally, ImportCounts { same: 4, kept: 3, ..ImportCounts::default() });
     assert_eq!(legs, now);
     // The file's new times win, and the planner's aircraft type is kept.
     let file: Vec<Leg> = (0..4).map(|day| leg(day, "FRA-MUC", 10, 1, 1)).collect();
-    let (compared, legs) = next_file(&Terms::default(), &last, &now, &file);
-    assert_eq!(compared.tally, Tally { same: 1, retimed: 3, kept: 2, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &file);
+    assert_eq!(
+        compared.tally,
+        ImportCounts { same: 1, retimed: 3, kept: 2, ..ImportCounts::default() }
+    );
     assert_eq!(legs, [file[0], Leg { aircraft_type: now[1].aircraft_type, ..file[2] }, file[3]]);
-    let overwrite = Terms { overwrite: true, ..Terms::default() };
+    let overwrite = MergeOptions { overwrite: true, ..MergeOptions::default() };
     assert_eq!(next_file(&overwrite, &last, &now, &last).1, last);
 }
 
@@ -125,11 +139,11 @@ fn missing_legs_are_cancelled_only_with_replace() {
     let by_hand = Leg { id: LegId(uuid::Uuid::from_u128(5)), ..leg(1, "FRA-HAM", 20, 1, 1) };
     now.push(by_hand);
     let period = Some(Period { from: 0, to: 2, utc: false });
-    let terms = Terms { period, ..Terms::default() };
+    let terms = MergeOptions { period, ..MergeOptions::default() };
     let (compared, legs) = next_file(&terms, &last, &now, &last[..1]);
     assert_eq!(compared.tally.absent, 2);
     assert_eq!(legs.len(), 5);
-    let terms = Terms { replace: true, ..terms };
+    let terms = MergeOptions { replace: true, ..terms };
     let (compared, mut legs) = next_file(&terms, &last, &now, &last[..1]);
     assert_eq!((compared.tally.cancelled, compared.tally.absent), (2, 0));
     legs.sort_by_key(|leg| leg.block.departure());
@@ -139,14 +153,14 @@ fn missing_legs_are_cancelled_only_with_replace() {
 #[test]
 fn two_records_for_a_designator_and_day_stay_two_legs() {
     let file = [leg(0, "FRA-MUC", 8, 1, 1), leg(0, "FRA-MUC", 12, 1, 1)];
-    let (compared, legs) = next_file(&Terms::default(), &[], &[], &file);
+    let (compared, legs) = next_file(&MergeOptions::default(), &[], &[], &file);
     assert_eq!((compared.tally.scheduled, compared.tally.appeared), (2, 2));
     assert_eq!(legs.len(), 2, "the second has an id of its own");
     let last: Vec<Leg> = compared.filed.iter().map(|filed| filed.leg).collect();
-    let (compared, again) = next_file(&Terms::default(), &last, &legs, &file);
-    assert_eq!(compared.tally, Tally { same: 2, ..Tally::default() });
+    let (compared, again) = next_file(&MergeOptions::default(), &last, &legs, &file);
+    assert_eq!(compared.tally, ImportCounts { same: 2, ..ImportCounts::default() });
     assert_eq!(again, legs);
-    let (compared, again) = next_file(&Terms::default(), &last, &legs, &file[1..]);
+    let (compared, again) = next_file(&MergeOptions::default(), &last, &legs, &file[1..]);
     assert_eq!((compared.tally.cancelled, compared.tally.ended), (1, 2));
     assert_eq!(again[0].block, file[1].block);
 }
@@ -158,21 +172,21 @@ fn legacy_legs_with_utc_day_of_origin_match_by_local_date() {
     old.departure_utc_offset_minutes = 120;
     let mut file = Leg { block: old.block, ..leg(5, "FRA-MUC", 1, 1, 1) };
     file.departure_utc_offset_minutes = 120;
-    let (compared, legs) = next_file(&Terms::default(), &[], &[old], &[file]);
-    assert_eq!(compared.tally, Tally { same: 1, ..Tally::default() });
+    let (compared, legs) = next_file(&MergeOptions::default(), &[], &[old], &[file]);
+    assert_eq!(compared.tally, ImportCounts { same: 1, ..ImportCounts::default() });
     assert_eq!(legs, [Leg { id: old.id, ..file }]);
 }
 
 #[test]
 fn summary_notice_lists_the_counts() {
-    let tally = Tally {
+    let tally = ImportCounts {
         scheduled: 3,
         retimed: 18,
         same: 1183,
         appeared: 2,
         ended: 5,
         kept: 4,
-        ..Tally::default()
+        ..ImportCounts::default()
     };
     assert_eq!(
         tally.notice(1204).message,
@@ -216,8 +230,8 @@ proptest! {
             decide(&Command::AddLeg(Box::new(*leg))).unwrap();
         }
         let changes = legs.iter().zip(&moves).zip(&moved).filter(|(_, moved)| **moved);
-        let changes: Vec<Changed> = changes
-            .map(|((before, hour), _)| Changed {
+        let changes: Vec<RotationLegChange> = changes
+            .map(|((before, hour), _)| RotationLegChange {
                 record: 0,
                 before: *before,
                 after: hour.map(|hour| Leg { block: leg(0, "FRA-FRA", hour, 1, 1).block, ..*before }),

@@ -58,7 +58,7 @@ pub(crate) fn copy_entries(
     let mut begun = CopyRows::default();
     encoder.header(&mut begun)?;
     let pid = access.settings.shared().backend_pid;
-    let source = Entries {
+    let source = ReplicationStream {
         progress: access.database.shared().running.streams.register(pid),
         subscription: access.database.node().subscribe_rows(&after),
         database: access.database.clone(),
@@ -73,7 +73,7 @@ pub(crate) fn copy_entries(
 }
 
 /// The state of one replication stream.
-struct Entries {
+struct ReplicationStream {
     subscription: RowSubscription,
     progress: Arc<StreamProgress>,
     database: Database,
@@ -89,7 +89,7 @@ struct Entries {
     statement: running::Statement,
 }
 
-impl Entries {
+impl ReplicationStream {
     async fn step(&mut self) -> Result<CopyStep> {
         if let Some(begun) = self.begun.take() {
             return self.greet(begun).map(CopyStep::Rows);
@@ -205,7 +205,7 @@ fn failed(error: StoreError) -> SqlError {
     }
 }
 
-impl CopySource for Entries {
+impl CopySource for ReplicationStream {
     fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
         self.step().boxed()
     }

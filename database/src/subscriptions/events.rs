@@ -66,7 +66,7 @@ pub(crate) async fn copy_subscription(
     let pid = access.settings.shared().backend_pid;
     let columns = Arc::clone(&subscribe.columns);
     let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
-    let source = Subscribed {
+    let source = EventStream {
         subscription: access.database.subscribe(&after),
         waiting: VecDeque::new(),
         from: 0,
@@ -102,7 +102,7 @@ pub(crate) fn subscribed_after(access: &Access, text: Option<&str>) -> Result<Po
 }
 
 /// The state of one event subscription.
-struct Subscribed {
+struct EventStream {
     subscription: Subscription,
     /// Entries from the last read of the feed that have not been encoded yet.
     waiting: VecDeque<CommittedEntry>,
@@ -125,7 +125,7 @@ struct Subscribed {
     statement: running::Statement,
 }
 
-impl Subscribed {
+impl EventStream {
     async fn step(&mut self) -> Result<CopyStep> {
         // Every step returns rows. Restart the interval here, so that the time the client took to consume them does not
         // count as idle time.
@@ -243,7 +243,7 @@ fn lost() -> SqlError {
     SqlError::internal("the subscription's rows were given up")
 }
 
-impl CopySource for Subscribed {
+impl CopySource for EventStream {
     fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
         self.step().boxed()
     }

@@ -30,12 +30,12 @@ use rotabase_raft::remote::Moves;
 use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
 use uuid::Uuid;
 
-use super::block::{Block, Conflict, Finished, Pending, command_of};
+use super::block::{CommitRequest, Conflict, OpenTransaction, PendingEvent, command_of};
 use super::new_leg_ids;
 use crate::read::{blocking, lock_rows};
 use crate::session::access::Access;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
 
 /// The maximum number of requests that a single-shard transaction submits in one step.
@@ -59,7 +59,7 @@ const STORE_DEADLINE: Duration = Duration::from_secs(3600);
 const SERIAL_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b57_0000_0000_0000;
 
 /// The reason why a commit attempt failed.
-enum Unstored {
+enum CommitFailure {
     /// A leader changed. Nothing was stored, so the attempt can be retried with the new leader.
     Moved(SqlError),
     /// An aggregate does not have the expected version.
@@ -71,13 +71,13 @@ enum Unstored {
     Failed(SqlError),
 }
 
-impl From<SqlError> for Unstored {
+impl From<SqlError> for CommitFailure {
     fn from(error: SqlError) -> Self {
         Self::Failed(error)
     }
 }
 
-impl Unstored {
+impl CommitFailure {
     fn into_error(self) -> SqlError {
         match self {
             Self::Moved(error)
@@ -90,13 +90,13 @@ impl Unstored {
 }
 
 /// Stores a transaction's writes, unless they conflict with concurrent transactions.
-pub(crate) async fn commit_block(
+pub(crate) async fn commit_transaction(
     access: &mut Access,
-    block: Block,
+    txn: OpenTransaction,
     statement: &running::Statement,
 ) -> Result<()> {
-    let Some(mut finished) = block.finish() else { return Ok(()) };
-    finished.adds_rotations &= access.all_know_planning();
+    let Some(mut finished) = txn.finish() else { return Ok(()) };
+    finished.adds_rotations &= access.cluster_supports_planning();
     let finished = Arc::new(finished);
     match store_finished(access, &finished, statement).await {
         Ok(outcome) => {
@@ -105,7 +105,7 @@ pub(crate) async fn commit_block(
         }
         Err(error) => {
             if error.state == SqlState::SERIALIZATION_FAILURE {
-                see_what_was_faster(access, statement).await;
+                see_conflicting_writes(access, statement).await;
                 new_leg_ids::report_taken(access, &finished, statement).await?;
             }
             Err(error)
@@ -114,7 +114,7 @@ pub(crate) async fn commit_block(
 }
 
 /// Makes the session's later statements see the conflicting write. A retry on the old snapshot would only fail again.
-async fn see_what_was_faster(access: &mut Access, statement: &running::Statement) {
+async fn see_conflicting_writes(access: &mut Access, statement: &running::Statement) {
     if let Ok(Ok(newest)) = statement.wait(access.database.read_barrier()).await {
         access.visibility.note_seen(&newest);
     }
@@ -122,7 +122,7 @@ async fn see_what_was_faster(access: &mut Access, statement: &running::Statement
 
 async fn store_finished(
     access: &mut Access,
-    finished: &Arc<Finished>,
+    finished: &Arc<CommitRequest>,
     statement: &running::Statement,
 ) -> Result<Outcome> {
     let is_short = finished.length() <= CHUNK_REQUESTS;
@@ -131,19 +131,19 @@ async fn store_finished(
     let mut moves = Moves::default();
     loop {
         let stored = if checked == 0 {
-            store_as_known(access, finished, has_locked, &mut moves, statement).await
+            store_at_known_versions(access, finished, has_locked, &mut moves, statement).await
         } else {
             store_checked(access, finished, &mut moves, statement).await
         };
         match stored {
             Ok(outcome) => return Ok(outcome),
-            Err(Unstored::Changed(_)) if checked < CHECKS_MAX => checked += 1,
-            Err(Unstored::Busy(_)) if checked < CHECKS_MAX => {
+            Err(CommitFailure::Changed(_)) if checked < CHECKS_MAX => checked += 1,
+            Err(CommitFailure::Busy(_)) if checked < CHECKS_MAX => {
                 checked += usize::from(std::mem::replace(&mut has_locked, true));
                 lock_rows(access, finished.changed_rows(), true, statement).await?;
             }
-            Err(Unstored::Refused(_)) if checked == 0 => checked = 1,
-            Err(Unstored::Moved(_))
+            Err(CommitFailure::Refused(_)) if checked == 0 => checked = 1,
+            Err(CommitFailure::Moved(_))
                 if statement.wait(moves.wait(access.database.node())).await? => {}
             Err(unstored) => return Err(unstored.into_error()),
         }
@@ -152,22 +152,22 @@ async fn store_finished(
 
 /// The fast path: stores a transaction if every aggregate that it read or wrote still has the expected version. It
 /// waits in a shard's queue only if it `has_locked` its rows, so that it never waits there for a row lock.
-async fn store_as_known(
+async fn store_at_known_versions(
     access: &Access,
-    finished: &Arc<Finished>,
+    finished: &Arc<CommitRequest>,
     has_locked: bool,
     moves: &mut Moves,
     statement: &running::Statement,
-) -> Result<Outcome, Unstored> {
+) -> Result<Outcome, CommitFailure> {
     let node = access.database.node();
     let shard_of = |id: &AggregateId| node.shard_of(id);
-    let requests = finished.as_known(&shard_of)?;
+    let requests = finished.requests_at_known_versions(&shard_of)?;
     let alone = requests.len() <= STEP_REQUESTS_MAX
         && same_shard(&requests, &shard_of)
         && !finished.leg_ids.needs_check();
     if alone {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
-        let patience = running::patience(statement.timeout());
+        let patience = running::write_timeouts(statement.timeout());
         let metadata = finished.metadata(access);
         let stored = if has_locked {
             node.execute(requests, metadata, patience).await
@@ -184,10 +184,10 @@ async fn store_as_known(
 /// The checked path: stores a transaction unless it conflicts with the current state, even if versions differ.
 async fn store_checked(
     access: &Access,
-    finished: &Arc<Finished>,
+    finished: &Arc<CommitRequest>,
     moves: &mut Moves,
     statement: &running::Statement,
-) -> Result<Outcome, Unstored> {
+) -> Result<Outcome, CommitFailure> {
     let node = access.database.node();
     let mut write = node.begin(finished.metadata(access));
     let held = finished.held(node.shards(), &|id| node.shard_of(id));
@@ -198,7 +198,7 @@ async fn store_checked(
     let (checked, seen, cancel) = (Arc::clone(finished), newest.clone(), statement.cancel());
     let found = blocking(move || checked.conflict(&seen, &cancel)).await;
     if let Some(found) = found.map_err(|error| statement.explain(error))? {
-        return Err(Unstored::Failed(describe(found, &newest)));
+        return Err(CommitFailure::Failed(describe(found, &newest)));
     }
     // Shards without writes also take part, so that their reservations last until the transaction is stored.
     let looked_at: BTreeSet<AggregateId> = held.into_iter().map(|(id, _)| id).collect();
@@ -221,18 +221,18 @@ async fn decide(
     requests: Vec<Request<Schedule>>,
     moves: &mut Moves,
     statement: &running::Statement,
-) -> Result<(), Unstored> {
+) -> Result<(), CommitFailure> {
     let decided = statement.wait(write.decide(requests, CHUNK_DEADLINE)).await?;
     decided.map(drop).map_err(|error| unstored(error, moves, statement))
 }
 
 async fn store(
     access: &Access,
-    finished: &Finished,
+    finished: &CommitRequest,
     mut write: Write<Schedule>,
     moves: &mut Moves,
     statement: &running::Statement,
-) -> Result<Outcome, Unstored> {
+) -> Result<Outcome, CommitFailure> {
     moves.get_on();
     if finished.leg_ids.needs_check() {
         let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
@@ -248,19 +248,19 @@ fn unstored(
     error: WriteError<Schedule>,
     moves: &Moves,
     statement: &running::Statement,
-) -> Unstored {
+) -> CommitFailure {
     if moves.explain(&error) && !matches!(error, WriteError::Conflict) {
-        return Unstored::Moved(Undecided::from(error).into_sql_error(statement));
+        return CommitFailure::Moved(SubmitError::from(error).into_sql_error(statement));
     }
     match error {
-        WriteError::Refused { refusal, .. } => Unstored::Refused(refused(&refusal)),
-        WriteError::VersionMismatch { .. } => Unstored::Changed(conflict()),
-        WriteError::Conflict => Unstored::Busy(conflict()),
-        error => Unstored::Failed(Undecided::from(error).into_sql_error(statement)),
+        WriteError::Refused { refusal, .. } => CommitFailure::Refused(refused(&refusal)),
+        WriteError::VersionMismatch { .. } => CommitFailure::Changed(conflict()),
+        WriteError::Conflict => CommitFailure::Busy(conflict()),
+        error => CommitFailure::Failed(SubmitError::from(error).into_sql_error(statement)),
     }
 }
 
-impl Finished {
+impl CommitRequest {
     /// Returns the metadata for the transaction's events, including the changes that it undoes.
     fn metadata(&self, access: &Access) -> Metadata {
         Metadata { undoes: self.undone.clone().into(), ..access.metadata() }
@@ -282,7 +282,7 @@ impl Finished {
     }
 
     /// Returns the commands and version checks for the fast path, in shard order.
-    fn as_known(
+    fn requests_at_known_versions(
         &self,
         shard_of: &impl Fn(&AggregateId) -> ShardId,
     ) -> Result<Vec<Request<Schedule>>> {
@@ -334,7 +334,7 @@ impl Finished {
 
     /// Returns an exclusive lock for each existing row that the transaction changes.
     fn changed_rows(&self) -> Vec<RowLock<Schedule>> {
-        let row = |(id, _, event): &Pending| {
+        let row = |(id, _, event): &PendingEvent| {
             Some((*id, Schedule::changed_part(&command_of(event.clone()))?))
         };
         let rows: BTreeSet<_> = self.events.iter().filter_map(row).collect();

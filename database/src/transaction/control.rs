@@ -6,7 +6,7 @@
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Bound, TransactionModes, Utility};
 
-use super::block::{Before, Block, Modes};
+use super::block::{Modes, OpenTransaction, SavepointState};
 use super::current::Status;
 use super::modes::{default_modes, set_modes, show_modes};
 use super::store::store_transaction;
@@ -21,34 +21,34 @@ impl Session {
             let message = "there is already a transaction in progress";
             self.access.notices.warn(SqlState::ACTIVE_SQL_TRANSACTION, message);
         } else if !self.access.transaction.make_explicit() {
-            self.start_block(default_modes(&self.access), false);
+            self.open_transaction(default_modes(&self.access), false);
         }
         set_modes(&mut self.access, modes)
     }
 
-    fn start_block(&mut self, modes: Modes, implicit: bool) {
+    fn open_transaction(&mut self, modes: Modes, implicit: bool) {
         self.access.settings.enter_transaction();
-        self.portals.begin_block();
+        self.portals.begin_transaction();
         let memory = self.access.database.shared().blocks.clone();
-        let block = Block::new(self.access.now(), modes, implicit, memory);
-        self.access.transaction.begin(block);
+        let txn = OpenTransaction::new(self.access.now(), modes, implicit, memory);
+        self.access.transaction.begin(txn);
     }
 
     /// Starts an implicit transaction if the statement needs one, for example because more statements follow in the
     /// same query string or pipeline, or because it is SERIALIZABLE.
     ///
-    /// A [`Block`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
+    /// A [`OpenTransaction`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
     /// single write from being submitted directly.
     pub(crate) fn begin_implicit(&mut self, bound: &Bound, in_sequence: bool) {
-        if self.access.transaction.block().is_some() {
+        if self.access.transaction.open().is_some() {
             return;
         }
         let is_transaction = in_sequence
             || matches!(bound, Bound::Truncate(tables) if tables.deletes.len() > 1)
             || self.access.names.are_changed()
             || self.access.settings.is_serializable();
-        if is_transaction && belongs_to_block(bound) {
-            self.start_block(default_modes(&self.access), true);
+        if is_transaction && needs_open_transaction(bound) {
+            self.open_transaction(default_modes(&self.access), true);
         } else if in_sequence && sets_something(bound) {
             self.access.settings.enter_transaction();
         }
@@ -60,7 +60,7 @@ impl Session {
             return Ok(());
         }
         let statement = self.running.begin(self.access.settings.statement_timeout());
-        Box::pin(self.end_block(&statement)).await
+        Box::pin(self.commit_open(&statement)).await
     }
 
     /// Rolls back the implicit transaction, if there is one.
@@ -78,12 +78,12 @@ impl Session {
         statement: &running::Statement,
     ) -> Result<Execution> {
         match self.access.transaction.status() {
-            Status::Idle if chain => return Err(only_in_blocks("COMMIT AND CHAIN")),
+            Status::Idle if chain => return Err(no_transaction_error("COMMIT AND CHAIN")),
             Status::Idle => {
                 let message = "there is no transaction in progress";
                 self.access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
                 if self.access.in_transaction() {
-                    self.end_block(statement).await?;
+                    self.commit_open(statement).await?;
                 }
             }
             Status::Failed => {
@@ -91,8 +91,8 @@ impl Session {
                 return Ok(Execution::Done("ROLLBACK".to_owned()));
             }
             Status::Open => {
-                let modes = self.access.transaction.block().map(|block| block.modes);
-                self.end_block(statement).await?;
+                let modes = self.access.transaction.open().map(|txn| txn.modes);
+                self.commit_open(statement).await?;
                 self.chain(modes.filter(|_| chain));
             }
         }
@@ -100,11 +100,11 @@ impl Session {
     }
 
     /// Commits the open transaction. The transaction ends even if the commit fails.
-    async fn end_block(&mut self, statement: &running::Statement) -> Result<()> {
-        let block = self.access.transaction.end();
+    async fn commit_open(&mut self, statement: &running::Statement) -> Result<()> {
+        let txn = self.access.transaction.end();
         // Include the notifications of the transaction's last statement.
         let result = match self.listening.take_requested() {
-            Ok(()) => store_transaction(&mut self.access, block, statement).await,
+            Ok(()) => store_transaction(&mut self.access, txn, statement).await,
             Err(error) => Err(error),
         };
         self.transaction_ended(result.is_ok());
@@ -115,7 +115,7 @@ impl Session {
     fn transaction_ended(&mut self, committed: bool) {
         self.access.forget_definitions();
         self.access.settings.leave_transaction(committed);
-        self.portals.end_block(committed);
+        self.portals.end_transaction(committed);
         self.access.transaction.unlock_rows();
         self.access.transaction.unlock_advisory();
         self.entry.end_transaction(committed);
@@ -130,14 +130,14 @@ impl Session {
     pub(crate) fn roll_back(&mut self, chain: bool) -> Result<()> {
         if self.access.transaction.is_idle() {
             if chain {
-                return Err(only_in_blocks("ROLLBACK AND CHAIN"));
+                return Err(no_transaction_error("ROLLBACK AND CHAIN"));
             }
             let message = "there is no transaction in progress";
             self.access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
             self.drop_implicit();
             return Ok(());
         }
-        let modes = self.access.transaction.end().map(|block| block.modes);
+        let modes = self.access.transaction.end().map(|txn| txn.modes);
         self.transaction_ended(false);
         self.chain(modes.filter(|_| chain));
         Ok(())
@@ -146,31 +146,31 @@ impl Session {
     /// Implements AND CHAIN: starts a new transaction with the given modes, if any.
     fn chain(&mut self, modes: Option<Modes>) {
         if let Some(modes) = modes {
-            self.start_block(modes, false);
+            self.open_transaction(modes, false);
             show_modes(&mut self.access);
         }
     }
 
-    fn in_block(&mut self, command: &str) -> Result<&mut Block> {
-        let block = self.access.transaction.block_mut().filter(|block| !block.implicit);
-        block.ok_or_else(|| only_in_blocks(command))
+    fn explicit_transaction(&mut self, command: &str) -> Result<&mut OpenTransaction> {
+        let txn = self.access.transaction.open_mut().filter(|txn| !txn.implicit);
+        txn.ok_or_else(|| no_transaction_error(command))
     }
 
     /// Executes SAVEPOINT.
     pub(crate) fn savepoint(&mut self, name: &str) -> Result<()> {
-        let before = Before {
+        let before = SavepointState {
             settings: self.access.settings.save(),
             cursors: self.portals.opened(),
             definitions: self.access.names.changes(),
         };
-        self.in_block("SAVEPOINT")?.savepoint(name.to_owned(), before)?;
+        self.explicit_transaction("SAVEPOINT")?.savepoint(name.to_owned(), before)?;
         self.listening.savepoint(name.to_owned());
         Ok(())
     }
 
     /// Executes RELEASE SAVEPOINT.
     pub(crate) fn release(&mut self, name: &str) -> Result<()> {
-        if self.in_block("RELEASE SAVEPOINT")?.release(name) {
+        if self.explicit_transaction("RELEASE SAVEPOINT")?.release(name) {
             return Ok(());
         }
         Err(no_savepoint(name))
@@ -178,8 +178,8 @@ impl Session {
 
     /// Executes ROLLBACK TO SAVEPOINT.
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Result<()> {
-        let block = self.in_block("ROLLBACK TO SAVEPOINT")?;
-        let before = block.roll_back_to(name).ok_or_else(|| no_savepoint(name))?;
+        let txn = self.explicit_transaction("ROLLBACK TO SAVEPOINT")?;
+        let before = txn.roll_back_to(name).ok_or_else(|| no_savepoint(name))?;
         if let Some(system) = self.access.names.undo_since(before.definitions)? {
             self.access.settings.show_objects(system);
         }
@@ -191,8 +191,8 @@ impl Session {
     }
 }
 
-/// Returns whether a statement needs a [`Block`] when it runs in an implicit transaction.
-fn belongs_to_block(bound: &Bound) -> bool {
+/// Returns whether a statement needs a [`OpenTransaction`] when it runs in an implicit transaction.
+fn needs_open_transaction(bound: &Bound) -> bool {
     matches!(
         bound,
         Bound::Query(_)
@@ -225,7 +225,7 @@ fn sets_something(bound: &Bound) -> bool {
     }
 }
 
-fn only_in_blocks(command: &str) -> SqlError {
+fn no_transaction_error(command: &str) -> SqlError {
     let message = format!("{command} can only be used in transaction blocks");
     SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
 }

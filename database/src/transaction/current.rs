@@ -5,7 +5,7 @@ use rotabase_queries::exec::AggregateKind;
 use rotabase_raft::{HeldRows, Node};
 use uuid::Uuid;
 
-use super::block::Block;
+use super::block::OpenTransaction;
 use crate::node::advisory_locks::SessionLocks;
 
 /// The transaction status of a session, as reported to the client.
@@ -24,7 +24,7 @@ pub(crate) enum Status {
 pub(crate) struct Transaction {
     status: Status,
     /// The uncommitted reads and writes. An implicit transaction has them too, while the status is [`Status::Idle`].
-    block: Option<Block>,
+    open: Option<OpenTransaction>,
     /// The row locks that the transaction holds.
     row_locks: Option<HeldRows<Schedule>>,
     advisory_locks: SessionLocks,
@@ -35,7 +35,7 @@ pub(crate) struct Transaction {
 impl Transaction {
     /// Creates the state of a session without an open transaction.
     pub(crate) fn new(advisory_locks: SessionLocks) -> Self {
-        Self { status: Status::Idle, block: None, row_locks: None, advisory_locks, stored_as: None }
+        Self { status: Status::Idle, open: None, row_locks: None, advisory_locks, stored_as: None }
     }
 
     pub(crate) fn status(&self) -> Status {
@@ -48,37 +48,37 @@ impl Transaction {
     }
 
     /// Returns the uncommitted state of the open transaction, whether explicit or implicit.
-    pub(crate) fn block(&self) -> Option<&Block> {
-        self.block.as_ref()
+    pub(crate) fn open(&self) -> Option<&OpenTransaction> {
+        self.open.as_ref()
     }
 
-    pub(crate) fn block_mut(&mut self) -> Option<&mut Block> {
-        self.block.as_mut()
+    pub(crate) fn open_mut(&mut self) -> Option<&mut OpenTransaction> {
+        self.open.as_mut()
     }
 
     /// Moves the uncommitted state out, for example to a blocking thread. [`Transaction::put_back`] returns it.
-    pub(crate) fn lend_block(&mut self) -> Option<Block> {
-        self.block.take()
+    pub(crate) fn lend_open(&mut self) -> Option<OpenTransaction> {
+        self.open.take()
     }
 
-    /// Restores the state taken by [`Transaction::lend_block`].
-    pub(crate) fn put_back(&mut self, block: Block) {
-        self.block = Some(block);
+    /// Restores the state taken by [`Transaction::lend_open`].
+    pub(crate) fn put_back(&mut self, open: OpenTransaction) {
+        self.open = Some(open);
     }
 
     /// Opens an explicit or implicit transaction.
-    pub(crate) fn begin(&mut self, block: Block) {
-        if !block.implicit {
+    pub(crate) fn begin(&mut self, open: OpenTransaction) {
+        if !open.implicit {
             self.status = Status::Open;
         }
-        self.block = Some(block);
+        self.open = Some(open);
     }
 
     /// Converts an implicit transaction into an explicit one, so that BEGIN includes the statements before it in the
     /// same query string. Returns whether there was one.
     pub(crate) fn make_explicit(&mut self) -> bool {
-        let Some(block) = &mut self.block else { return false };
-        block.implicit = false;
+        let Some(open) = &mut self.open else { return false };
+        open.implicit = false;
         self.status = Status::Open;
         true
     }
@@ -88,7 +88,7 @@ impl Transaction {
         if self.status == Status::Open {
             self.status = Status::Failed;
             // Without a savepoint it cannot recover. The other side of a deadlock must not wait for its ROLLBACK.
-            if self.block.as_ref().is_some_and(|block| !block.has_savepoints()) {
+            if self.open.as_ref().is_some_and(|open| !open.has_savepoints()) {
                 self.unlock_rows();
             }
         }
@@ -100,14 +100,14 @@ impl Transaction {
     }
 
     /// Ends the transaction and returns its uncommitted state, for the caller to store or drop.
-    pub(crate) fn end(&mut self) -> Option<Block> {
+    pub(crate) fn end(&mut self) -> Option<OpenTransaction> {
         self.status = Status::Idle;
-        self.block.take()
+        self.open.take()
     }
 
     /// Records that a statement reads aggregates of these kinds outside a query. Only SERIALIZABLE checks such reads.
     pub(crate) fn note_unconditional_reads(&self, kinds: &[AggregateKind]) {
-        if let Some(reads) = self.block().and_then(Block::serializable_reads)
+        if let Some(reads) = self.open().and_then(OpenTransaction::serializable_reads)
             && !kinds.is_empty()
         {
             reads.note_unconditional(kinds);
@@ -161,21 +161,21 @@ mod tests {
         Transaction::new(Arc::<AdvisoryLocks>::default().of_session(1))
     }
 
-    fn block(implicit: bool) -> Block {
+    fn new_open(implicit: bool) -> OpenTransaction {
         let isolation = Isolation::ReadCommitted;
         let modes = Modes { isolation, read_only: false, deferrable: false };
-        Block::new(0, modes, implicit, BlockMemory::default())
+        OpenTransaction::new(0, modes, implicit, BlockMemory::default())
     }
 
     #[test]
     fn begin_converts_an_implicit_transaction() {
         let mut transaction = transaction();
         assert!(!transaction.make_explicit(), "nothing was sent before");
-        transaction.begin(block(true));
+        transaction.begin(new_open(true));
         assert_eq!(transaction.status(), Status::Idle);
         assert!(transaction.make_explicit());
         assert_eq!(transaction.status(), Status::Open);
-        assert!(transaction.block().is_some_and(|block| !block.implicit));
+        assert!(transaction.open().is_some_and(|open| !open.implicit));
     }
 
     #[test]
@@ -183,7 +183,7 @@ mod tests {
         let mut transaction = transaction();
         transaction.fail();
         assert_eq!(transaction.status(), Status::Idle);
-        transaction.begin(block(false));
+        transaction.begin(new_open(false));
         transaction.fail();
         assert_eq!(transaction.status(), Status::Failed);
         transaction.recover();
@@ -191,6 +191,6 @@ mod tests {
         transaction.fail();
         assert!(transaction.end().is_some());
         assert_eq!(transaction.status(), Status::Idle);
-        assert!(transaction.block().is_none());
+        assert!(transaction.open().is_none());
     }
 }

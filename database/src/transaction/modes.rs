@@ -26,7 +26,7 @@ pub(super) fn default_modes(access: &Access) -> Modes {
 
 /// Executes SET TRANSACTION.
 pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> Result<()> {
-    if access.transaction.block().is_none() {
+    if access.transaction.open().is_none() {
         access.notices.warn(
             SqlState::NO_ACTIVE_SQL_TRANSACTION,
             "SET TRANSACTION can only be used in transaction blocks",
@@ -39,28 +39,28 @@ pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> R
 /// Changes the modes of the open transaction, if there is one.
 pub(super) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
     check_modes(access, modes)?;
-    let Some(block) = access.transaction.block_mut() else { return Ok(()) };
+    let Some(txn) = access.transaction.open_mut() else { return Ok(()) };
     let too_late = |what: &str| {
         let message = format!("{what} before any query");
         Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message))
     };
     if let Some(isolation) = modes.isolation {
-        if block.queried && isolation != block.modes.isolation {
+        if txn.queried && isolation != txn.modes.isolation {
             return too_late("SET TRANSACTION ISOLATION LEVEL must be called");
         }
-        block.modes.isolation = isolation;
+        txn.modes.isolation = isolation;
     }
     if let Some(read_only) = modes.read_only {
-        if block.queried && block.modes.read_only && !read_only {
+        if txn.queried && txn.modes.read_only && !read_only {
             return too_late("transaction read-write mode must be set");
         }
-        block.modes.read_only = read_only;
+        txn.modes.read_only = read_only;
     }
     if let Some(deferrable) = modes.deferrable {
-        if block.queried {
+        if txn.queried {
             return too_late("SET TRANSACTION [NOT] DEFERRABLE must be called");
         }
-        block.modes.deferrable = deferrable;
+        txn.modes.deferrable = deferrable;
     }
     show_modes(access);
     Ok(())
@@ -86,7 +86,7 @@ fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
 
 /// Copies the open transaction's modes into the `transaction_*` settings.
 pub(super) fn show_modes(access: &mut Access) {
-    let Some(modes) = access.transaction.block().map(|block| block.modes) else { return };
+    let Some(modes) = access.transaction.open().map(|txn| txn.modes) else { return };
     let on = |is_on| if is_on { "on" } else { "off" };
     for (name, value) in [
         ("transaction_isolation", isolation_name(modes.isolation)),
@@ -117,7 +117,7 @@ pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) 
 /// Applies the current role and, outside a transaction, resets the `transaction_*` settings to the session's defaults.
 pub(crate) fn follow_defaults(access: &mut Access) {
     access.follow_role();
-    if access.transaction.block().is_some() {
+    if access.transaction.open().is_some() {
         return;
     }
     for name in ["transaction_isolation", "transaction_read_only", "transaction_deferrable"] {
@@ -153,7 +153,7 @@ pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<R
         return Some(Err(error));
     }
     // Outside a transaction, the mode would end with this statement.
-    let has_block = access.transaction.block().is_some();
+    let has_block = access.transaction.open().is_some();
     Some(if has_block { set_modes(access, modes) } else { Ok(()) })
 }
 
@@ -163,8 +163,8 @@ pub(crate) fn check_writable(access: &Access, command: &str) -> Result<()> {
     if let Some(replica) = access.database.replica() {
         return Err(replica.refusal(command));
     }
-    let read_only = match access.transaction.block() {
-        Some(block) => block.modes.read_only,
+    let read_only = match access.transaction.open() {
+        Some(txn) => txn.modes.read_only,
         None => access.settings.is_read_only(),
     };
     if read_only {

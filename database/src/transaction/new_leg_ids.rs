@@ -5,7 +5,7 @@ use rotabase_queries::error::Result;
 use rotabase_queries::projection::LegIdChanges;
 use rotabase_raft::{Write, WriteError};
 
-use super::block::Finished;
+use super::block::CommitRequest;
 use crate::leg_ids::{self, LegIdSource};
 use crate::read::blocking;
 use crate::session::access::Access;
@@ -16,7 +16,7 @@ use crate::sqlstate;
 /// handled like any other failure of the write.
 pub(super) async fn check(
     access: &Access,
-    finished: &Finished,
+    finished: &CommitRequest,
     write: &mut Write<Schedule>,
     statement: &running::Statement,
 ) -> Result<std::result::Result<(), WriteError<Schedule>>> {
@@ -35,7 +35,7 @@ pub(super) async fn check(
 /// As in PostgreSQL, a transaction that has searched for rows keeps its serialization failure: a retry may not insert the id.
 pub(super) async fn report_taken(
     access: &mut Access,
-    finished: &Finished,
+    finished: &CommitRequest,
     statement: &running::Statement,
 ) -> Result<()> {
     if finished.leg_ids != LegIdSource::Client || finished.reads.has_ranges() {
@@ -50,7 +50,7 @@ pub(super) async fn report_taken(
     taken.await?.map_or(Ok(()), |id| Err(sqlstate::refused(&Refusal::LegExists(id))))
 }
 
-fn changes_of(finished: &Finished) -> LegIdChanges {
+fn changes_of(finished: &CommitRequest) -> LegIdChanges {
     let mut changes = LegIdChanges::default();
     for (_, _, event) in &finished.events {
         changes.note_event(event);

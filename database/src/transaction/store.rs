@@ -7,12 +7,12 @@ use rotabase_raft::WriteError;
 use rotabase_raft::remote::LEADER_PATIENCE;
 use tokio::time::Instant;
 
-use super::block::Block;
-use super::commit::commit_block;
+use super::block::OpenTransaction;
+use super::commit::commit_transaction;
 use crate::database::{Database, settle_later};
 use crate::definitions::{Pending, Storing};
 use crate::session::access::Access;
-use crate::session::names::ChangedNames;
+use crate::session::catalog::CatalogChanges;
 use crate::session::running;
 use crate::sqlstate;
 
@@ -22,20 +22,20 @@ const RETRY: Duration = Duration::from_millis(20);
 /// Stores a transaction's events and its catalog changes, either both or neither.
 pub(super) async fn store_transaction(
     access: &mut Access,
-    block: Option<Block>,
+    txn: Option<OpenTransaction>,
     statement: &running::Statement,
 ) -> Result<()> {
     let names = access.names.changed();
     access.forget_definitions();
-    match (block, names) {
+    match (txn, names) {
         (None, None) => Ok(()),
-        (Some(block), None) => commit_block(access, block, statement).await,
-        (Some(block), Some(names)) if block.has_written() => {
-            store_both(access, block, names, statement).await
+        (Some(txn), None) => commit_transaction(access, txn, statement).await,
+        (Some(txn), Some(names)) if txn.has_written() => {
+            store_both(access, txn, names, statement).await
         }
-        (block, Some(names)) => {
-            if let Some(block) = block {
-                commit_block(access, block, statement).await?;
+        (txn, Some(names)) => {
+            if let Some(txn) = txn {
+                commit_transaction(access, txn, statement).await?;
             }
             access.database.shared().objects.change(|objects| names.apply(objects))?;
             access.database.refresh_catalog();
@@ -46,8 +46,8 @@ pub(super) async fn store_transaction(
 
 async fn store_both(
     access: &mut Access,
-    block: Block,
-    names: ChangedNames,
+    txn: OpenTransaction,
+    names: CatalogChanges,
     statement: &running::Statement,
 ) -> Result<()> {
     let database = access.database.clone();
@@ -60,7 +60,7 @@ async fn store_both(
     };
     let pending = shared.objects.prepare(&storing, |objects| names.apply(objects))?;
     access.transaction.store_as(Some(storing.transaction));
-    let stored = commit_block(access, block, statement).await;
+    let stored = commit_transaction(access, txn, statement).await;
     access.transaction.store_as(None);
     match &stored {
         // The outcome is unknown. A background task resolves the prepared catalog change from the log.

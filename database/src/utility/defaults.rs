@@ -41,9 +41,9 @@ pub(super) fn alter_defaults(
         }
         let role = objects.role_mut(&name)?;
         match &change {
-            Change::Set(setting, value) => role.set_default(setting, Some(value)),
-            Change::Reset(setting) => role.set_default(setting, None),
-            Change::ResetAll { superuser } => {
+            CheckedChange::Set(setting, value) => role.set_default(setting, Some(value)),
+            CheckedChange::Reset(setting) => role.set_default(setting, None),
+            CheckedChange::ResetAll { superuser } => {
                 // Only a superuser's RESET ALL removes superuser-only settings.
                 role.settings.retain(|(setting, _)| !superuser && is_for_superusers(setting));
             }
@@ -52,25 +52,25 @@ pub(super) fn alter_defaults(
     })
 }
 
-enum Change {
+enum CheckedChange {
     Set(String, String),
     Reset(String),
     ResetAll { superuser: bool },
 }
 
-fn checked(access: &Access, change: &DefaultsChange) -> Result<Change> {
+fn checked(access: &Access, change: &DefaultsChange) -> Result<CheckedChange> {
     let (name, value) = match change {
         DefaultsChange::Set(name, values) => (name, SessionSettings::joined(name, values)),
         DefaultsChange::FromCurrent(name) => (name, access.settings.get(name)?.to_owned()),
         DefaultsChange::Reset(name) => {
             access.names.check_may_set(name)?;
-            return Ok(Change::Reset(name.clone()));
+            return Ok(CheckedChange::Reset(name.clone()));
         }
         DefaultsChange::ResetAll => {
-            return Ok(Change::ResetAll { superuser: access.names.is_superuser() });
+            return Ok(CheckedChange::ResetAll { superuser: access.names.is_superuser() });
         }
     };
     access.names.check_may_set(name)?;
     check_default(name, &value, &access.settings.shared())?;
-    Ok(Change::Set(name.clone(), value))
+    Ok(CheckedChange::Set(name.clone(), value))
 }

@@ -17,7 +17,7 @@ pub(super) fn grant_role(access: &mut Access, grant: &GrantRole) -> Result<()> {
         return Err(no_role("public"));
     }
     let members: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
-    note_what_is_so_already(access, grant, &members);
+    report_redundant_memberships(access, grant, &members);
     let GrantRole { grant: grants, granted, admin_option, .. } = grant.clone();
     access.define(move |objects| {
         for of in &granted {
@@ -49,7 +49,7 @@ fn check_may_grant(access: &Access, of: &str) -> Result<()> {
 }
 
 /// Raises a notice for each granted membership that already exists, and a warning for each revoked one that does not.
-fn note_what_is_so_already(access: &mut Access, grant: &GrantRole, members: &[String]) {
+fn report_redundant_memberships(access: &mut Access, grant: &GrantRole, members: &[String]) {
     let objects = access.names.objects();
     for of in &grant.granted {
         for member in members {

@@ -72,7 +72,7 @@ pub(super) async fn show_instant_barrier(
 
 /// Updates `rotabase.position`, the token with which another session can wait for this session's writes and its
 /// `rotabase.read_after`.
-fn tell_position(access: &mut Access) {
+fn refresh_position(access: &mut Access) {
     let mut position = access.visibility.written().clone();
     if let Some(read_after) = access.settings.read_after() {
         position.merge(read_after);
@@ -82,14 +82,14 @@ fn tell_position(access: &mut Access) {
 
 pub(super) fn show(access: &mut Access, name: &str) -> Result<Execution> {
     if name.eq_ignore_ascii_case("rotabase.position") {
-        tell_position(access);
+        refresh_position(access);
     }
     let value = access.settings.get(name)?.to_owned();
     Ok(shown(SessionSettings::column_name(name), value))
 }
 
 pub(super) fn show_all(access: &mut Access) -> Result<Execution> {
-    tell_position(access);
+    refresh_position(access);
     let columns =
         Utility::ShowAll.columns().ok_or_else(|| SqlError::internal("SHOW ALL has columns"))?;
     let rows = access.settings.rows();

@@ -9,7 +9,7 @@ use rotabase_raft::Request;
 use crate::read::read_newest;
 use crate::session::access::Access;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
 use crate::transaction::block::References;
 
@@ -37,15 +37,15 @@ fn cascade(references: &References, snapshot: &Snapshot) -> Result<Vec<Request<S
 /// Removes the assignments that one part of a statement has added to a rotation that a later part has deleted. The statement's
 /// events begin at `first`. COMMIT checks for concurrent assignments.
 pub(super) fn cascade_in_transaction(access: &mut Access, first: usize) -> Result<()> {
-    let Some(block) = access.transaction.block_mut() else { return Ok(()) };
-    let requests = cascade(&block.references_since(first), &Snapshot::empty())?;
+    let Some(txn) = access.transaction.open_mut() else { return Ok(()) };
+    let requests = cascade(&txn.references_since(first), &Snapshot::empty())?;
     if requests.is_empty() {
         return Ok(());
     }
-    block.decide(&requests).map(drop).map_err(|error| -> SqlError {
+    txn.decide(&requests).map(drop).map_err(|error| -> SqlError {
         match error {
-            Undecided::Write(error) => sqlstate::write_error(error),
-            Undecided::Block(error) => error,
+            SubmitError::Write(error) => sqlstate::write_error(error),
+            SubmitError::Transaction(error) => error,
         }
     })
 }

@@ -11,26 +11,26 @@ use rotabase_queries::tables::{follow_clocks, legs};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 
-use super::flown::{flown_changes, keep_flown};
+use super::airplane_rotations::{assignment_changes, keep_existing_assignment};
 use super::rows::{
-    ChangedRow, Changes, changed_twice, find_row, insert_rows, needs_time_zones, read_version,
-    refuse_repeated_keys, row_key,
+    ChangedRow, StatementCommands, changed_twice, find_row, insert_rows, needs_time_zones,
+    read_version, refuse_repeated_keys, row_key,
 };
-use super::submit::{not_written, submit, submit_undecided, warn_of_ground_times};
+use super::submit::{not_written, submit, try_submit, warn_of_ground_times};
 use super::target::target_of;
 use crate::leg_ids::LegIdSource;
 use crate::read::{
-    Locked, collect, exec_context, lock_written, locks_written, look_back, newest_snapshot,
-    read_snapshot, wait_until_current, wait_until_readable,
+    LockedRows, collect, exec_context, load_past_snapshots, lock_written, locks_written,
+    newest_snapshot, read_snapshot, wait_until_current, wait_until_readable,
 };
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
@@ -47,7 +47,7 @@ pub(crate) async fn insert(
         || insert.on_conflict.is_some()
         || names_legs(target, insert)
         || target == Target::AirplaneRotations;
-    if access.transaction.block().is_some() {
+    if access.transaction.open().is_some() {
         wait_until_current(access, statement).await?;
     } else if looks {
         wait_until_readable(access, statement).await?;
@@ -58,7 +58,7 @@ pub(crate) async fn insert(
         access.visibility.wait_for_time_zones(statement).await?;
     }
     let mut context = exec_context(access, statement, parameters)?;
-    look_back(access, &planned.instants, &mut context, statement).await?;
+    load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
     let (values, context) = collect(access, planned, context, statement).await?;
     let rows = insert_rows(target, insert, values, &context.snapshot)?;
     let upserts =
@@ -69,7 +69,7 @@ pub(crate) async fn insert(
     }
     let skips = insert.on_conflict.is_some();
     let mut changes = if target == Target::AirplaneRotations {
-        flown_changes(access, rows, skips)?
+        assignment_changes(access, rows, skips)?
     } else {
         new_rows(access, target, insert, &rows, &context)?
     };
@@ -86,7 +86,7 @@ fn new_rows(
     insert: &Insert,
     rows: &[Vec<Option<Datum>>],
     context: &ExecContext,
-) -> Result<Changes> {
+) -> Result<StatementCommands> {
     let is_looked_at = insert.returning.is_some() || names_legs(target, insert);
     let mut changes = insert_changes(access, target, rows, is_looked_at)?;
     let skips = insert.on_conflict.is_some();
@@ -117,7 +117,7 @@ async fn upsert(
             .with_hint("Use ON CONFLICT DO NOTHING."));
     }
     refuse_repeated_keys(target, &rows)?;
-    let (mut context, mut locked) = (context.clone(), Locked::new());
+    let (mut context, mut locked) = (context.clone(), LockedRows::new());
     let mut changes = loop {
         let changes = upserted_rows(access, target, &conflict.action, &rows, &context)?;
         let again = locks_written(access)
@@ -143,13 +143,13 @@ fn upserted_rows(
     action: &ConflictAction,
     rows: &[Vec<Option<Datum>>],
     context: &ExecContext,
-) -> Result<Changes> {
+) -> Result<StatementCommands> {
     let ConflictAction::Update { assignments, defaulted, condition } = action else {
         return Err(SqlError::internal("DO UPDATE has assignments"));
     };
     let time_zones = context.snapshot.time_zones()?;
     let decided_legs = access.parts.decided_legs();
-    let mut changes = Changes::of(Vec::with_capacity(rows.len()), true);
+    let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     for row in rows {
         let inserted =
             insert_changes(access, target, std::slice::from_ref(row), true)?.rows.remove(0);
@@ -182,11 +182,11 @@ fn upserted_rows(
         }
         follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
         // A leg's command carries the leg as it was read. The aggregate's version would also cover its other legs.
-        let is_versioned = access.transaction.block().is_none() && target != Target::Legs;
+        let is_versioned = access.transaction.open().is_none() && target != Target::Legs;
         let version = read_version(target, &old, &context.snapshot)?;
         let version = is_versioned.then_some(version);
         if target == Target::Airplanes {
-            keep_flown(&old, &mut new, &context.snapshot)?;
+            keep_existing_assignment(&old, &mut new, &context.snapshot)?;
         }
         let change = command::update(target, &old, &new, version)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
@@ -201,11 +201,11 @@ pub(super) fn insert_changes(
     target: Target,
     rows: &[Vec<Option<Datum>>],
     is_looked_at: bool,
-) -> Result<Changes> {
+) -> Result<StatementCommands> {
     let config = &access.database.shared().config;
     let now = config.clock.now_microseconds();
     let mut new_id = || config.random.uuid_v7(now);
-    let mut changes = Changes::of(Vec::with_capacity(rows.len()), false);
+    let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), false);
     for row in rows {
         let change = command::insert(target, row, is_looked_at, &mut new_id)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
@@ -215,10 +215,10 @@ pub(super) fn insert_changes(
 
 /// Rejects the legs whose ids exist or occur earlier in the statement, or with `skips` leaves them out. Concurrent writes are
 /// checked later ([`crate::leg_ids`]).
-fn drop_known_ids(access: &mut Access, changes: &mut Changes, skips: bool) -> Result<()> {
+fn drop_known_ids(access: &mut Access, changes: &mut StatementCommands, skips: bool) -> Result<()> {
     let snapshot = newest_snapshot(access)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
-    let reads = access.transaction.block().and_then(Block::reads);
+    let reads = access.transaction.open().and_then(OpenTransaction::reads);
     let mut is_present = access.parts.decided_legs();
     for row in changes.rows.drain(..) {
         let Datum::Uuid(id) = row.change.row[legs::ID] else {
@@ -245,7 +245,7 @@ fn drop_known_ids(access: &mut Access, changes: &mut Changes, skips: bool) -> Re
 fn drop_known_keys(
     access: &Access,
     target: Target,
-    changes: &mut Changes,
+    changes: &mut StatementCommands,
     context: &ExecContext,
 ) -> Result<()> {
     if target == Target::Legs {
@@ -266,15 +266,15 @@ fn drop_known_keys(
 pub(super) async fn submit_inserts(
     access: &mut Access,
     target: Target,
-    changes: &mut Changes,
+    changes: &mut StatementCommands,
     skips: bool,
     statement: &running::Statement,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
     loop {
-        match submit_undecided(access, changes, statement).await {
+        match try_submit(access, changes, statement).await {
             Ok(decided) => return Ok(decided),
-            Err(Undecided::Write(WriteError::Refused {
+            Err(SubmitError::Write(WriteError::Refused {
                 request,
                 refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
             })) if skips => {
@@ -284,7 +284,7 @@ pub(super) async fn submit_inserts(
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
                     drop_known_ids(access, changes, skips)?;
                 }
-                access.visibility.note_heard_of_others();
+                access.visibility.note_concurrent_write();
             }
             Err(error) => {
                 return Err(not_written(access, error, changes, target, statement, parameters));

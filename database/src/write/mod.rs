@@ -5,26 +5,26 @@
 //! the command and the statement is recomputed ([`recompute`]). An UPDATE therefore never overwrites a change that it
 //! has not seen.
 
+mod airplane_rotations;
 mod cascade;
-mod change;
-mod flown;
 mod insert;
 mod parts;
+mod pipeline;
 mod recompute;
 mod rows;
-mod series;
 mod submit;
 mod target;
 mod truncate;
+mod update_delete;
 mod with;
 
+pub(crate) use airplane_rotations::{SEVERAL_ROTATIONS_FEATURE, keep_existing_assignment};
 pub(crate) use cascade::missing_cascade;
-pub(crate) use change::update_or_delete;
-pub(crate) use flown::{SEVERAL, keep_flown};
 pub(crate) use insert::insert;
 pub(crate) use parts::StatementParts;
-pub(crate) use recompute::{in_one_write, recompute_if_late};
-pub(crate) use series::{insert_series, takes_series};
+pub(crate) use pipeline::{insert_pipelined, takes_series};
+pub(crate) use recompute::{in_one_write, recompute_if_stale};
 pub(crate) use submit::send;
 pub(crate) use truncate::truncate;
+pub(crate) use update_delete::update_or_delete;
 pub(crate) use with::{needs_open_write, run_all_parts};

@@ -24,12 +24,12 @@ pub(crate) struct StatementParts {
     snapshot: Option<Snapshot>,
     /// The table and key of each row that a part has changed.
     changed: BTreeSet<(&'static str, String)>,
-    late: Option<Late>,
+    late: Option<Recomputation>,
 }
 
 /// A request to recompute a statement that lost a race with a concurrent write.
 #[derive(Debug)]
-pub(crate) struct Late {
+pub(crate) struct Recomputation {
     /// The aggregates and rows that the statement changes.
     pub(crate) subjects: Vec<Subject<Schedule>>,
     /// The statement's parameter values.
@@ -125,12 +125,12 @@ impl StatementParts {
     }
 
     /// Records that the statement must be recomputed.
-    pub(super) fn note_late(&mut self, late: Late) {
+    pub(super) fn note_recomputation(&mut self, late: Recomputation) {
         self.late = Some(late);
     }
 
     /// Takes the pending request for recomputation, if there is one.
-    pub(crate) fn take_late(&mut self) -> Option<Late> {
+    pub(crate) fn take_recomputation(&mut self) -> Option<Recomputation> {
         self.late.take()
     }
 

@@ -16,7 +16,7 @@ use rotabase_raft::remote::Moves;
 use rotabase_raft::{Computed, Request, Subject, Unstored, Write, WriteError};
 
 use super::cascade::missing_cascade;
-use super::parts::{Late, OpenWrite};
+use super::parts::{OpenWrite, Recomputation};
 use super::with::run_all_parts;
 use crate::database::COMMAND_DEADLINE;
 use crate::leg_ids;
@@ -25,11 +25,11 @@ use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
 use crate::transaction::block::References;
 
-type Ended = std::result::Result<Execution, Unstored<Schedule, SqlError>>;
+type AttemptResult = std::result::Result<Execution, Unstored<Schedule, SqlError>>;
 
 /// Executes a write statement in an open write, and commits it after all result rows are computed.
 pub(crate) async fn in_one_write(
@@ -54,13 +54,15 @@ pub(crate) async fn in_one_write(
 }
 
 /// Recomputes a statement if it lost a race with a concurrent write. Otherwise returns its result `written`.
-pub(crate) async fn recompute_if_late(
+pub(crate) async fn recompute_if_stale(
     access: &mut Access,
     bound: &Arc<BoundStatement>,
     statement: &running::Statement,
     written: Result<Execution>,
 ) -> Result<Execution> {
-    let Some(Late { subjects, parameters }) = access.parts.take_late() else { return written };
+    let Some(Recomputation { subjects, parameters }) = access.parts.take_recomputation() else {
+        return written;
+    };
     Box::pin(recompute(access, bound, statement, subjects, &parameters)).await
 }
 
@@ -73,7 +75,7 @@ async fn recompute(
     parameters: &[Datum],
 ) -> Result<Execution> {
     // The result may reveal the concurrent write, for example by reporting that no row matched.
-    access.visibility.note_heard_of_others();
+    access.visibility.note_concurrent_write();
     let node = access.database.node().clone();
     let mut recomputed = Recomputed { access, bound, statement, parameters };
     node.store_computed(&mut recomputed, late).await
@@ -86,10 +88,10 @@ async fn decide_parts(
     parameters: &[Datum],
     statement: &running::Statement,
     moves: &mut Moves,
-) -> Ended {
+) -> AttemptResult {
     let execution = run_all_parts(access, bound, parameters, statement).await;
     let open = access.parts.close();
-    if let Some(late) = access.parts.take_late() {
+    if let Some(late) = access.parts.take_recomputation() {
         let before = open.iter().flat_map(|open| &open.decided).map(Request::subject);
         return Err(Unstored::Late(late.subjects.into_iter().chain(before).collect()));
     }
@@ -178,7 +180,7 @@ impl Computed<Schedule> for Recomputed<'_> {
         self.access.metadata()
     }
 
-    async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> Ended {
+    async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> AttemptResult {
         let Self { access, bound, statement, parameters } = self;
         access.visibility.wait_for(after, statement).await.map_err(Unstored::Failed)?;
         access.parts.open(OpenWrite::holding(write));
@@ -190,6 +192,6 @@ impl Computed<Schedule> for Recomputed<'_> {
     }
 
     fn failed(&self, error: WriteError<Schedule>) -> SqlError {
-        Undecided::from(error).into_sql_error(self.statement)
+        SubmitError::from(error).into_sql_error(self.statement)
     }
 }

@@ -21,12 +21,12 @@ use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 use crate::leg_ids::LegIdSource;
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
-use crate::session::undecided::Undecided;
-use crate::transaction::block::Block;
+use crate::session::submit_error::SubmitError;
+use crate::transaction::block::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
 #[derive(Debug)]
-pub(super) struct Changes {
+pub(super) struct StatementCommands {
     pub(super) rows: Vec<ChangedRow>,
     /// Whether the commands were computed from rows that were read, and can therefore be stale.
     pub(super) computed: bool,
@@ -43,7 +43,7 @@ pub(super) struct ChangedRow {
     pub(super) beside: Vec<Datum>,
 }
 
-impl Changes {
+impl StatementCommands {
     /// Wraps `rows`, with their commands in row order.
     pub(super) fn of(rows: Vec<ChangedRow>, computed: bool) -> Self {
         Self { rows, computed, leg_ids: LegIdSource::Generated, order: None }
@@ -154,11 +154,11 @@ impl Changes {
     }
 
     /// Returns whether `error` was caused only by a concurrent write, so that recomputing the statement can succeed.
-    pub(super) fn are_late(&self, error: &Undecided) -> bool {
+    pub(super) fn are_stale(&self, error: &SubmitError) -> bool {
         match error {
-            Undecided::Write(WriteError::Conflict) => true,
-            Undecided::Write(WriteError::VersionMismatch { .. }) => self.computed,
-            Undecided::Write(WriteError::Refused { request, refusal }) => {
+            SubmitError::Write(WriteError::Conflict) => true,
+            SubmitError::Write(WriteError::VersionMismatch { .. }) => self.computed,
+            SubmitError::Write(WriteError::Refused { request, refusal }) => {
                 self.computed && self.is_stale(*request, refusal)
             }
             _ => false,
@@ -194,7 +194,7 @@ fn request(request: &CommandRequest) -> Request<Schedule> {
 
 /// The version that a statement's WHERE clause requires.
 #[derive(Clone, Copy)]
-pub(super) enum Wanted {
+pub(super) enum WantedVersion {
     Any,
     Version(Version),
     /// A value that no version can equal, such as NULL or a negative number.
@@ -202,8 +202,11 @@ pub(super) enum Wanted {
 }
 
 /// Evaluates the version condition of a WHERE clause.
-pub(super) fn wanted_version(expression: Option<&Expr>, context: &ExecContext) -> Result<Wanted> {
-    let Some(expression) = expression else { return Ok(Wanted::Any) };
+pub(super) fn wanted_version(
+    expression: Option<&Expr>,
+    context: &ExecContext,
+) -> Result<WantedVersion> {
+    let Some(expression) = expression else { return Ok(WantedVersion::Any) };
     let value = match evaluate(expression, &[], context)? {
         Datum::Int8(value) => Some(value),
         Datum::Int4(value) => Some(i64::from(value)),
@@ -212,7 +215,7 @@ pub(super) fn wanted_version(expression: Option<&Expr>, context: &ExecContext) -
     };
     Ok(value
         .and_then(|value| u64::try_from(value).ok())
-        .map_or(Wanted::Never, |it| Wanted::Version(Version(it))))
+        .map_or(WantedVersion::Never, |it| WantedVersion::Version(Version(it))))
 }
 
 /// Returns the version at which a row was read: its version column or, in a table without one, the version of its
@@ -333,7 +336,7 @@ pub(super) fn find_row(
     if row.is_empty() {
         return Ok(None);
     }
-    if let Some(reads) = access.transaction.block().and_then(Block::serializable_reads) {
+    if let Some(reads) = access.transaction.open().and_then(OpenTransaction::serializable_reads) {
         note_found(&reads, target, key, &context.snapshot)?;
     }
     Ok(Some(row))

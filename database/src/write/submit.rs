@@ -9,30 +9,30 @@ use rotabase_queries::tables::command::Target;
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, Request, WriteError};
 
-use super::parts::Late;
-use super::rows::Changes;
+use super::parts::Recomputation;
+use super::rows::StatementCommands;
 use crate::copy::ground_times_given;
 use crate::leg_ids::{self, LegIdSource};
 use crate::read::blocking;
 use crate::session::access::Access;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
 /// use a blocking thread.
-const DECIDED_HERE_MAX: usize = 64;
+const DECIDED_INLINE_MAX: usize = 64;
 
 /// Submits the commands of a statement and converts a failure into a SQL error.
 pub(super) async fn submit(
     access: &mut Access,
     target: Target,
-    changes: &Changes,
+    changes: &StatementCommands,
     statement: &running::Statement,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
-    match submit_undecided(access, changes, statement).await {
+    match try_submit(access, changes, statement).await {
         Ok(decided) => Ok(decided),
         Err(error) => Err(not_written(access, error, changes, target, statement, parameters)),
     }
@@ -42,35 +42,35 @@ pub(super) async fn submit(
 /// recomputation.
 pub(super) fn not_written(
     access: &mut Access,
-    error: Undecided,
-    changes: &Changes,
+    error: SubmitError,
+    changes: &StatementCommands,
     target: Target,
     statement: &running::Statement,
     parameters: &Arc<[Datum]>,
 ) -> SqlError {
-    if access.transaction.block().is_none() && changes.are_late(&error) {
-        return too_late(access, changes, parameters);
+    if access.transaction.open().is_none() && changes.are_stale(&error) {
+        return request_recomputation(access, changes, parameters);
     }
     row_error(error, target, statement)
 }
 
 /// Marks the statement for recomputation, and returns the serialization failure to report if it is not recomputed.
-pub(super) fn too_late(
+pub(super) fn request_recomputation(
     access: &mut Access,
-    changes: &Changes,
+    changes: &StatementCommands,
     parameters: &Arc<[Datum]>,
 ) -> SqlError {
     let parameters = Arc::clone(parameters);
-    access.parts.note_late(Late { subjects: changes.subjects(), parameters });
+    access.parts.note_recomputation(Recomputation { subjects: changes.subjects(), parameters });
     sqlstate::conflict()
 }
 
 /// Like [`submit`], but returns the raw error so that the caller can handle refusals.
-pub(super) async fn submit_undecided(
+pub(super) async fn try_submit(
     access: &mut Access,
-    changes: &Changes,
+    changes: &StatementCommands,
     statement: &running::Statement,
-) -> Result<Decided, Undecided> {
+) -> Result<Decided, SubmitError> {
     let requests = changes.requests();
     if requests.is_empty() {
         return Ok(Decided::default());
@@ -86,16 +86,16 @@ pub(crate) async fn send(
     timeout: Option<Duration>,
     computed: bool,
     leg_ids: LegIdSource,
-) -> Result<Decided, Undecided> {
-    access.look_for_time_zones(&requests)?;
-    let patience = running::patience(timeout);
+) -> Result<Decided, SubmitError> {
+    access.check_time_zone_changes(&requests)?;
+    let patience = running::write_timeouts(timeout);
     if access.parts.are_open() {
         let (metadata, node) = (access.metadata(), access.database.node());
         access.parts.note_leg_ids(leg_ids);
         let deciding = access.parts.decide(requests, node, metadata, patience.taken_up);
         return Ok(Box::pin(deciding).await?);
     }
-    let Some(mut block) = access.transaction.lend_block() else {
+    let Some(mut txn) = access.transaction.lend_open() else {
         let (metadata, commands) = (access.metadata(), requests.len());
         let node = access.database.node();
         let outcome = if leg_ids.needs_check() {
@@ -110,38 +110,38 @@ pub(crate) async fn send(
         access.visibility.note_commands(commands);
         return Ok(Decided { versions: outcome.versions, emitted: outcome.emitted });
     };
-    block.note_leg_ids(leg_ids);
-    if requests.len() <= DECIDED_HERE_MAX {
-        let decided = look_at_schedule(access, &mut block).and_then(|()| block.decide(&requests));
-        access.transaction.put_back(block);
+    txn.note_leg_ids(leg_ids);
+    if requests.len() <= DECIDED_INLINE_MAX {
+        let decided = ensure_snapshot(access, &mut txn).and_then(|()| txn.decide(&requests));
+        access.transaction.put_back(txn);
         return decided;
     }
-    let prepared = look_at_schedule(access, &mut block);
+    let prepared = ensure_snapshot(access, &mut txn);
     let deciding = blocking(move || {
-        let decided = prepared.and_then(|()| block.decide(&requests));
-        Ok((block, decided))
+        let decided = prepared.and_then(|()| txn.decide(&requests));
+        Ok((txn, decided))
     });
-    let (block, decided) = deciding.await?;
-    access.transaction.put_back(block);
+    let (txn, decided) = deciding.await?;
+    access.transaction.put_back(txn);
     decided
 }
 
 /// Gives the transaction its first snapshot if it has none.
-fn look_at_schedule(access: &Access, block: &mut Block) -> Result<(), Undecided> {
-    if !block.has_view() {
-        block.advance(&access.database.shared().projections.snapshot())?;
+fn ensure_snapshot(access: &Access, txn: &mut OpenTransaction) -> Result<(), SubmitError> {
+    if !txn.has_view() {
+        txn.advance(&access.database.shared().projections.snapshot())?;
     }
     Ok(())
 }
 
 /// Converts a failed submission into a SQL error that names the target table.
 pub(super) fn row_error(
-    error: Undecided,
+    error: SubmitError,
     target: Target,
     statement: &running::Statement,
 ) -> SqlError {
     match error {
-        Undecided::Write(WriteError::Refused { refusal, .. }) => {
+        SubmitError::Write(WriteError::Refused { refusal, .. }) => {
             sqlstate::refused_row(&refusal, target.table())
         }
         error => error.into_sql_error(statement),
@@ -149,7 +149,11 @@ pub(super) fn row_error(
 }
 
 /// Warns about minimum ground times that were probably given in the wrong unit.
-pub(super) fn warn_of_ground_times(access: &mut Access, target: Target, changes: &Changes) {
+pub(super) fn warn_of_ground_times(
+    access: &mut Access,
+    target: Target,
+    changes: &StatementCommands,
+) {
     if matches!(target, Target::Airports | Target::Airplanes) {
         let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
         if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use rotabase_queries::error::Result;
 use rotabase_queries::sql::{Bound, Truncate};
 
-use super::change::update_or_delete;
-use super::recompute::{in_one_write, recompute_if_late};
+use super::recompute::{in_one_write, recompute_if_stale};
+use super::update_delete::update_or_delete;
 use super::with::needs_open_write;
 use crate::session::access::Access;
 use crate::session::api::Execution;
@@ -22,15 +22,15 @@ pub(crate) async fn truncate(
     bound: &Arc<BoundStatement>,
     statement: &running::Statement,
 ) -> Result<Execution> {
-    access.notices.tell(&truncate.notices);
+    access.notices.add_all(&truncate.notices);
     for delete in &truncate.deletes {
         let table = plan_part(bound, statement, Bound::Delete(delete.clone())).await?;
-        if needs_open_write(&table.bound) && access.transaction.block().is_none() {
+        if needs_open_write(&table.bound) && access.transaction.open().is_none() {
             in_one_write(access, &table, Vec::new(), statement).await?;
             continue;
         }
         let deleted = update_or_delete(access, &table, statement, Vec::new()).await;
-        recompute_if_late(access, &table, statement, deleted).await?;
+        recompute_if_stale(access, &table, statement, deleted).await?;
     }
     Ok(Execution::Done("TRUNCATE TABLE".to_owned()))
 }

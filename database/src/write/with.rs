@@ -13,18 +13,18 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 
 use super::cascade::cascade_in_transaction;
-use super::change::update_or_delete;
 use super::insert::insert;
+use super::update_delete::update_or_delete;
 use crate::read::{query, read_snapshot, wait_until_current};
 use crate::session::access::Access;
 use crate::session::api::{Execution, Rows, RowsTag};
 use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// The number of a common table expression that has already run, and a plan that returns its rows.
-type Known = (usize, Arc<Plan>);
+type MaterializedCte = (usize, Arc<Plan>);
 
 /// Whether a statement outside a transaction has work left between deciding its commands and committing them.
 pub(crate) fn needs_open_write(bound: &Bound) -> bool {
@@ -64,7 +64,7 @@ pub(crate) async fn run_all_parts(
     wait_until_current(access, statement).await?;
     let snapshot = read_snapshot(access)?;
     access.parts.begin(snapshot);
-    let events = access.transaction.block().map_or(0, Block::events);
+    let events = access.transaction.open().map_or(0, OpenTransaction::events);
     let execution = run_parts(access, with, bound, parameters, statement).await;
     access.parts.end();
     let execution = execution?;
@@ -79,7 +79,7 @@ async fn run_parts(
     parameters: &[Datum],
     statement: &running::Statement,
 ) -> Result<Execution> {
-    let mut known: Vec<Known> = Vec::with_capacity(with.writes.len());
+    let mut known: Vec<MaterializedCte> = Vec::with_capacity(with.writes.len());
     for write in &with.writes {
         let part = plan_part(bound, statement, with_known_rows(&write.statement, &known)).await?;
         let execution = run_part(access, &part, parameters.to_vec(), statement).await?;
@@ -123,7 +123,7 @@ async fn run_part(
 }
 
 /// Returns a copy of `part` that can refer to the rows returned by earlier parts.
-fn with_known_rows(part: &Bound, known: &[Known]) -> Bound {
+fn with_known_rows(part: &Bound, known: &[MaterializedCte]) -> Bound {
     let mut part = part.clone();
     if let Some(source) = source_mut(&mut part)
         && !known.is_empty()

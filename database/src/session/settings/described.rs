@@ -5,12 +5,12 @@ use std::sync::Arc;
 use rotabase_queries::catalog::SettingRow;
 use rotabase_queries::catalog::setting_unit::SettingUnit;
 
-use super::table::{Kind, SETTINGS, Setting, display_name, is_for_superusers};
+use super::table::{SETTINGS, Setting, SettingKind, display_name, is_for_superusers};
 use super::{SessionSettings, find};
 
 impl SessionSettings {
     /// Adds the settings that describe the server, such as its port, as values and defaults.
-    pub(crate) fn be_on_server(&mut self, settings: &[(&'static str, String)]) {
+    pub(crate) fn add_server_settings(&mut self, settings: &[(&'static str, String)]) {
         if settings.is_empty() {
             return;
         }
@@ -20,7 +20,7 @@ impl SessionSettings {
     }
 
     /// Sets the values by which clients recognise a read replica.
-    pub(crate) fn be_on_replica(&mut self) {
+    pub(crate) fn add_replica_settings(&mut self) {
         let all = Arc::make_mut(&mut Arc::make_mut(&mut self.shared).all);
         for name in ["in_hot_standby", "default_transaction_read_only", "transaction_read_only"] {
             all.insert(name.to_owned(), "on".to_owned());
@@ -73,37 +73,37 @@ impl SessionSettings {
 pub(crate) fn catalog_rows() -> Vec<SettingRow> {
     let row = |it: &Setting| {
         let (kind, words, range) = match it.kind {
-            Kind::Bool => ("bool", &[][..], None),
-            Kind::Int(least, most) => ("integer", &[][..], Some((least, most))),
-            Kind::Milliseconds(least) | Kind::Kilobytes(least) => {
+            SettingKind::Bool => ("bool", &[][..], None),
+            SettingKind::Int(least, most) => ("integer", &[][..], Some((least, most))),
+            SettingKind::Milliseconds(least) | SettingKind::Kilobytes(least) => {
                 ("integer", &[][..], Some((least, i64::from(i32::MAX))))
             }
-            Kind::Real => ("real", &[][..], None),
-            Kind::Word(words) => ("enum", words, None),
-            Kind::Fixed if it.default.parse::<i64>().is_ok() => ("integer", &[][..], None),
-            Kind::Fixed if matches!(it.default, "on" | "off") => ("bool", &[][..], None),
-            Kind::Text
-            | Kind::Fixed
-            | Kind::Encoding
-            | Kind::TimeZone
-            | Kind::DateStyle
-            | Kind::List
-            | Kind::Position
-            | Kind::Instant => ("string", &[][..], None),
+            SettingKind::Real => ("real", &[][..], None),
+            SettingKind::Word(words) => ("enum", words, None),
+            SettingKind::Fixed if it.default.parse::<i64>().is_ok() => ("integer", &[][..], None),
+            SettingKind::Fixed if matches!(it.default, "on" | "off") => ("bool", &[][..], None),
+            SettingKind::Text
+            | SettingKind::Fixed
+            | SettingKind::Encoding
+            | SettingKind::TimeZone
+            | SettingKind::DateStyle
+            | SettingKind::List
+            | SettingKind::Position
+            | SettingKind::Instant => ("string", &[][..], None),
         };
         SettingRow {
             name: display_name(it.name).to_owned(),
             description: it.description.to_owned(),
             kind,
             unit: match it.kind {
-                Kind::Milliseconds(_) => Some(SettingUnit::Milliseconds),
-                Kind::Kilobytes(_) => Some(SettingUnit::Kilobytes),
+                SettingKind::Milliseconds(_) => Some(SettingUnit::Milliseconds),
+                SettingKind::Kilobytes(_) => Some(SettingUnit::Kilobytes),
                 _ => None,
             },
             words: words.iter().map(|word| (*word).to_owned()).collect(),
             range,
             default: it.default.to_owned(),
-            changeable: !matches!(it.kind, Kind::Fixed),
+            changeable: !matches!(it.kind, SettingKind::Fixed),
             for_superusers: is_for_superusers(it.name),
         }
     };

@@ -24,8 +24,8 @@ use rotabase_queries::types::{Datum, Encoding, ObjectNames, PgType, text};
 
 pub(crate) use described::catalog_rows;
 pub(crate) use table::is_for_superusers;
-use table::{Kind, SETTINGS, Setting, display_name};
 pub use table::{SERVER_VERSION, SERVER_VERSION_NUM};
+use table::{SETTINGS, Setting, SettingKind, display_name};
 use value::{bad_value, normalise, search_path};
 
 use crate::database::Consistency;
@@ -57,7 +57,7 @@ pub(crate) struct SessionSettings {
 
 /// A snapshot of the settings at a savepoint.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Saved {
+pub(crate) struct SettingsSnapshot {
     shared: Arc<Settings>,
     replaced: BTreeMap<String, String>,
 }
@@ -148,7 +148,7 @@ impl SessionSettings {
             Err(error) => return Err(error),
         };
         let value = match setting.kind {
-            Kind::Instant => self.instant(value)?,
+            SettingKind::Instant => self.instant(value)?,
             _ => normalise(setting, value, &self.shared)?,
         };
         self.parse(setting, &value)?;
@@ -158,7 +158,7 @@ impl SessionSettings {
 
     /// Joins the values of a `SET` into one string. Identifiers in a list setting are quoted where necessary.
     pub(crate) fn joined(name: &str, values: &[String]) -> String {
-        if find(name).is_ok_and(|setting| matches!(setting.kind, Kind::List)) {
+        if find(name).is_ok_and(|setting| matches!(setting.kind, SettingKind::List)) {
             return values.iter().map(|value| quote(value)).collect::<Vec<_>>().join(", ");
         }
         values.join(", ")
@@ -211,7 +211,7 @@ impl SessionSettings {
         let name = name.to_ascii_lowercase();
         self.replaced.remove(&name);
         match self.defaults.get(&name).cloned() {
-            Some(value) if find(&name).is_ok_and(|it| matches!(it.kind, Kind::Fixed)) => {
+            Some(value) if find(&name).is_ok_and(|it| matches!(it.kind, SettingKind::Fixed)) => {
                 drop(value);
             }
             Some(value) => self.assign(&name, &value)?,
@@ -261,12 +261,12 @@ impl SessionSettings {
     }
 
     /// Returns a snapshot for [`Self::restore`].
-    pub(crate) fn save(&self) -> Saved {
-        Saved { shared: Arc::clone(&self.shared), replaced: self.replaced.clone() }
+    pub(crate) fn save(&self) -> SettingsSnapshot {
+        SettingsSnapshot { shared: Arc::clone(&self.shared), replaced: self.replaced.clone() }
     }
 
     /// Restores a snapshot taken earlier in the transaction.
-    pub(crate) fn restore(&mut self, saved: &Saved) {
+    pub(crate) fn restore(&mut self, saved: &SettingsSnapshot) {
         self.assign_all(&saved.shared);
         self.replaced.clone_from(&saved.replaced);
     }
@@ -601,6 +601,6 @@ mod tests {
         let value = "v".repeat(SETTINGS_BYTES_MAX / 4);
         let full = (0..5).find_map(|number| settings.set(&format!("my.{number}"), &value).err());
         assert_eq!(full.expect("five quarters").state, SqlState::PROGRAM_LIMIT_EXCEEDED);
-        settings.set("my.0", &value).expect("it takes the place of what was there");
+        settings.set("my.0", &value).expect("the old value is replaced");
     }
 }

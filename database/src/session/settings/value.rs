@@ -7,7 +7,7 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::types::datetime::{DateStyle, zone};
 use rotabase_queries::types::{Datum, Encoding, PgType, text};
 
-use super::table::{Kind, SERVER_SCHEMA, Setting, display_name};
+use super::table::{SERVER_SCHEMA, Setting, SettingKind, display_name};
 
 /// Returns the error for an invalid value of `setting`.
 pub(super) fn bad_value(setting: &Setting, value: &str) -> SqlError {
@@ -15,7 +15,9 @@ pub(super) fn bad_value(setting: &Setting, value: &str) -> SqlError {
         format!("invalid value for parameter \"{}\": \"{value}\"", display_name(setting.name));
     let error = SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     match setting.kind {
-        Kind::Word(words) => error.with_hint(format!("Available values: {}.", words.join(", "))),
+        SettingKind::Word(words) => {
+            error.with_hint(format!("Available values: {}.", words.join(", ")))
+        }
         _ => error,
     }
 }
@@ -34,31 +36,33 @@ fn invalid(message: String) -> SqlError {
 pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> Result<String> {
     let bad = || bad_value(setting, value);
     match setting.kind {
-        Kind::Text | Kind::List | Kind::Instant => Ok(value.to_owned()),
-        Kind::TimeZone => time_zone_name(value).ok_or_else(bad),
-        Kind::DateStyle => DateStyle::parse(value, settings.date_style)
+        SettingKind::Text | SettingKind::List | SettingKind::Instant => Ok(value.to_owned()),
+        SettingKind::TimeZone => time_zone_name(value).ok_or_else(bad),
+        SettingKind::DateStyle => DateStyle::parse(value, settings.date_style)
             .map(DateStyle::name)
             .map_err(|detail| bad().with_detail(detail)),
-        Kind::Position => value.parse::<Positions>().map(|_| value.to_owned()).map_err(|_| bad()),
-        Kind::Fixed if value == setting.default => Ok(value.to_owned()),
-        Kind::Fixed => {
+        SettingKind::Position => {
+            value.parse::<Positions>().map(|_| value.to_owned()).map_err(|_| bad())
+        }
+        SettingKind::Fixed if value == setting.default => Ok(value.to_owned()),
+        SettingKind::Fixed => {
             let message = format!("parameter \"{}\" cannot be changed", display_name(setting.name));
             Err(SqlError::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, message))
         }
-        Kind::Bool => boolean(value).map(str::to_owned).ok_or_else(|| {
+        SettingKind::Bool => boolean(value).map(str::to_owned).ok_or_else(|| {
             invalid(format!(
                 "parameter \"{}\" requires a Boolean value",
                 display_name(setting.name)
             ))
         }),
-        Kind::Int(least, most) => integer(setting, value, None, (least, most)),
-        Kind::Milliseconds(least) => {
+        SettingKind::Int(least, most) => integer(setting, value, None, (least, most)),
+        SettingKind::Milliseconds(least) => {
             integer(setting, value, Some(SettingUnit::Milliseconds), (least, i64::from(i32::MAX)))
         }
-        Kind::Kilobytes(least) => {
+        SettingKind::Kilobytes(least) => {
             integer(setting, value, Some(SettingUnit::Kilobytes), (least, i64::from(i32::MAX)))
         }
-        Kind::Real => {
+        SettingKind::Real => {
             let number: f64 = value.trim().parse().map_err(|_| bad())?;
             if (0.0..=f64::MAX).contains(&number) {
                 return Ok(number.to_string());
@@ -68,7 +72,7 @@ pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> 
                 "{number} is outside the valid range for parameter \"{name}\" (0 .. 1.79769e+308)"
             )))
         }
-        Kind::Encoding => {
+        SettingKind::Encoding => {
             let encoding = Encoding::find(value).ok_or_else(bad)?;
             encoding.check_convertible().map_err(|error| {
                 let detail = format!("{}.", capitalised(&error.message));
@@ -76,7 +80,7 @@ pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> 
             })?;
             Ok(encoding.name().to_owned())
         }
-        Kind::Word(words) => {
+        SettingKind::Word(words) => {
             let lower = value.to_ascii_lowercase();
             let word = match boolean(&lower) {
                 Some(word) if words.contains(&word) => word,

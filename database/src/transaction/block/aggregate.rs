@@ -16,14 +16,14 @@ use rotabase_queries::projection::{Since, Snapshot, part_of};
 /// Each command for a flight concerns one open leg and is independent of the others. A flight's legs are therefore
 /// loaded on demand.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct CachedAggregate {
     pub(super) state: AggregateState,
     pub(super) version: Version,
     /// The legs of a flight that have been looked up, whether or not they exist.
     looked_up: BTreeSet<LegId>,
 }
 
-impl Held {
+impl CachedAggregate {
     /// Loads an aggregate from `base`, without the transaction's events.
     pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
         let mut state = Schedule::initial(id);

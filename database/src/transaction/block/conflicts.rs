@@ -8,7 +8,7 @@ use rotabase_queries::error::Result;
 use rotabase_queries::exec::{AggregateKind, Cancel, Judged, PartsRead, touched};
 use rotabase_queries::projection::Snapshot;
 
-use super::Finished;
+use super::CommitRequest;
 use super::aggregate::is_overtaken;
 use super::references::references_of;
 
@@ -23,7 +23,7 @@ pub(crate) enum Conflict {
     Anything,
 }
 
-impl Finished {
+impl CommitRequest {
     /// Returns whether version checks alone cannot validate the transaction.
     pub(crate) fn needs_check(&self) -> bool {
         let overtaken = |(id, base): (&AggregateId, &Version)| {

@@ -16,34 +16,34 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Decided, Request, WriteError};
 use uuid::Uuid;
 
-use super::aggregate::{Held, command_of, is_overtaken, leg_of_command};
-use crate::session::undecided::Undecided;
+use super::aggregate::{CachedAggregate, command_of, is_overtaken, leg_of_command};
+use crate::session::submit_error::SubmitError;
 
 /// The size limit of a transaction's cache of aggregate states.
 const HELD_BYTES_MAX: usize = 64 << 20;
 
 /// An uncommitted event with its aggregate and version.
-pub(crate) type Pending = (AggregateId, Version, Event);
+pub(crate) type PendingEvent = (AggregateId, Version, Event);
 
 /// The uncommitted writes of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct Draft {
-    events: Vec<Pending>,
-    written: BTreeMap<AggregateId, Written>,
+    events: Vec<PendingEvent>,
+    written: BTreeMap<AggregateId, WrittenAggregate>,
     /// Rotations that must exist, each with the number of events when it was first required.
     required: BTreeMap<RotationId, usize>,
     /// Aggregates whose version a statement has required, each with the number of events at that time.
     pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
-    held: BTreeMap<AggregateId, Held>,
+    held: BTreeMap<AggregateId, CachedAggregate>,
     held_bytes: usize,
     bytes: usize,
 }
 
 /// An aggregate that the transaction has written to.
 #[derive(Debug)]
-struct Written {
+struct WrittenAggregate {
     /// Its version before the transaction's events.
     base: Version,
     /// The indexes of its events in [`Draft::events`].
@@ -52,9 +52,9 @@ struct Written {
 
 /// The contents of a [`Draft`] at commit.
 #[derive(Debug)]
-pub(crate) struct ToStore {
+pub(crate) struct DraftContents {
     /// The events in order.
-    pub(crate) events: Vec<Pending>,
+    pub(crate) events: Vec<PendingEvent>,
     /// The version of each written aggregate before the transaction's events.
     pub(crate) bases: BTreeMap<AggregateId, Version>,
     /// Rotations that must exist but that the transaction has not written to.
@@ -77,7 +77,7 @@ impl Draft {
     }
 
     /// Returns the events in the order in which they were decided.
-    pub(super) fn events(&self) -> &[Pending] {
+    pub(super) fn events(&self) -> &[PendingEvent] {
         &self.events
     }
 
@@ -107,7 +107,7 @@ impl Draft {
             if self.pinned.contains_key(id) || is_overtaken(events(), &since, written.base) {
                 return Ok(None);
             }
-            match again(id, events(), base)? {
+            match replay(id, events(), base)? {
                 Some(held) => moved.push((*id, version, held)),
                 None => return Ok(None),
             }
@@ -144,7 +144,7 @@ impl Draft {
         &mut self,
         requests: &[Request<Schedule>],
         base: &Snapshot,
-    ) -> Result<Decided, Undecided> {
+    ) -> Result<Decided, SubmitError> {
         if self.held_bytes > HELD_BYTES_MAX {
             self.held.clear();
             self.held_bytes = 0;
@@ -161,7 +161,7 @@ impl Draft {
         &mut self,
         requests: &[Request<Schedule>],
         base: &Snapshot,
-    ) -> Result<Decided, Undecided> {
+    ) -> Result<Decided, SubmitError> {
         let mut mismatches = Vec::new();
         for (number, request) in requests.iter().enumerate() {
             if let Some(expected) = request.expected_version
@@ -232,7 +232,7 @@ impl Draft {
             held.version = held.version.next();
             let written = self.written.entry(*id).or_insert_with(|| {
                 self.bytes += WRITTEN_BYTES;
-                Written { base: first, indexes: Vec::new() }
+                WrittenAggregate { base: first, indexes: Vec::new() }
             });
             written.indexes.push(self.events.len());
             self.bytes += event_bytes(&event);
@@ -247,7 +247,7 @@ impl Draft {
     /// leg was loaded.
     fn load(&mut self, id: &AggregateId, leg: Option<LegId>, base: &Snapshot) -> Result<usize> {
         if !self.held.contains_key(id) {
-            let mut held = Held::load(id, base)?;
+            let mut held = CachedAggregate::load(id, base)?;
             for index in self.written.get(id).map_or(&[][..], |written| &written.indexes) {
                 let (_, version, event) = &self.events[*index];
                 if let Some(leg) = event.leg_id() {
@@ -292,25 +292,25 @@ impl Draft {
     }
 
     /// Converts the draft into the data that COMMIT needs.
-    pub(super) fn finish(self) -> ToStore {
+    pub(super) fn finish(self) -> DraftContents {
         let bases: BTreeMap<_, _> =
             self.written.into_iter().map(|(id, written)| (id, written.base)).collect();
         let required = self.required.into_keys();
         let required = required.filter(|it| !bases.contains_key(&AggregateId::Rotation(*it)));
         let pinned = self.pinned.into_keys().collect();
         let undone = self.undone.into_iter().map(|(_, change)| change).collect();
-        ToStore { undone, required: required.collect(), events: self.events, bases, pinned }
+        DraftContents { undone, required: required.collect(), events: self.events, bases, pinned }
     }
 }
 
 /// Replays an aggregate's uncommitted events on a new base. Returns `None` if their commands would produce different
 /// events there.
-fn again<'e>(
+fn replay<'e>(
     id: &AggregateId,
     events: impl Iterator<Item = &'e Event>,
     base: &Snapshot,
-) -> Result<Option<Held>> {
-    let mut held = Held::load(id, base)?;
+) -> Result<Option<CachedAggregate>> {
+    let mut held = CachedAggregate::load(id, base)?;
     for event in events {
         if let Some(leg) = event.leg_id() {
             held.look_up(id, leg, base)?;
@@ -326,9 +326,9 @@ fn again<'e>(
     Ok(Some(held))
 }
 
-const WRITTEN_BYTES: usize = size_of::<(AggregateId, Written)>() + 64;
+const WRITTEN_BYTES: usize = size_of::<(AggregateId, WrittenAggregate)>() + 64;
 
-/// Returns the approximate memory use of an event, including its entry in [`Written::indexes`].
+/// Returns the approximate memory use of an event, including its entry in [`WrittenAggregate::indexes`].
 fn event_bytes(event: &Event) -> usize {
     const ALLOCATION_BYTES: usize = 16;
     let behind = match event {
@@ -345,5 +345,5 @@ fn event_bytes(event: &Event) -> usize {
         _ => 0,
     };
     // A growing vector has up to twice the capacity that it needs.
-    2 * size_of::<Pending>() + behind + size_of::<usize>()
+    2 * size_of::<PendingEvent>() + behind + size_of::<usize>()
 }

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 
 /// The maximum memory of one open transaction, for its events and its view.
-pub(crate) const BLOCK_BYTES_MAX: usize = 512 << 20;
+pub(crate) const TRANSACTION_BYTES_MAX: usize = 512 << 20;
 
 /// The maximum memory of all open transactions on a node.
-pub(crate) const BLOCKS_BYTES_MAX: usize = 1 << 30;
+pub(crate) const ALL_TRANSACTIONS_BYTES_MAX: usize = 1 << 30;
 
 /// The number of bytes that all open transactions on a node use.
 #[derive(Clone, Debug, Default)]
@@ -17,12 +17,12 @@ pub(crate) struct BlockMemory(Arc<AtomicUsize>);
 
 /// One transaction's share of [`BlockMemory`], which is released on drop.
 #[derive(Debug)]
-pub(super) struct Charge {
+pub(super) struct MemoryCharge {
     all: BlockMemory,
     own: usize,
 }
 
-impl Charge {
+impl MemoryCharge {
     pub(super) fn new(all: BlockMemory) -> Self {
         Self { all, own: 0 }
     }
@@ -36,23 +36,23 @@ impl Charge {
         };
         let before = self.all.0.fetch_add(more, Ordering::AcqRel);
         self.own = bytes;
-        if bytes > BLOCK_BYTES_MAX {
+        if bytes > TRANSACTION_BYTES_MAX {
             return Err(too_large(format!(
                 "A transaction block holds at most {} MB until it commits.",
-                BLOCK_BYTES_MAX >> 20
+                TRANSACTION_BYTES_MAX >> 20
             )));
         }
-        if before + more > BLOCKS_BYTES_MAX {
+        if before + more > ALL_TRANSACTIONS_BYTES_MAX {
             return Err(too_large(format!(
                 "All open transaction blocks together hold at most {} MB.",
-                BLOCKS_BYTES_MAX >> 20
+                ALL_TRANSACTIONS_BYTES_MAX >> 20
             )));
         }
         Ok(())
     }
 }
 
-impl Drop for Charge {
+impl Drop for MemoryCharge {
     fn drop(&mut self) {
         self.all.0.fetch_sub(self.own, Ordering::AcqRel);
     }
@@ -71,13 +71,16 @@ mod tests {
     #[test]
     fn memory_is_limited_per_transaction_and_per_node() {
         let all = BlockMemory::default();
-        let mut first = Charge::new(all.clone());
-        first.set(BLOCK_BYTES_MAX).expect("as much as it may");
-        assert_eq!(first.set(BLOCK_BYTES_MAX + 1).unwrap_err().state, SqlState::OUT_OF_MEMORY);
-        first.set(BLOCK_BYTES_MAX).expect("as much as it may");
-        let mut second = Charge::new(all.clone());
-        second.set(BLOCK_BYTES_MAX).expect("both together");
-        let mut third = Charge::new(all.clone());
+        let mut first = MemoryCharge::new(all.clone());
+        first.set(TRANSACTION_BYTES_MAX).expect("as much as it may");
+        assert_eq!(
+            first.set(TRANSACTION_BYTES_MAX + 1).unwrap_err().state,
+            SqlState::OUT_OF_MEMORY
+        );
+        first.set(TRANSACTION_BYTES_MAX).expect("as much as it may");
+        let mut second = MemoryCharge::new(all.clone());
+        second.set(TRANSACTION_BYTES_MAX).expect("both together");
+        let mut third = MemoryCharge::new(all.clone());
         assert_eq!(third.set(1).unwrap_err().state, SqlState::OUT_OF_MEMORY);
         drop((first, third));
         second.set(0).expect("less");

@@ -36,23 +36,23 @@ use uuid::Uuid;
 
 pub(crate) use aggregate::command_of;
 pub(crate) use conflicts::Conflict;
-pub(crate) use draft::Pending;
+pub(crate) use draft::PendingEvent;
 pub(crate) use memory::BlockMemory;
 pub(crate) use references::References;
 
 use self::draft::Draft;
-use self::memory::Charge;
+use self::memory::MemoryCharge;
 use self::view::View;
 use crate::leg_ids::LegIdSource;
-use crate::session::settings::Saved;
-use crate::session::undecided::Undecided;
+use crate::session::settings::SettingsSnapshot;
+use crate::session::submit_error::SubmitError;
 
 /// The maximum number of savepoints in a transaction.
 pub(crate) const SAVEPOINTS_MAX: usize = 10_000;
 
 /// The maximum number of events that are applied to the view on the connection's task. More are applied on a blocking
 /// thread.
-const EVENTS_FOLDED_HERE: usize = 64;
+const EVENTS_FOLDED_INLINE_MAX: usize = 64;
 
 /// The modes of a transaction, from BEGIN or SET TRANSACTION.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub(crate) struct Modes {
 
 /// The uncommitted state of an open transaction.
 #[derive(Debug)]
-pub(crate) struct Block {
+pub(crate) struct OpenTransaction {
     pub(crate) modes: Modes,
     /// The start time, which `now()` returns.
     pub(crate) started: i64,
@@ -81,7 +81,7 @@ pub(crate) struct Block {
     /// change until then.
     reads: OnceLock<Arc<Reads>>,
     savepoints: Vec<Savepoint>,
-    charge: Charge,
+    charge: MemoryCharge,
 }
 
 #[derive(Debug)]
@@ -89,13 +89,13 @@ struct Savepoint {
     name: String,
     /// The number of events when the savepoint was set.
     events: usize,
-    before: Before,
+    before: SavepointState,
 }
 
 /// The session state that ROLLBACK TO restores.
 #[derive(Clone, Debug)]
-pub(crate) struct Before {
-    pub(crate) settings: Saved,
+pub(crate) struct SavepointState {
+    pub(crate) settings: SettingsSnapshot,
     /// The number of portals that the session had ever created.
     pub(crate) cursors: u64,
     /// The number of catalog changes in the transaction.
@@ -104,9 +104,9 @@ pub(crate) struct Before {
 
 /// A transaction that is ready to commit: its events and the reads that they depend on.
 #[derive(Debug)]
-pub(crate) struct Finished {
+pub(crate) struct CommitRequest {
     /// The events in order.
-    pub(crate) events: Vec<Pending>,
+    pub(crate) events: Vec<PendingEvent>,
     /// The version of each written aggregate before the transaction's events.
     pub(crate) bases: BTreeMap<AggregateId, Version>,
     /// Rotations that must exist but that the transaction has not written to.
@@ -131,7 +131,7 @@ pub(crate) struct Finished {
     pub(crate) adds_rotations: bool,
 }
 
-impl Block {
+impl OpenTransaction {
     /// Creates an empty transaction.
     pub(crate) fn new(started: i64, modes: Modes, implicit: bool, memory: BlockMemory) -> Self {
         Self {
@@ -144,7 +144,7 @@ impl Block {
             view: View::default(),
             reads: OnceLock::new(),
             savepoints: Vec::new(),
-            charge: Charge::new(memory),
+            charge: MemoryCharge::new(memory),
         }
     }
 
@@ -252,16 +252,19 @@ impl Block {
 
     /// Returns whether too many events are missing from the view to apply them on the connection's task.
     pub(crate) fn is_far_behind(&self) -> bool {
-        self.view.behind(&self.draft) > EVENTS_FOLDED_HERE
+        self.view.behind(&self.draft) > EVENTS_FOLDED_INLINE_MAX
     }
 
     /// Decides the commands of a statement atomically and buffers their events.
-    pub(crate) fn decide(&mut self, requests: &[Request<Schedule>]) -> Result<Decided, Undecided> {
+    pub(crate) fn decide(
+        &mut self,
+        requests: &[Request<Schedule>],
+    ) -> Result<Decided, SubmitError> {
         let base = self.view.base().cloned();
         let base = base.ok_or_else(|| SqlError::internal("a block decides on what it has seen"))?;
         let mark = self.draft.events().len();
         let decided = self.draft.decide(requests, &base);
-        if let Err(Undecided::Write(WriteError::Refused { request, .. })) = &decided {
+        if let Err(SubmitError::Write(WriteError::Refused { request, .. })) = &decided {
             self.note_refused(&requests[*request].id, &base)?;
         }
         let decided = decided?;
@@ -302,7 +305,7 @@ impl Block {
     }
 
     /// Sets a savepoint.
-    pub(crate) fn savepoint(&mut self, name: String, before: Before) -> Result<()> {
+    pub(crate) fn savepoint(&mut self, name: String, before: SavepointState) -> Result<()> {
         if self.savepoints.len() >= SAVEPOINTS_MAX {
             let message = format!("a transaction block has at most {SAVEPOINTS_MAX} savepoints");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
@@ -320,7 +323,7 @@ impl Block {
 
     /// Discards the events since a savepoint. Returns the session state to restore, or `None` if the savepoint does not
     /// exist.
-    pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<Before> {
+    pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<SavepointState> {
         let at = self.savepoints.iter().rposition(|it| it.name == name)?;
         self.savepoints.truncate(at + 1);
         let (events, before) = (self.savepoints[at].events, self.savepoints[at].before.clone());
@@ -341,14 +344,14 @@ impl Block {
     }
 
     /// Prepares the transaction for commit. Returns `None` if it has no events.
-    pub(crate) fn finish(self) -> Option<Finished> {
+    pub(crate) fn finish(self) -> Option<CommitRequest> {
         if self.draft.events().is_empty() {
             return None;
         }
         let serializable = self.is_serializable();
         let adds_rotations = !self.implicit;
         let (first, base) = (self.view.first(), self.view.base().cloned());
-        let draft::ToStore { events, bases, required, pinned, undone } = self.draft.finish();
+        let draft::DraftContents { events, bases, required, pinned, undone } = self.draft.finish();
         for (id, version) in &bases {
             if let Some(reads) = self.reads.get() {
                 reads.clamp(id, *version);
@@ -356,7 +359,7 @@ impl Block {
         }
         let reads = self.reads.get().map(|reads| reads.get()).unwrap_or_default();
         let base = base.unwrap_or_else(Snapshot::empty);
-        Some(Finished {
+        Some(CommitRequest {
             events,
             bases,
             required,

@@ -6,10 +6,10 @@ fn modes() -> Modes {
     Modes { isolation: Isolation::ReadCommitted, read_only: false, deferrable: false }
 }
 
-fn block() -> Block {
-    let mut block = Block::new(0, modes(), false, BlockMemory::default());
-    block.advance(&Snapshot::empty()).expect("an empty schedule");
-    block
+fn txn() -> OpenTransaction {
+    let mut txn = OpenTransaction::new(0, modes(), false, BlockMemory::default());
+    txn.advance(&Snapshot::empty()).expect("an empty schedule");
+    txn
 }
 
 fn airport(code: &str) -> AggregateId {
@@ -24,25 +24,25 @@ fn rename(id: RotationId, name: &str) -> Request<Schedule> {
     Request::new(AggregateId::Rotation(id), Command::RenameRotation(Some(name.to_owned())))
 }
 
-fn before() -> Before {
-    Before { settings: Saved::default(), cursors: 0, definitions: 0 }
+fn before() -> SavepointState {
+    SavepointState { settings: SettingsSnapshot::default(), cursors: 0, definitions: 0 }
 }
 
 #[test]
 fn commands_see_the_transactions_own_events() {
-    let mut block = block();
-    let decided = block.decide(&[register("FRA"), register("MUC")]).expect("new airports");
+    let mut txn = txn();
+    let decided = txn.decide(&[register("FRA"), register("MUC")]).expect("new airports");
     assert_eq!(decided.versions, [Version(1), Version(1)]);
-    let again = block.decide(&[register("HAM"), register("FRA")]);
+    let again = txn.decide(&[register("HAM"), register("FRA")]);
     assert!(matches!(
         again,
-        Err(Undecided::Write(WriteError::Refused {
+        Err(SubmitError::Write(WriteError::Refused {
             request: 1,
             refusal: Refusal::AlreadyExists(_)
         }))
     ));
     // A refused statement leaves no events.
-    let finished = block.finish().expect("two events");
+    let finished = txn.finish().expect("two events");
     assert_eq!(finished.events.len(), 2);
     assert_eq!(
         finished.bases.keys().copied().collect::<Vec<_>>(),
@@ -52,69 +52,69 @@ fn commands_see_the_transactions_own_events() {
 
 #[test]
 fn expected_version_refers_to_the_start_of_the_statement() {
-    let mut block = block();
+    let mut txn = txn();
     let id = RotationId(uuid::Uuid::from_u128(1));
     let create = Request::new(AggregateId::Rotation(id), Command::CreateRotation(None));
-    block.decide(&[create]).expect("a new rotation");
+    txn.decide(&[create]).expect("a new rotation");
     let both =
         [rename(id, "a").expecting(Some(Version(1))), rename(id, "b").expecting(Some(Version(1)))];
-    assert_eq!(block.decide(&both).expect("the version").versions, [Version(2), Version(3)]);
-    let mismatch = block.decide(&[rename(id, "c").expecting(Some(Version(1)))]);
+    assert_eq!(txn.decide(&both).expect("the version").versions, [Version(2), Version(3)]);
+    let mismatch = txn.decide(&[rename(id, "c").expecting(Some(Version(1)))]);
     assert!(matches!(
         mismatch,
-        Err(Undecided::Write(WriteError::VersionMismatch { requests })) if requests == [0]
+        Err(SubmitError::Write(WriteError::VersionMismatch { requests })) if requests == [0]
     ));
 }
 
 #[test]
 fn rollback_to_savepoint_discards_later_events() {
-    let mut block = block();
-    block.decide(&[register("FRA")]).expect("new");
-    block.savepoint("s".to_owned(), before()).expect("a savepoint");
-    block.decide(&[register("MUC"), register("HAM")]).expect("new");
-    block.savepoint("s".to_owned(), before()).expect("shadows the other");
-    block.decide(&[register("CGN")]).expect("new");
-    assert!(block.roll_back_to("s").is_some());
-    assert!(block.release("s"));
-    assert!(block.roll_back_to("s").is_some());
-    block.decide(&[register("MUC")]).expect("forgotten, so new again");
-    assert!(block.release("s") && !block.release("s") && block.roll_back_to("s").is_none());
-    let finished = block.finish().expect("events");
+    let mut txn = txn();
+    txn.decide(&[register("FRA")]).expect("new");
+    txn.savepoint("s".to_owned(), before()).expect("a savepoint");
+    txn.decide(&[register("MUC"), register("HAM")]).expect("new");
+    txn.savepoint("s".to_owned(), before()).expect("shadows the other");
+    txn.decide(&[register("CGN")]).expect("new");
+    assert!(txn.roll_back_to("s").is_some());
+    assert!(txn.release("s"));
+    assert!(txn.roll_back_to("s").is_some());
+    txn.decide(&[register("MUC")]).expect("forgotten, so new again");
+    assert!(txn.release("s") && !txn.release("s") && txn.roll_back_to("s").is_none());
+    let finished = txn.finish().expect("events");
     let ids: Vec<_> = finished.events.iter().map(|(id, ..)| *id).collect();
     assert_eq!(ids, [airport("FRA"), airport("MUC")]);
 }
 
 #[test]
 fn rollback_lowers_read_versions_to_the_base_version() {
-    let mut block = block();
-    block.savepoint("s".to_owned(), before()).expect("a savepoint");
-    block.decide(&[register("FRA")]).expect("new");
-    block.reads().expect("it notes").note([(airport("FRA"), Version(1), Part::Itself)]);
-    block.roll_back_to("s").expect("there");
-    block.decide(&[register("MUC")]).expect("new");
-    let finished = block.finish().expect("an event");
+    let mut txn = txn();
+    txn.savepoint("s".to_owned(), before()).expect("a savepoint");
+    txn.decide(&[register("FRA")]).expect("new");
+    txn.reads().expect("it notes").note([(airport("FRA"), Version(1), Part::Itself)]);
+    txn.roll_back_to("s").expect("there");
+    txn.decide(&[register("MUC")]).expect("new");
+    let finished = txn.finish().expect("an event");
     assert_eq!(finished.reads.of(&airport("FRA")).map(|read| read.version), Some(Version(0)));
 }
 
 #[test]
 fn queries_see_the_transactions_own_events() {
-    let mut block = block();
-    block.decide(&[register("FRA")]).expect("new");
-    let seen = block.snapshot(1).expect("a view");
+    let mut txn = txn();
+    txn.decide(&[register("FRA")]).expect("new");
+    let seen = txn.snapshot(1).expect("a view");
     assert!(seen.airport("FRA".parse().unwrap()).unwrap().is_some());
-    block.decide(&[Request::new(airport("FRA"), Command::RemoveAirport)]).expect("there");
-    let seen = block.snapshot(1).expect("a view");
+    txn.decide(&[Request::new(airport("FRA"), Command::RemoveAirport)]).expect("there");
+    let seen = txn.snapshot(1).expect("a view");
     assert!(seen.airport("FRA".parse().unwrap()).unwrap().is_none());
-    let kinds: Vec<_> = block.finish().unwrap().events.into_iter().map(|it| it.2).collect();
+    let kinds: Vec<_> = txn.finish().unwrap().events.into_iter().map(|it| it.2).collect();
     assert!(matches!(kinds.as_slice(), [Event::AirportRegistered { .. }, Event::AirportRemoved]));
 }
 
 #[test]
 fn reads_are_recorded_only_if_commit_validates_them() {
     let read_only = Modes { read_only: true, ..modes() };
-    assert!(Block::new(0, read_only, false, BlockMemory::default()).reads().is_none());
-    assert!(Block::new(0, modes(), true, BlockMemory::default()).reads().is_none());
+    assert!(OpenTransaction::new(0, read_only, false, BlockMemory::default()).reads().is_none());
+    assert!(OpenTransaction::new(0, modes(), true, BlockMemory::default()).reads().is_none());
     let serializable = Modes { isolation: Isolation::Serializable, ..modes() };
-    assert!(Block::new(0, serializable, true, BlockMemory::default()).reads().is_some());
-    assert!(block().finish().is_none());
+    assert!(OpenTransaction::new(0, serializable, true, BlockMemory::default()).reads().is_some());
+    assert!(txn().finish().is_none());
 }

@@ -11,24 +11,24 @@ use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, comple
 use rotabase_queries::types::Datum;
 
 use super::insert::insert_changes;
-use super::rows::Changes;
+use super::rows::StatementCommands;
 use crate::read::newest_snapshot;
 use crate::session::access::Access;
 use crate::sqlstate;
-use crate::transaction::block::Block;
+use crate::transaction::block::OpenTransaction;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
-pub(crate) const SEVERAL: &str = "an airplane with several rotations";
+pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "an airplane with several rotations";
 
 /// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
 /// an error otherwise.
-pub(super) fn flown_changes(
+pub(super) fn assignment_changes(
     access: &mut Access,
     rows: Vec<Vec<Option<Datum>>>,
     skips: bool,
-) -> Result<Changes> {
+) -> Result<StatementCommands> {
     let snapshot = newest_snapshot(access)?;
-    let reads = access.transaction.block().and_then(Block::reads);
+    let reads = access.transaction.open().and_then(OpenTransaction::reads);
     let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));
     for mut row in rows {
         name_rotation(&mut row, &snapshot)?;
@@ -66,8 +66,8 @@ pub(super) fn flown_changes(
 
 /// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
 /// succeeds.
-fn guard(access: &Access, snapshot: &Snapshot, changes: &mut Changes) -> Result<()> {
-    let is_alone = access.transaction.block().is_none();
+fn guard(access: &Access, snapshot: &Snapshot, changes: &mut StatementCommands) -> Result<()> {
+    let is_alone = access.transaction.open().is_none();
     changes.computed = is_alone;
     let mut given = BTreeSet::new();
     for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
@@ -75,13 +75,13 @@ fn guard(access: &Access, snapshot: &Snapshot, changes: &mut Changes) -> Result<
         if is_alone {
             request.expected_version = Some(snapshot.version(&request.id)?);
         }
-        if access.all_know_planning() {
+        if access.cluster_supports_planning() {
             continue;
         }
         // Nodes of the previous release accept only an airplane's first rotation, and only as `AssignRotation`.
         let has_others = !snapshot.rotations_of_airplane(registration)?.is_empty();
         if has_others || !given.insert(registration) {
-            access.require_planning(SEVERAL)?;
+            access.require_planning(SEVERAL_ROTATIONS_FEATURE)?;
         }
         if let Command::AddRotation(rotation) = request.command {
             request.command = Command::AssignRotation(rotation);
@@ -123,7 +123,11 @@ fn name_rotation(row: &mut [Option<Datum>], snapshot: &Snapshot) -> Result<()> {
 
 /// Reverts the `rotation_id` of an updated `airplanes` row if the airplane is already assigned that rotation, so that
 /// the update changes no assignment.
-pub(crate) fn keep_flown(old: &[Datum], new: &mut [Datum], snapshot: &Snapshot) -> Result<()> {
+pub(crate) fn keep_existing_assignment(
+    old: &[Datum],
+    new: &mut [Datum],
+    snapshot: &Snapshot,
+) -> Result<()> {
     let rotation_id = Target::Airplanes.columns().iter().position(|it| *it == "rotation_id");
     let Some(at) = rotation_id else { return Ok(()) };
     let (Datum::Text(registration), Datum::Uuid(id)) = (&old[0], &new[at]) else { return Ok(()) };

@@ -11,7 +11,7 @@ use rotabase_queries::error::Result;
 use rotabase_queries::sql::{self, Statement};
 
 use super::access::Access;
-use super::running::{self, Running};
+use super::running::{self, CancelState};
 use crate::read::blocking;
 
 /// Runs `work` on the current thread. Returns `None` if it needs more than a few milliseconds.
@@ -34,7 +34,7 @@ pub(crate) async fn in_background<T: Send + 'static>(
 /// Runs `work` on a blocking thread before its statement runs. The time counts towards that statement's timeout.
 pub(crate) async fn before_statement<T: Send + 'static>(
     access: &Access,
-    running: &Arc<Running>,
+    running: &Arc<CancelState>,
     work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let statement = running.begin(access.settings.statement_timeout());
@@ -47,7 +47,7 @@ pub(crate) async fn before_statement<T: Send + 'static>(
 /// Parses a query string into statements.
 pub(crate) async fn parse(
     access: &Access,
-    running: &Arc<Running>,
+    running: &Arc<CancelState>,
     text: &str,
 ) -> Result<Vec<Statement>> {
     if let Some(parsed) = briefly(|budget| sql::parse_within(text, budget)) {

@@ -23,7 +23,7 @@ use rotabase_raft::{Request, WriteError};
 use rustc_hash::{FxHashMap, FxHashSet};
 use uuid::Uuid;
 
-use super::input::Converter;
+use super::input::CopyConverter;
 use super::record::Record;
 use super::rotation_names::{RotationNames, is_blank, plain, unused_id};
 use crate::sqlstate;
@@ -39,17 +39,17 @@ pub(crate) struct LegRotations {
     last: Option<(String, RotationId)>,
     /// The day of origin of the previous record, as input bytes and as a parsed value.
     last_day: Option<(Vec<u8>, DayOfOrigin)>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingRecord>,
     /// The number of records in the next lookup batch.
     together: usize,
     /// The previous batch, whose legs are being looked up in the background.
     looked_up: Option<LookUp>,
-    arrivals: Arrivals,
+    arrivals: DeferredAdditions,
 }
 
 /// The commands that add legs to rotations which other legs may still have to leave.
 #[derive(Default)]
-struct Arrivals {
+struct DeferredAdditions {
     /// Whether each rotation had legs before the COPY.
     had_legs: FxHashMap<RotationId, bool>,
     /// The commands, each with its line.
@@ -59,12 +59,12 @@ struct Arrivals {
 /// The maximum number of deferred commands. No transaction can hold more legs.
 const DEFERRED_MAX: usize = STATEMENT_BYTES_MAX / size_of::<Leg>();
 
-impl Arrivals {
+impl DeferredAdditions {
     /// Sends the command that adds a leg to a rotation, or defers it to the end of the file.
     fn add(
         &mut self,
-        converter: &mut Converter,
-        Waiting { line, rotation, .. }: &Waiting,
+        converter: &mut CopyConverter,
+        PendingRecord { line, rotation, .. }: &PendingRecord,
         request: Request<Schedule>,
     ) -> Result<()> {
         let had_legs = match self.had_legs.entry(*rotation) {
@@ -84,7 +84,7 @@ impl Arrivals {
 }
 
 /// A record whose leg has not been looked up yet.
-struct Waiting {
+struct PendingRecord {
     line: u64,
     designator: FlightDesignator,
     rotation: RotationId,
@@ -93,14 +93,14 @@ struct Waiting {
 /// A batch of records whose legs are looked up in the background, while later records are read and earlier ones are
 /// decided.
 struct LookUp {
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingRecord>,
     snapshot: Snapshot,
     /// `None` if the thread could not be spawned, in which case [`LookUp::end`] does the lookup.
     thread: Option<JoinHandle<Result<Vec<DesignatorLegs>>>>,
 }
 
 impl LookUp {
-    fn begin(waiting: Vec<Waiting>, snapshot: &Snapshot) -> Self {
+    fn begin(waiting: Vec<PendingRecord>, snapshot: &Snapshot) -> Self {
         let designators = designators(&waiting);
         let (in_thread, snapshot) = (snapshot.clone(), snapshot.clone());
         let look_up = move || Ok(in_thread.legs_by_designators(&designators)?);
@@ -108,7 +108,7 @@ impl LookUp {
         Self { waiting, snapshot, thread: thread.ok() }
     }
 
-    fn end(self) -> Result<(Vec<Waiting>, Vec<DesignatorLegs>)> {
+    fn end(self) -> Result<(Vec<PendingRecord>, Vec<DesignatorLegs>)> {
         let found = match self.thread {
             Some(thread) => {
                 thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?
@@ -119,7 +119,7 @@ impl LookUp {
     }
 }
 
-fn designators(waiting: &[Waiting]) -> Vec<FlightDesignator> {
+fn designators(waiting: &[PendingRecord]) -> Vec<FlightDesignator> {
     waiting.iter().map(|it| it.designator).collect()
 }
 
@@ -152,12 +152,12 @@ impl LegRotations {
             waiting: Vec::new(),
             together: LOOKED_UP_FIRST,
             looked_up: None,
-            arrivals: Arrivals::default(),
+            arrivals: DeferredAdditions::default(),
         }
     }
 
     /// Buffers a record. Its commands are sent after its batch has been looked up.
-    pub(crate) fn row(&mut self, converter: &mut Converter, record: &Record) -> Result<()> {
+    pub(crate) fn row(&mut self, converter: &mut CopyConverter, record: &Record) -> Result<()> {
         let taken = self.take(converter, record);
         if taken.is_err() {
             // Process the earlier records first, so that errors are reported in line order.
@@ -166,7 +166,7 @@ impl LegRotations {
         taken
     }
 
-    fn take(&mut self, converter: &mut Converter, record: &Record) -> Result<()> {
+    fn take(&mut self, converter: &mut CopyConverter, record: &Record) -> Result<()> {
         let designator = self.designator(converter, record)?;
         let rotation = rotation_text(record, self.indexes[0], LEG_ROTATIONS_COLUMNS[0])?;
         let rotation = match &self.last {
@@ -177,7 +177,7 @@ impl LegRotations {
                 id
             }
         };
-        self.waiting.push(Waiting { line: record.line, designator, rotation });
+        self.waiting.push(PendingRecord { line: record.line, designator, rotation });
         if self.waiting.len() < self.together {
             return Ok(());
         }
@@ -186,7 +186,7 @@ impl LegRotations {
     }
 
     /// Starts the lookup of the buffered records, and sends the commands of the previous batch.
-    fn look_up(&mut self, converter: &mut Converter) -> Result<()> {
+    fn look_up(&mut self, converter: &mut CopyConverter) -> Result<()> {
         let before = self.looked_up.take().map(LookUp::end).transpose()?;
         let waiting = std::mem::take(&mut self.waiting);
         self.looked_up = Some(LookUp::begin(waiting, &converter.snapshot));
@@ -195,14 +195,14 @@ impl LegRotations {
     }
 
     /// Sends all remaining commands, after the last record.
-    pub(crate) fn flush(&mut self, converter: &mut Converter) -> Result<()> {
+    pub(crate) fn flush(&mut self, converter: &mut CopyConverter) -> Result<()> {
         self.send_waiting(converter)?;
         let mut deferred = std::mem::take(&mut self.arrivals.deferred).into_iter();
         deferred.try_for_each(|(line, request)| converter.send(line, [request]))
     }
 
     /// Looks up the legs of the waiting records, and sends their commands.
-    fn send_waiting(&mut self, converter: &mut Converter) -> Result<()> {
+    fn send_waiting(&mut self, converter: &mut CopyConverter) -> Result<()> {
         if self.looked_up.is_some() {
             self.look_up(converter)?;
         }
@@ -217,7 +217,11 @@ impl LegRotations {
         send(converter, &mut self.arrivals, waiting, found)
     }
 
-    fn designator(&mut self, converter: &Converter, record: &Record) -> Result<FlightDesignator> {
+    fn designator(
+        &mut self,
+        converter: &CopyConverter,
+        record: &Record,
+    ) -> Result<FlightDesignator> {
         let carrier: Carrier = parsed(record, self.indexes[1], LEG_ROTATIONS_COLUMNS[1])?;
         let number =
             typed(converter, record, self.indexes[2], LEG_ROTATIONS_COLUMNS[2], PgType::Int4)?;
@@ -245,7 +249,7 @@ impl LegRotations {
         })
     }
 
-    fn day_of_origin(&mut self, converter: &Converter, record: &Record) -> Result<DayOfOrigin> {
+    fn day_of_origin(&mut self, converter: &CopyConverter, record: &Record) -> Result<DayOfOrigin> {
         let (index, column) = (self.indexes[5], LEG_ROTATIONS_COLUMNS[5]);
         let bytes = index.and_then(|at| record.field(at)).ok_or_else(|| missing(column))?;
         if let Some((same, day)) = &self.last_day
@@ -261,7 +265,12 @@ impl LegRotations {
     }
 
     /// Resolves a rotation's UUID or name, and creates the rotation if it does not exist.
-    fn rotation(&mut self, converter: &mut Converter, line: u64, text: &str) -> Result<RotationId> {
+    fn rotation(
+        &mut self,
+        converter: &mut CopyConverter,
+        line: u64,
+        text: &str,
+    ) -> Result<RotationId> {
         let trimmed = text.trim_matches(is_blank);
         if let Ok(id) = Uuid::parse_str(trimmed) {
             let id = RotationId(id);
@@ -283,9 +292,9 @@ impl LegRotations {
 
 /// Sends the commands for a batch of records whose legs have been looked up.
 fn send(
-    converter: &mut Converter,
-    arrivals: &mut Arrivals,
-    mut waiting: Vec<Waiting>,
+    converter: &mut CopyConverter,
+    arrivals: &mut DeferredAdditions,
+    mut waiting: Vec<PendingRecord>,
     mut found: Vec<DesignatorLegs>,
 ) -> Result<()> {
     // Pop from the end, so that the vectors can shrink while the statement's memory grows.
@@ -308,8 +317,8 @@ fn send(
 }
 
 /// Returns the two commands that move a record's leg into its rotation, or `None` if the leg is already there.
-fn assign(waiting: &Waiting, legs: DesignatorLegs) -> Result<Option<[Request<Schedule>; 2]>> {
-    let Waiting { designator, rotation, .. } = waiting;
+fn assign(waiting: &PendingRecord, legs: DesignatorLegs) -> Result<Option<[Request<Schedule>; 2]>> {
+    let PendingRecord { designator, rotation, .. } = waiting;
     let day = || sqlstate::date(designator.day_of_origin.0);
     let row = match legs {
         DesignatorLegs::None => {
@@ -376,7 +385,7 @@ fn malformed(column: &str, error: &ValueError) -> SqlError {
 }
 
 fn typed(
-    converter: &Converter,
+    converter: &CopyConverter,
     record: &Record,
     index: Option<usize>,
     column: &str,

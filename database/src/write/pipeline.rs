@@ -15,7 +15,7 @@ use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
 
 use super::insert::{insert_changes, submit_inserts};
-use super::rows::{Changes, insert_rows, needs_time_zones};
+use super::rows::{StatementCommands, insert_rows, needs_time_zones};
 use super::submit::row_error;
 use super::target::target_of;
 use crate::database::COMMAND_DEADLINE;
@@ -25,7 +25,7 @@ use crate::session::access::Access;
 use crate::session::api::Execution;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
-use crate::session::undecided::Undecided;
+use crate::session::submit_error::SubmitError;
 
 /// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.
 pub(crate) fn takes_series(access: &Access, bound: &BoundStatement) -> bool {
@@ -43,7 +43,7 @@ pub(crate) fn takes_series(access: &Access, bound: &BoundStatement) -> bool {
 
 /// Removes and executes parameter sets from the front of `runs` for as long as each writes to a single aggregate, and
 /// always at least one. Calls `begin` with the start time of each.
-pub(crate) async fn insert_series(
+pub(crate) async fn insert_pipelined(
     access: &mut Access,
     bound: &BoundStatement,
     runs: &mut VecDeque<Vec<Datum>>,
@@ -79,7 +79,7 @@ pub(crate) async fn insert_series(
             break;
         }
         let requests = changes.requests();
-        if let Err(error) = access.look_for_time_zones(&requests) {
+        if let Err(error) = access.check_time_zone_changes(&requests) {
             return first_failed(runs, error);
         }
         runs.pop_front();
@@ -95,7 +95,7 @@ pub(crate) async fn insert_series(
                 access.visibility.note_commands(rows);
                 Ok(Execution::Done(format!("INSERT 0 {rows}")))
             }
-            Err(error) => Err(row_error(Undecided::Write(error), target, statement)),
+            Err(error) => Err(row_error(SubmitError::Write(error), target, statement)),
         });
     }
     results
@@ -123,7 +123,7 @@ async fn changes_of_run(
     bound: &BoundStatement,
     statement: &running::Statement,
     parameters: Vec<Datum>,
-) -> Result<Changes> {
+) -> Result<StatementCommands> {
     let context = exec_context(access, statement, parameters)?;
     let (values, context) = collect(access, bound.rows()?, context, statement).await?;
     let rows = insert_rows(target, insert, values, &context.snapshot)?;
@@ -134,7 +134,7 @@ async fn changes_of_run(
 async fn insert_alone(
     access: &mut Access,
     target: Target,
-    mut changes: Changes,
+    mut changes: StatementCommands,
     statement: &running::Statement,
 ) -> Result<Execution> {
     let none = Arc::from([]);
@@ -148,7 +148,7 @@ fn first_failed(runs: &mut VecDeque<Vec<Datum>>, error: SqlError) -> Vec<Result<
 }
 
 /// Returns the aggregate that all commands address, if there is exactly one.
-fn only_aggregate(changes: &Changes) -> Option<AggregateId> {
+fn only_aggregate(changes: &StatementCommands) -> Option<AggregateId> {
     let mut requests = changes.rows.iter().flat_map(|row| &row.change.requests);
     let first = requests.next()?.id;
     requests.all(|request| request.id == first).then_some(first)

@@ -18,7 +18,7 @@ const MINUTE: i64 = 60_000_000;
 
 /// Returns whether a minimum ground time is positive but below one minute. This suggests minutes written without a
 /// unit, which are parsed as seconds.
-pub(super) fn is_doubtful(ground_time: &Datum) -> bool {
+pub(super) fn is_suspicious(ground_time: &Datum) -> bool {
     let Datum::Interval(Interval { months: 0, days: 0, microseconds }) = ground_time else {
         return false;
     };
@@ -34,13 +34,13 @@ pub(super) fn is_ambiguous_date(written: &str) -> bool {
 
 /// Counts suspicious values of one kind, for a single warning.
 #[derive(Debug, Default)]
-pub(super) struct Doubtful {
+pub(super) struct SuspiciousValues {
     rows: u64,
     /// The line, the input text and the parsed value of the first occurrence.
     first: Option<(u64, String, String)>,
 }
 
-impl Doubtful {
+impl SuspiciousValues {
     /// Records a suspicious value.
     pub(super) fn note(&mut self, line: u64, written: &str, read: &Datum, ty: PgType) {
         self.rows += 1;
@@ -68,7 +68,7 @@ pub(crate) fn ground_times_given<'a>(
         | Command::ChangeAirplane { minimum_ground_time: Some(time), .. } => Some(interval(*time)),
         _ => None,
     });
-    let mut doubtful = given.filter(is_doubtful);
+    let mut doubtful = given.filter(is_suspicious);
     let first = doubtful.next()?;
     let more = u64::try_from(doubtful.count()).unwrap_or(u64::MAX);
     let read = sqlstate::text_of(&first, PgType::Interval);

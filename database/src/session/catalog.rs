@@ -19,13 +19,13 @@ const CHANGES_MAX: usize = 1000;
 
 /// A change to roles, grants or views. It is applied again at commit, so that concurrent changes by other sessions are
 /// preserved.
-type Change = Arc<dyn Fn(&mut Objects) -> Result<()> + Send + Sync>;
+type CatalogChange = Arc<dyn Fn(&mut Objects) -> Result<()> + Send + Sync>;
 
 /// The catalog as a session sees it, and the privilege checks for its role.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub(crate) struct SessionCatalog {
     database: Database,
-    /// The current role, whose privileges are checked. Empty until [`Names::act_as`] is first called.
+    /// The current role, whose privileges are checked. Empty until [`SessionCatalog::act_as`] is first called.
     user: String,
     session_user: String,
     /// The role that logged in.
@@ -35,32 +35,32 @@ pub(crate) struct Names {
     /// A catalog revision, and whether the current role is a superuser at that revision.
     superuser: Mutex<Option<(u64, bool)>>,
     /// The transaction's uncommitted catalog changes.
-    changed: Option<ChangedNames>,
+    changed: Option<CatalogChanges>,
 }
 
 /// A transaction's uncommitted changes to roles and views, and the private catalog that results from them.
 #[derive(Clone)]
-pub(crate) struct ChangedNames {
-    changes: Vec<Change>,
+pub(crate) struct CatalogChanges {
+    changes: Vec<CatalogChange>,
     objects: Arc<Objects>,
     catalog: Arc<Catalog>,
     generation: u64,
 }
 
-impl ChangedNames {
+impl CatalogChanges {
     /// Replays the changes on `objects`, which other sessions may have modified in the meantime.
     pub(crate) fn apply(&self, objects: &mut Objects) -> Result<()> {
         self.changes.iter().try_for_each(|change| change(objects))
     }
 }
 
-impl fmt::Debug for ChangedNames {
+impl fmt::Debug for CatalogChanges {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ChangedNames").field("changes", &self.changes.len()).finish_non_exhaustive()
     }
 }
 
-impl Names {
+impl SessionCatalog {
     /// Creates a view of the committed catalog for the authenticated role `user`.
     pub(crate) fn new(database: Database, user: String, may_follow: bool) -> Self {
         Self {
@@ -220,7 +220,7 @@ impl Names {
         self.changed.is_some()
     }
 
-    /// Returns the number of catalog changes in the transaction, for use with [`Names::undo_since`].
+    /// Returns the number of catalog changes in the transaction, for use with [`SessionCatalog::undo_since`].
     pub(crate) fn changes(&self) -> usize {
         self.changed.as_ref().map_or(0, |own| own.changes.len())
     }
@@ -259,7 +259,7 @@ impl Names {
     }
 
     /// Returns the transaction's uncommitted catalog changes.
-    pub(crate) fn changed(&self) -> Option<ChangedNames> {
+    pub(crate) fn changed(&self) -> Option<CatalogChanges> {
         self.changed.clone()
     }
 
@@ -269,12 +269,12 @@ impl Names {
         self.changed.take().map(|_| Arc::clone(&self.database.shared().system))
     }
 
-    fn see(&mut self, changes: Vec<Change>, objects: Objects) -> Arc<System> {
+    fn see(&mut self, changes: Vec<CatalogChange>, objects: Objects) -> Arc<System> {
         let (objects, shared) = (Arc::new(objects), self.database.shared());
         let (catalog, generation) = (shared.catalog_of(&objects), shared.private_generation());
         let system = System::new(Arc::new(shared.running.with_objects(Arc::clone(&objects))));
         system.publish(Arc::clone(&catalog));
-        self.changed = Some(ChangedNames { changes, objects, catalog, generation });
+        self.changed = Some(CatalogChanges { changes, objects, catalog, generation });
         Arc::new(system)
     }
 }

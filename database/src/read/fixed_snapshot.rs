@@ -21,16 +21,15 @@ use crate::session::running;
 const TRIES: usize = 8;
 
 /// Fixes the snapshot of a REPEATABLE READ or SERIALIZABLE transaction that does not have one yet.
-pub(super) async fn begin_at_an_instant(
+pub(super) async fn ensure_fixed_snapshot(
     access: &mut Access,
     statement: &running::Statement,
 ) -> Result<()> {
-    let begins =
-        access.transaction.block().is_some_and(|block| block.is_fixed() && !block.has_view());
+    let begins = access.transaction.open().is_some_and(|txn| txn.is_fixed() && !txn.has_view());
     if !begins || access.database.node().shards() == 1 {
         return Ok(());
     }
-    Box::pin(look_at_an_instant(access, statement)).await
+    Box::pin(take_fixed_snapshot(access, statement)).await
 }
 
 /// Returns `newest` if it already contains everything that the shards have decided. Otherwise waits for those entries
@@ -51,7 +50,7 @@ async fn settled(
     Ok(None)
 }
 
-async fn look_at_an_instant(access: &mut Access, statement: &running::Statement) -> Result<()> {
+async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement) -> Result<()> {
     if access.settings.consistency() == Consistency::Eventual {
         // Eventual consistency reads this node's state without contacting the leaders.
         return Ok(());
@@ -61,8 +60,8 @@ async fn look_at_an_instant(access: &mut Access, statement: &running::Statement)
         let at = newest.newest();
         if access.database.node().is_to_come(at) {
             if let Some(base) = settled(access, &newest, statement).await? {
-                if let Some(block) = access.transaction.block_mut() {
-                    block.begin_at(base, newest.positions().clone());
+                if let Some(txn) = access.transaction.open_mut() {
+                    txn.begin_at(base, newest.positions().clone());
                 }
                 return Ok(());
             }
@@ -80,8 +79,8 @@ async fn look_at_an_instant(access: &mut Access, statement: &running::Statement)
             projections.as_of_lately(at, &|| cancel.check().is_err()).map_err(past_error)
         });
         if let Some(base) = base.await.map_err(|error| statement.explain(error))? {
-            if let Some(block) = access.transaction.block_mut() {
-                block.begin_at(base, newest.positions().clone());
+            if let Some(txn) = access.transaction.open_mut() {
+                txn.begin_at(base, newest.positions().clone());
             }
             return Ok(());
         }

@@ -14,12 +14,15 @@ use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{follow_clocks, rotations};
 use rotabase_queries::types::Datum;
 
-use super::flown::keep_flown;
-use super::rows::{ChangedRow, Changes, Wanted, read_version, row_key, wanted_version};
-use super::submit::{submit, too_late, warn_of_ground_times};
+use super::airplane_rotations::keep_existing_assignment;
+use super::rows::{
+    ChangedRow, StatementCommands, WantedVersion, read_version, row_key, wanted_version,
+};
+use super::submit::{request_recomputation, submit, warn_of_ground_times};
 use super::target::target_of;
 use crate::read::{
-    Locked, collect, exec_context, lock_written, locks_written, look_back, wait_until_current,
+    LockedRows, collect, exec_context, load_past_snapshots, lock_written, locks_written,
+    wait_until_current,
 };
 use crate::roles::Privilege;
 use crate::session::access::Access;
@@ -29,12 +32,12 @@ use crate::session::running;
 
 /// An UPDATE or a DELETE.
 #[derive(Clone, Copy)]
-enum Change<'a> {
+enum UpdateOrDelete<'a> {
     Update(&'a Update),
     Delete(&'a Delete),
 }
 
-impl Change<'_> {
+impl UpdateOrDelete<'_> {
     fn tag(&self) -> &'static str {
         match self {
             Self::Update(_) => "UPDATE",
@@ -88,7 +91,7 @@ impl Change<'_> {
                 }
                 follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
                 if target == Target::Airplanes {
-                    keep_flown(old, &mut new, &context.snapshot)?;
+                    keep_existing_assignment(old, &mut new, &context.snapshot)?;
                 }
                 let change = command::update(target, old, &new, expected)?;
                 Ok(ChangedRow { change, beside: beside.to_vec() })
@@ -110,21 +113,21 @@ pub(crate) async fn update_or_delete(
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let work = match &bound.bound {
-        Bound::Update(update) => Change::Update(update),
-        Bound::Delete(delete) => Change::Delete(delete),
+        Bound::Update(update) => UpdateOrDelete::Update(update),
+        Bound::Delete(delete) => UpdateOrDelete::Delete(delete),
         _ => return Err(SqlError::internal("the statement changes no rows")),
     };
     let target = target_of(access, work.table(), work.privilege())?;
     let planned = bound.rows()?;
-    let (mut parameters, mut locked) = (parameters, Locked::new());
+    let (mut parameters, mut locked) = (parameters, LockedRows::new());
     let (changes, context) = loop {
         wait_until_current(access, statement).await?;
         let mut context = exec_context(access, statement, parameters)?;
-        look_back(access, &planned.instants, &mut context, statement).await?;
+        load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
         let (rows, context) = collect(access, planned, context, statement).await?;
         let (changes, is_behind) = changed_rows(access, work, target, rows, &context)?;
         if is_behind {
-            return Err(too_late(access, &changes, &context.parameters));
+            return Err(request_recomputation(access, &changes, &context.parameters));
         }
         if !locks_written(access) {
             break (changes, context);
@@ -137,14 +140,14 @@ pub(crate) async fn update_or_delete(
     };
     let decided = submit(access, target, &changes, statement, &context.parameters).await?;
     warn_of_ground_times(access, target, &changes);
-    if let (Change::Delete(_), Target::Rotations) = (work, target) {
-        tell_open_legs(access, &changes);
+    if let (UpdateOrDelete::Delete(_), Target::Rotations) = (work, target) {
+        report_open_legs(access, &changes);
     }
     changes.into_execution(target, work.tag(), &decided, work.returning(), &context)
 }
 
 /// Raises a notice with the number of legs that became open because their rotation was deleted.
-fn tell_open_legs(access: &mut Access, changes: &Changes) {
+fn report_open_legs(access: &mut Access, changes: &StatementCommands) {
     let commands = changes.rows.iter().flat_map(|row| &row.change.requests);
     let opened = commands.filter(|it| matches!(it.command, Command::ScheduleOpenLeg(_))).count();
     let message = match opened {
@@ -152,20 +155,20 @@ fn tell_open_legs(access: &mut Access, changes: &Changes) {
         1 => "1 leg is open now".to_owned(),
         legs => format!("{legs} legs are open now"),
     };
-    access.notices.tell(&[SqlError::new(SqlState("00000"), message)]);
+    access.notices.add_all(&[SqlError::new(SqlState("00000"), message)]);
 }
 
 /// Builds the commands for the rows of the statement's plan. Also returns whether the statement requires a newer
 /// version of some row than the snapshot has, in which case it must be recomputed.
 fn changed_rows(
     access: &mut Access,
-    work: Change<'_>,
+    work: UpdateOrDelete<'_>,
     target: Target,
     rows: Vec<Vec<Datum>>,
     context: &ExecContext,
-) -> Result<(Changes, bool)> {
+) -> Result<(StatementCommands, bool)> {
     let wanted = wanted_version(work.expected_version(), context)?;
-    let mut changes = Changes::of(Vec::with_capacity(rows.len()), true);
+    let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     let time_zones = context.snapshot.time_zones()?;
     let mut is_behind = false;
     for row in rows {
@@ -189,20 +192,20 @@ fn changed_rows(
 fn expected_version(
     access: &Access,
     target: Target,
-    wanted: Wanted,
+    wanted: WantedVersion,
     read: Version,
 ) -> Option<Option<Version>> {
     // A transaction is validated at commit, and reserved aggregates cannot change. In both cases the version read
     // counts as the latest.
-    let is_newest = access.transaction.block().is_some() || access.parts.hold();
+    let is_newest = access.transaction.open().is_some() || access.parts.hold();
     match wanted {
-        Wanted::Never => None,
-        Wanted::Version(version) if version < read || (version > read && is_newest) => None,
-        Wanted::Version(version) => Some(Some(version)),
-        Wanted::Any if access.transaction.block().is_some() => Some(None),
+        WantedVersion::Never => None,
+        WantedVersion::Version(version) if version < read || (version > read && is_newest) => None,
+        WantedVersion::Version(version) => Some(Some(version)),
+        WantedVersion::Any if access.transaction.open().is_some() => Some(None),
         // The command carries the leg as it was read, so other legs of the aggregate may change freely.
-        Wanted::Any if target == Target::Legs => Some(None),
-        Wanted::Any => Some(Some(read)),
+        WantedVersion::Any if target == Target::Legs => Some(None),
+        WantedVersion::Any => Some(Some(read)),
     }
 }
 

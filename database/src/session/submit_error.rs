@@ -10,32 +10,32 @@ use crate::sqlstate;
 
 /// The reason why submitted commands were not accepted.
 #[derive(Debug)]
-pub(crate) enum Undecided {
+pub(crate) enum SubmitError {
     /// The write path returned an error.
     Write(WriteError<Schedule>),
     /// The open transaction rejected the commands.
-    Block(SqlError),
+    Transaction(SqlError),
 }
 
-impl From<WriteError<Schedule>> for Undecided {
+impl From<WriteError<Schedule>> for SubmitError {
     fn from(error: WriteError<Schedule>) -> Self {
         Self::Write(error)
     }
 }
 
-impl From<SqlError> for Undecided {
+impl From<SqlError> for SubmitError {
     fn from(error: SqlError) -> Self {
-        Self::Block(error)
+        Self::Transaction(error)
     }
 }
 
-impl Undecided {
+impl SubmitError {
     /// Converts to the error for the client. A deadline that came from `statement_timeout` is reported as a statement
     /// timeout.
     pub(crate) fn into_sql_error(self, statement: &running::Statement) -> SqlError {
         let error = match self {
             Self::Write(error) => error,
-            Self::Block(error) => return error,
+            Self::Transaction(error) => return error,
         };
         match error {
             WriteError::Deadline

@@ -11,10 +11,10 @@ use rotabase_queries::types::Datum;
 use rustc_hash::FxHashMap;
 
 use crate::session::api::{Notice, Severity};
-use crate::write::keep_flown;
+use crate::write::keep_existing_assignment;
 
 /// Compares input rows with the existing rows of the target table.
-pub(super) struct Existing {
+pub(super) struct ExistingRows {
     table: Arc<dyn Relation>,
     target: Target,
     context: ExecContext,
@@ -25,7 +25,7 @@ pub(super) struct Existing {
     kept: u64,
 }
 
-impl Existing {
+impl ExistingRows {
     pub(super) fn new(
         table: Arc<dyn Relation>,
         target: Target,
@@ -79,7 +79,7 @@ impl Existing {
             new[revision] = old[revision].clone();
         }
         if self.target == Target::Airplanes {
-            keep_flown(&old, &mut new, &self.context.snapshot)?;
+            keep_existing_assignment(&old, &mut new, &self.context.snapshot)?;
         }
         let time_zones = self.context.snapshot.time_zones()?;
         follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;

@@ -12,14 +12,14 @@ use crate::transaction::follow_defaults;
 
 /// The server defaults that a session last adopted.
 #[derive(Debug)]
-pub(crate) struct Followed {
+pub(crate) struct AdoptedDefaults {
     revision: u64,
     defaults: Arc<SessionDefaults>,
     /// The settings for which the client or its role overrides the default.
     own: BTreeSet<String>,
 }
 
-impl Followed {
+impl AdoptedDefaults {
     /// Records the session's initial defaults. `own` names the settings that the client or its role overrides.
     pub(crate) fn new<'a>(
         (revision, defaults): (u64, Arc<SessionDefaults>),

@@ -8,14 +8,14 @@ use super::record::{Format, Record, Records};
 
 /// The first record and the first line of text or CSV input.
 #[derive(Default)]
-pub(super) struct Beginning {
+pub(super) struct InputHead {
     /// The first record, if there is one.
     record: Option<Record>,
     /// The raw bytes of the first line.
     line: Vec<u8>,
 }
 
-impl Beginning {
+impl InputHead {
     /// Extracts the first record and line from the leading bytes `head`.
     pub(super) fn of(head: &[u8], options: &CopyOptions) -> Self {
         let end = memchr::memchr2(b'\n', b'\r', head).unwrap_or(head.len());
@@ -24,7 +24,7 @@ impl Beginning {
 }
 
 /// The column layouts that input records may have.
-pub(super) struct Shape {
+pub(super) struct InputShape {
     /// The names of all columns of the table.
     names: &'static [&'static str],
     /// The possible layouts, each a list of column indexes in record order. The number of fields selects among several.
@@ -36,16 +36,16 @@ pub(super) struct Shape {
     /// The number of trailing fields with an empty heading, which spreadsheets add. Records may have them if they are
     /// blank.
     spare: usize,
-    beginning: Beginning,
+    beginning: InputHead,
 }
 
-impl Shape {
+impl InputShape {
     /// Determines the columns of the input. A header line defines them, unless the statement lists them.
     pub(super) fn of(
         (table, names): (&str, &'static [&'static str]),
         layouts: Vec<Vec<usize>>,
         copy: &CopyFrom,
-        beginning: Beginning,
+        beginning: InputHead,
     ) -> Result<Self> {
         let heading = copy.options.header == CopyHeader::Present;
         let binary = copy.options.format == CopyFormat::Binary;
@@ -276,10 +276,10 @@ mod tests {
         }
     }
 
-    fn shape(line: &str, named: bool, options: CopyOptions) -> Result<Shape> {
-        let beginning = Beginning::of(line.as_bytes(), &options);
+    fn shape(line: &str, named: bool, options: CopyOptions) -> Result<InputShape> {
+        let beginning = InputHead::of(line.as_bytes(), &options);
         let copy = CopyFrom { target: CopyTarget::Ssim, named, filter: None, options };
-        Shape::of(("airports", NAMES), vec![vec![0, 1], vec![0, 1, 2]], &copy, beginning)
+        InputShape::of(("airports", NAMES), vec![vec![0, 1], vec![0, 1, 2]], &copy, beginning)
     }
 
     #[test]

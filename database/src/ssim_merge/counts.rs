@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::projection::LegRow;
 
-use super::flight::{Change, designated};
+use super::flight::{LegChange, designated};
 use crate::sqlstate::describe;
 
 /// The maximum number of legs listed in the notice's detail.
@@ -14,7 +14,7 @@ const NAMED_MAX: usize = 20;
 
 /// The numbers of legs and violations that an import has affected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Tally {
+pub(super) struct ImportCounts {
     /// New legs.
     pub(super) scheduled: u64,
     /// Legs whose times or airports changed.
@@ -40,7 +40,7 @@ pub(super) struct Tally {
     pub(super) released_count: u64,
 }
 
-impl Tally {
+impl ImportCounts {
     /// Counts a leg of the file that a planner has cancelled and that stays cancelled.
     pub(super) fn kept_cancelled(&mut self) {
         self.same += 1;
@@ -48,7 +48,7 @@ impl Tally {
     }
 
     /// Counts a matched leg that the merge changes from `before` to `after`.
-    pub(super) fn met(&mut self, before: &Leg, after: &Leg, file: &Leg, was_filed: bool) {
+    pub(super) fn merge_matched(&mut self, before: &Leg, after: &Leg, file: &Leg, was_filed: bool) {
         match difference(before, after) {
             Difference::None => self.same += 1,
             Difference::Times => self.retimed += 1,
@@ -67,7 +67,7 @@ impl Tally {
     }
 
     /// Counts the designator violations that `changes` add to and resolve in a flight.
-    pub(super) fn count_designators(&mut self, stored: &[LegRow], changes: &[(u64, Change)]) {
+    pub(super) fn count_designators(&mut self, stored: &[LegRow], changes: &[(u64, LegChange)]) {
         if changes.is_empty() {
             return;
         }
@@ -76,13 +76,13 @@ impl Tally {
         let mut after = Vec::with_capacity(before.len() + changes.len());
         for (_, change) in changes {
             match change {
-                Change::Scheduled(leg) => after.push(designated(leg)),
-                Change::Rescheduled(row, leg) if row.leg.designator == leg.designator => {}
-                Change::Rescheduled(row, leg) => {
+                LegChange::Scheduled(leg) => after.push(designated(leg)),
+                LegChange::Rescheduled(row, leg) if row.leg.designator == leg.designator => {}
+                LegChange::Rescheduled(row, leg) => {
                     gone.insert(designated(&row.leg));
                     after.push(designated(leg));
                 }
-                Change::Cancelled(row) => {
+                LegChange::Cancelled(row) => {
                     gone.insert(designated(&row.leg));
                 }
             }
