@@ -11,7 +11,7 @@ use axum::http::request::Parts;
 use parking_lot::Mutex;
 use rotabase_database::Database;
 use rotabase_database::scram::ScramVerifier;
-use rotabase_database::session::{Backend as _, Session, Visitor};
+use rotabase_database::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
 
 use crate::error::Refusal;
@@ -45,7 +45,7 @@ pub(crate) struct Login {
     pub(crate) role: String,
     /// Of the password that it has proved, if it had to.
     proved: Option<ScramVerifier>,
-    visitor: Visitor,
+    visitor: ClientInfo,
     begun: Instant,
     used: Mutex<Instant>,
     /// How many sessions may still be taken.
@@ -59,7 +59,7 @@ impl Login {
     /// A role that has proved who it is.
     pub(crate) fn new(role: String, proved: Option<ScramVerifier>, peer: &Peer) -> Self {
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-        let visitor = Visitor {
+        let visitor = ClientInfo {
             peer: Some(peer.address),
             tls: peer.is_encrypted,
             settings: SETTINGS.map(owned).to_vec(),
@@ -100,7 +100,7 @@ impl Login {
         if let Some((_, session)) = self.idle.lock().pop() {
             return Ok(session);
         }
-        let visitor = Visitor { peer: Some(address), ..self.visitor.clone() };
+        let visitor = ClientInfo { peer: Some(address), ..self.visitor.clone() };
         Ok(console.database().session_of(&self.role, visitor)?)
     }
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use maud::{Markup, html};
 use parking_lot::Mutex;
 use rotabase_database::Database;
-use rotabase_database::session::Visitor;
+use rotabase_database::session::ClientInfo;
 use rotabase_queries::error::SqlError;
 
 use super::values;
@@ -56,7 +56,8 @@ async fn take(database: &Database) -> Result<Sample, SqlError> {
         (SELECT sum(last_index) FROM rotabase.shards), (SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid()),
         (SELECT max(extract(epoch FROM lag)) FROM rotabase.projections)";
     let settings = vec![("application_name".to_owned(), "console".to_owned())];
-    let mut session = database.session_of(OWNER, Visitor { settings, ..Visitor::default() })?;
+    let mut session =
+        database.session_of(OWNER, ClientInfo { settings, ..ClientInfo::default() })?;
     let rows = texts(&mut session, SAMPLE, &[]).await;
     session.end().await;
     let [transactions, entries, sessions, lag] =

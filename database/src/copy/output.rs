@@ -21,7 +21,9 @@ use super::progress::Entry;
 use super::ssim::copy_ssim_out;
 use crate::read::{Stream, reading};
 use crate::session::access::Access;
-use crate::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Rows, RowsTag};
+use crate::session::api::{
+    CopyOut, CopyRows, CopySource, CopyStep, Execution, ResultRows, RowsTag,
+};
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::subscriptions::entries::copy_entries;
@@ -66,7 +68,7 @@ pub(crate) async fn copy_to(
 
 /// The stream of a query's rows in a COPY format.
 struct EncodedRows {
-    rows: Rows,
+    rows: ResultRows,
     encoder: Encoder,
     entry: Arc<Entry>,
     count: u64,

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use super::query::Stream;
 use super::snapshot::reading;
 use crate::session::access::Access;
-use crate::session::api::{Execution, Prepared, Rows, RowsTag};
+use crate::session::api::{Execution, Prepared, ResultRows, RowsTag};
 use crate::session::bound::{BoundStatement, SessionStatement};
 use crate::session::client::Session;
 use crate::session::cursor::{Backward, Cursor, CursorKind, Rerun};
@@ -64,7 +64,7 @@ async fn run(
     context: ExecContext,
     statement: running::Statement,
     permits: Arc<Semaphore>,
-) -> Result<Rows> {
+) -> Result<ResultRows> {
     let rows = bound.rows()?;
     let columns = Arc::clone(&rows.plan.columns);
     let stream = Stream::open(rows, context, statement, permits).await?;
@@ -133,7 +133,7 @@ impl Session {
             },
             PortalState::Rows(rows) => rows,
             PortalState::Exhausted(tag) => {
-                RowCursor::new(Rows::complete(columns, tag, Batch::default()))
+                RowCursor::new(ResultRows::complete(columns, tag, Batch::default()))
             }
             PortalState::Spent => return Err(cannot_run(name)),
         };

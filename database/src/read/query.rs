@@ -21,7 +21,7 @@ use tokio::sync::Semaphore;
 use super::blocking::{blocking, permit};
 use super::snapshot::reading;
 use crate::session::access::{Access, Measuring};
-use crate::session::api::{Execution, RowSource, Rows, RowsTag};
+use crate::session::api::{Execution, ResultRows, RowSource, RowsTag};
 use crate::session::bound::{BoundStatement, Planned};
 use crate::session::running;
 use crate::sqlstate;
@@ -45,7 +45,7 @@ pub(crate) async fn query(
         let (done, unread) =
             direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
-            return Ok(Execution::Rows(Rows::complete(columns, tag, batch)));
+            return Ok(Execution::Rows(ResultRows::complete(columns, tag, batch)));
         }
         context = unread;
     }
@@ -189,13 +189,13 @@ impl Stream {
         mut self,
         columns: Arc<[rotabase_queries::plan::OutputColumn]>,
         tag: RowsTag,
-    ) -> Rows {
+    ) -> ResultRows {
         let first = self.first.pop_front();
         if self.cursor.is_none() && self.first.is_empty() {
             let batch = first.unwrap_or(Batch { width: columns.len(), ..Batch::default() });
-            return Rows::complete(columns, tag, batch);
+            return ResultRows::complete(columns, tag, batch);
         }
-        Rows::streamed(columns, tag, first, Box::new(self))
+        ResultRows::streamed(columns, tag, first, Box::new(self))
     }
 
     async fn next(&mut self) -> Result<Option<Batch>> {

@@ -23,7 +23,7 @@ use super::past::load_past_snapshots;
 use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
 use crate::session::access::Access;
-use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
@@ -61,7 +61,7 @@ pub(crate) async fn query_locking(
         batch.rows += 1;
     }
     let columns = bound.bound.columns().unwrap_or_else(|| Arc::from([]));
-    Ok(Execution::Rows(Rows::complete(columns, RowsTag::Counted("SELECT"), batch)))
+    Ok(Execution::Rows(ResultRows::complete(columns, RowsTag::Counted("SELECT"), batch)))
 }
 
 /// Runs the locking queries inside a statement, and returns the statement with their rows in their place.

@@ -126,7 +126,7 @@ pub struct Prepared<S> {
     /// The resolved types of its parameters.
     pub parameters: Vec<PgType>,
     /// The result columns, or `None` if it returns no rows. A statement from [`SessionApi::parse`] may have `None` here
-    /// and still return rows; [`Rows::columns`] is authoritative.
+    /// and still return rows; [`ResultRows::columns`] is authoritative.
     pub columns: Option<Arc<[OutputColumn]>>,
     /// The cached description of the columns in text format, encoded on first use.
     pub described: OnceLock<Box<[u8]>>,
@@ -152,7 +152,7 @@ pub struct ExecuteOptions {
 #[derive(Debug)]
 pub enum Execution {
     /// The statement returns rows.
-    Rows(Rows),
+    Rows(ResultRows),
     /// The statement completed with this command tag.
     Done(String),
     /// COPY FROM STDIN has started. Pass its input to [`SessionApi::copy_data`].
@@ -196,7 +196,7 @@ pub trait RowSource: Send {
 }
 
 /// The rows of a result.
-pub struct Rows {
+pub struct ResultRows {
     /// The result columns.
     pub columns: Arc<[OutputColumn]>,
     /// The command tag to send after the last row.
@@ -204,11 +204,15 @@ pub struct Rows {
     /// The column formats to use if the client does not specify any.
     pub formats: Formats,
     ready: Option<Batch>,
-    /// The mutex only makes `Rows` `Sync`: a session may own it and is shared by reference across awaits.
+    /// The mutex only makes `ResultRows` `Sync`: a session may own it and is shared by reference across awaits.
     source: Option<Mutex<Box<dyn RowSource>>>,
 }
 
-impl Rows {
+/// The former name of [`ResultRows`].
+#[deprecated(note = "renamed to `ResultRows`")]
+pub type Rows = ResultRows;
+
+impl ResultRows {
     /// Creates a result from a single complete batch.
     pub fn complete(columns: Arc<[OutputColumn]>, tag: RowsTag, batch: Batch) -> Self {
         Self { columns, tag, formats: Formats::Text, ready: Some(batch), source: None }
@@ -269,9 +273,9 @@ impl Rows {
     }
 }
 
-impl fmt::Debug for Rows {
+impl fmt::Debug for ResultRows {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Rows")
+        f.debug_struct("ResultRows")
             .field("columns", &self.columns)
             .field("tag", &self.tag)
             .finish_non_exhaustive()

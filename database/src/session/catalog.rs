@@ -56,7 +56,9 @@ impl CatalogChanges {
 
 impl fmt::Debug for CatalogChanges {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ChangedNames").field("changes", &self.changes.len()).finish_non_exhaustive()
+        f.debug_struct("CatalogChanges")
+            .field("changes", &self.changes.len())
+            .finish_non_exhaustive()
     }
 }
 

@@ -26,7 +26,7 @@ use crate::write::StatementParts;
 
 /// The connection details of a client that uses a protocol other than PostgreSQL's, such as HTTP.
 #[derive(Clone, Debug, Default)]
-pub struct Visitor {
+pub struct ClientInfo {
     /// The client's address, or `None` for a local connection without one.
     pub peer: Option<SocketAddr>,
     /// Whether the connection is encrypted.
@@ -41,12 +41,12 @@ impl Database {
     /// Opens an embedded session as the role `user`. No password is required, because a program that embeds the library
     /// can already read the data files.
     pub fn session(&self, user: &str) -> Result<Session> {
-        self.session_of(user, Visitor { may_follow: true, ..Visitor::default() })
+        self.session_of(user, ClientInfo { may_follow: true, ..ClientInfo::default() })
     }
 
     /// Opens a session for a client that the caller has already authenticated as the role `user`.
-    pub fn session_of(&self, user: &str, visitor: Visitor) -> Result<Session> {
-        let Visitor { peer, tls, settings, may_follow } = visitor;
+    pub fn session_of(&self, user: &str, visitor: ClientInfo) -> Result<Session> {
+        let ClientInfo { peer, tls, settings, may_follow } = visitor;
         let pid = self.shared().sessions.embedded_pid();
         let (user, database) = (user.to_owned(), DATABASE_NAME.to_owned());
         let start = SessionStart { user, database, settings, pid, peer, tls, may_follow };

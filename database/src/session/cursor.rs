@@ -13,7 +13,7 @@ use rotabase_queries::exec::Batch;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::FetchDirection;
 
-use super::api::{Rows, RowsTag};
+use super::api::{ResultRows, RowsTag};
 use super::portals::{Formats, RowCursor, cannot_run};
 
 /// The maximum number of rows that a cursor may buffer, and that `FETCH n` may return.
@@ -26,7 +26,7 @@ const FETCHED: RowsTag = RowsTag::Counted("FETCH");
 
 /// Reruns a cursor's query with the given statement timeout.
 pub(crate) type Rerun =
-    Box<dyn Fn(Option<Duration>) -> BoxFuture<'static, Result<Rows>> + Send + Sync>;
+    Box<dyn Fn(Option<Duration>) -> BoxFuture<'static, Result<ResultRows>> + Send + Sync>;
 
 /// How a cursor supports backward fetches.
 pub(crate) enum Backward {
@@ -104,7 +104,7 @@ impl Cursor {
         let Some(kept) = &mut self.kept else {
             let mut rows = Batch::of_width(self.columns.len());
             self.source.pass(usize::MAX, Some(&mut rows)).await?;
-            let rows = Rows::complete(Arc::clone(&self.columns), FETCHED, rows);
+            let rows = ResultRows::complete(Arc::clone(&self.columns), FETCHED, rows);
             self.source = RowCursor::new(rows);
             return Ok(());
         };
@@ -124,7 +124,7 @@ impl Cursor {
         name: &str,
         direction: FetchDirection,
         timeout: Option<Duration>,
-    ) -> Result<Rows> {
+    ) -> Result<ResultRows> {
         let is_all = self.kept.is_none() && direction == FetchDirection::Forward(i64::MAX);
         let direction = if is_all { FetchDirection::Forward(FETCHED_AT_ONCE) } else { direction };
         let mut rows = Some(Batch::of_width(self.columns.len()));
@@ -133,7 +133,7 @@ impl Cursor {
         let mut rows = if is_all && passed == size(FETCHED_AT_ONCE) {
             self.rest(rows, timeout)
         } else {
-            Rows::complete(Arc::clone(&self.columns), FETCHED, rows)
+            ResultRows::complete(Arc::clone(&self.columns), FETCHED, rows)
         };
         rows.formats = if self.kind.binary { Formats::Binary } else { Formats::Text };
         Ok(rows)
@@ -150,8 +150,8 @@ impl Cursor {
     }
 
     /// Returns a stream of `rows` followed by all remaining rows, with no limit on their number.
-    fn rest(&mut self, rows: Batch, timeout: Option<Duration>) -> Rows {
-        let none = Rows::complete(Arc::clone(&self.columns), FETCHED, Batch::default());
+    fn rest(&mut self, rows: Batch, timeout: Option<Duration>) -> ResultRows {
+        let none = ResultRows::complete(Arc::clone(&self.columns), FETCHED, Batch::default());
         let source = std::mem::replace(&mut self.source, RowCursor::new(none));
         // The true position is unknown. A later backward fetch determines it.
         (self.position, self.last) = (usize::MAX, Some(usize::MAX - 1));
@@ -347,7 +347,7 @@ impl RowCursor {
     }
 
     /// Returns a stream of `first` followed by the rows that have not been read yet.
-    fn into_rest(mut self, mut first: Batch) -> Rows {
+    fn into_rest(mut self, mut first: Batch) -> ResultRows {
         let left = self.batch.values.drain(self.next * self.batch.width..);
         first.values.extend(left);
         first.rows += self.batch.rows - self.next;

@@ -11,7 +11,7 @@ use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat};
 use rotabase_queries::types::Datum;
 
 use super::access::Measuring;
-use super::api::{Execution, Rows, RowsTag};
+use super::api::{Execution, ResultRows, RowsTag};
 use super::bind::plan_part;
 use super::bound::BoundStatement;
 use super::client::Session;
@@ -88,7 +88,7 @@ impl Session {
         let values: Vec<Datum> = text.into_iter().map(Datum::text).collect();
         let batch = Batch { width: 1, rows: values.len(), values };
         let tag = RowsTag::Fixed("EXPLAIN".to_owned());
-        Ok(Execution::Rows(Rows::complete(asked.columns(), tag, batch)))
+        Ok(Execution::Rows(ResultRows::complete(asked.columns(), tag, batch)))
     }
 }
 

@@ -33,13 +33,15 @@ pub(crate) mod verdict;
 pub(crate) mod visibility;
 pub(crate) mod wakeup;
 
+#[expect(deprecated, reason = "the former name stays available")]
+pub use api::Rows;
 pub use api::{
     Backend, CancelHandle, CopyInFormat, CopyOut, CopyRows, CopySource, CopyStep, ExecuteOptions,
-    Execution, Logged, Login, Notice, Notification, Prepared, RowSource, Rows, RowsTag, SessionApi,
-    SessionStart, Severity, StatementLog, Statements,
+    Execution, Logged, Login, Notice, Notification, Prepared, ResultRows, RowSource, RowsTag,
+    SessionApi, SessionStart, Severity, StatementLog, Statements,
 };
 pub use client::Session;
-pub use connect::Visitor;
+pub use connect::ClientInfo;
 pub use embedded::Reply;
 pub use log::LOG_TARGET;
 pub use panics::{catch_async_panic, catch_panic};
@@ -47,3 +49,7 @@ pub use portals::{Formats, Portal, PortalState, Portals, RowCursor};
 pub use redaction::{HIDDEN, without_password};
 pub use settings::{SERVER_VERSION, SERVER_VERSION_NUM, check_session_default};
 pub use wakeup::Wakeup;
+
+/// The former name of [`ClientInfo`].
+#[deprecated(note = "renamed to `ClientInfo`")]
+pub type Visitor = ClientInfo;

@@ -13,7 +13,7 @@ use rotabase_queries::exec::Batch;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 
-use super::api::{Prepared, Rows, RowsTag};
+use super::api::{Prepared, ResultRows, RowsTag};
 use super::cursor::Cursor;
 
 /// The maximum number of named portals per session.
@@ -79,7 +79,7 @@ pub enum PortalState {
 /// A result together with the current read position in it.
 pub struct RowCursor {
     /// The rows that follow the current batch.
-    pub rows: Rows,
+    pub rows: ResultRows,
     /// The current batch.
     pub batch: Batch,
     /// The index of the next row in `batch`.
@@ -92,7 +92,7 @@ pub struct RowCursor {
 
 impl RowCursor {
     /// Creates a cursor at the first row.
-    pub fn new(rows: Rows) -> Self {
+    pub fn new(rows: ResultRows) -> Self {
         Self { rows, batch: Batch::default(), next: 0, ended: false, given: 0 }
     }
 }

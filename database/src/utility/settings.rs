@@ -12,7 +12,7 @@ use rotabase_queries::types::{Datum, PgType};
 
 use crate::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
 use crate::session::access::Access;
-use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::running;
 use crate::session::settings::SessionSettings;
 use crate::transaction::{follow_defaults, set_mode};
@@ -98,14 +98,14 @@ pub(super) fn show_all(access: &mut Access) -> Result<Execution> {
         rows: rows.len(),
         values: rows.into_iter().flatten().map(Datum::text).collect(),
     };
-    Ok(Execution::Rows(Rows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch)))
+    Ok(Execution::Rows(ResultRows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch)))
 }
 
 /// Builds the single-value result of SHOW.
 fn shown(column: impl Into<String>, value: String) -> Execution {
     let columns = Arc::from([OutputColumn::computed(column, PgType::Text)]);
     let batch = Batch { width: 1, rows: 1, values: vec![Datum::text(value)] };
-    Execution::Rows(Rows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch))
+    Execution::Rows(ResultRows::complete(columns, RowsTag::Fixed("SHOW".to_owned()), batch))
 }
 
 /// Records that a backup has completed, for monitoring the age of the last backup. Returns the recorded time.

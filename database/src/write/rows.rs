@@ -20,7 +20,7 @@ use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 
 use crate::leg_ids::LegIdSource;
 use crate::session::access::Access;
-use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::submit_error::SubmitError;
 use crate::transaction::block::OpenTransaction;
 
@@ -118,7 +118,7 @@ impl StatementCommands {
             evaluator.evaluate(&row, &mut batch.values)?;
             batch.rows += 1;
         }
-        Ok(Execution::Rows(Rows::complete(
+        Ok(Execution::Rows(ResultRows::complete(
             Arc::clone(&returning.columns),
             RowsTag::Fixed(tag),
             batch,

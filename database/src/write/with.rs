@@ -17,7 +17,7 @@ use super::insert::insert;
 use super::update_delete::update_or_delete;
 use crate::read::{query, read_snapshot, wait_until_current};
 use crate::session::access::Access;
-use crate::session::api::{Execution, Rows, RowsTag};
+use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
@@ -103,7 +103,7 @@ async fn run_parts(
         RowsTag::Counted(word) => RowsTag::Counted(word),
         RowsTag::Fixed(tag) => RowsTag::Fixed(tag.clone()),
     };
-    Ok(Execution::Rows(Rows::complete(Arc::clone(&rows.columns), tag, all)))
+    Ok(Execution::Rows(ResultRows::complete(Arc::clone(&rows.columns), tag, all)))
 }
 
 async fn run_part(
@@ -159,7 +159,7 @@ fn returning_mut(bound: &mut Bound) -> Option<&mut Returning> {
 }
 
 /// Collects `rows` into a VALUES plan.
-async fn rows_of(mut rows: Rows, columns: &Arc<[OutputColumn]>) -> Result<Plan> {
+async fn rows_of(mut rows: ResultRows, columns: &Arc<[OutputColumn]>) -> Result<Plan> {
     let mut values = Vec::new();
     while let Some(batch) = rows.next_batch().await? {
         for row in batch.iter() {

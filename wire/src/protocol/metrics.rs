@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlState};
 
 use crate::metrics::{Counter, Metrics};
-use crate::session::{Execution, Rows, RowsTag};
+use crate::session::{Execution, ResultRows, RowsTag};
 
 /// The commands that are counted by name; all others are `other`.
 const COMMANDS: [&str; 12] = [
@@ -76,10 +76,10 @@ impl ProtocolMetrics {
     pub(crate) fn executed(&self, command: &str, executed: &Result<Execution>) {
         let tag = match executed {
             _ if command != "EXECUTE" => command,
-            Ok(Execution::Rows(Rows { tag: RowsTag::Counted(tag), .. })) => tag,
-            Ok(Execution::Rows(Rows { tag: RowsTag::Fixed(tag), .. }) | Execution::Done(tag)) => {
-                tag.split(' ').next().unwrap_or_default()
-            }
+            Ok(Execution::Rows(ResultRows { tag: RowsTag::Counted(tag), .. })) => tag,
+            Ok(
+                Execution::Rows(ResultRows { tag: RowsTag::Fixed(tag), .. }) | Execution::Done(tag),
+            ) => tag.split(' ').next().unwrap_or_default(),
             _ => command,
         };
         self.statement(tag);

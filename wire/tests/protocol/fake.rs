@@ -222,14 +222,14 @@ impl FakeSession {
                 self.portals.clear();
                 done("ROLLBACK")
             }
-            "rows" => Ok(Execution::Rows(Rows::complete(
+            "rows" => Ok(Execution::Rows(ResultRows::complete(
                 columns(),
                 RowsTag::Counted("SELECT"),
                 rows(0, number),
             ))),
             "stream" => {
                 let source = Box::new(Counting { next: 0, end: number });
-                Ok(Execution::Rows(Rows::streamed(
+                Ok(Execution::Rows(ResultRows::streamed(
                     columns(),
                     RowsTag::Counted("SELECT"),
                     None,
