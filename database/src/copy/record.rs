@@ -316,7 +316,6 @@ impl Records {
         self.raw.push(byte);
         self.state = RecordState::Field;
         match byte {
-            b'N' => {} // The NULL marker, which `end_field` detects in the raw field.
             b'b' => self.record.push(8),
             b'f' => self.record.push(12),
             b'n' => self.record.push(b'\n'),
@@ -326,9 +325,6 @@ impl Records {
             b'x' => self.state = RecordState::Hex(0, 0),
             b'0'..=b'7' => self.state = RecordState::Octal(1, byte - b'0'),
             byte => self.record.push(byte),
-        }
-        if byte == b'N' && self.raw != b"\\N" {
-            self.record.push(b'N');
         }
     }
 
@@ -512,6 +508,11 @@ mod tests {
         for cut in 1..=input.len() {
             assert_eq!(read(&text(), input, cut), expected, "cut into {cut}");
         }
+    }
+
+    #[test]
+    fn backslash_n_is_null_only_as_a_whole_field() {
+        assert_eq!(all_of(&text(), "\\Nabc\t\\N\ta\\N\n"), "Nabc|null|aN");
     }
 
     #[test]
