@@ -64,7 +64,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("past_bytes_max", Some("B"), true, "What the schedule as of past instants may take on disk.", None),
     info("disk_reserve", Some("B"), true, "What stays free on the disk: where less is, writes are refused and reading goes on; by default 1 GiB, and a twentieth of a smaller disk.", Some("1GB")),
     info("clock_offset_max", Some("s"), true, "By how much the clocks of a cluster's nodes may differ.", None),
-    info("log_archive", None, true, "Where the oldest part of the log goes: a directory or s3://bucket/folder, gs://, az://.", Some("s3://bucket/folder")),
+    info("log_archive", None, true, "Archive for old log entries: a directory (relative to the data directory), s3://, gs:// or az://.", Some("s3://bucket/folder")),
     info("log_keep", None, true, "How old it is then.", None),
     info("log_level", None, false, "How much is logged: error, warn, info, debug, trace, or a filter as rotabase=debug,info.", None),
     info("log_format", None, true, "How log lines look: text or json.", None),

@@ -364,7 +364,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         "0",
         SettingKind::Milliseconds(0),
         false,
-        "Accepted for compatibility; nothing waits for a lock.",
+        "Longest wait for a row lock before a statement fails, in milliseconds. 0 disables the limit.",
     ),
     setting("log_connections", "off", SettingKind::Bool, false, "Logs each session that begins."),
     setting("log_disconnections", "off", SettingKind::Bool, false, "Logs each session that ends."),
