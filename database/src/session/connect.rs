@@ -109,14 +109,8 @@ impl Session {
         start.settings.iter().try_for_each(|(name, _)| names.check_may_set(name))?;
         options.extend(start.settings);
         let objects = Arc::<rotabase_queries::catalog::System>::clone(&shared.system);
-        let mut settings = SessionSettings::new(
-            objects,
-            &authenticated,
-            &start.database,
-            start.pid,
-            &options,
-            now,
-        )?;
+        let (user, name) = (&authenticated, &start.database);
+        let mut settings = SessionSettings::new(objects, user, name, start.pid, &options, now)?;
         if database.replica().is_some() {
             settings.add_replica_settings();
         }

@@ -152,7 +152,10 @@ fn run(seed: u64) {
     ];
     while !steps.is_empty() {
         let step = steps.swap_remove(model.random.index(steps.len()));
-        println!("seed {seed}: {step:?}");
+        #[expect(clippy::print_stdout, reason = "the output of a failed test shows its steps")]
+        {
+            println!("seed {seed}: {step:?}");
+        }
         model.execute(step);
         model.check();
     }
