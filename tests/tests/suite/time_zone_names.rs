@@ -20,3 +20,9 @@ fn a_zone_name_that_is_also_an_abbreviation_causes_a_warning() {
         assert_eq!(printed.err.matches(WARNING).count(), warnings, "{sql}: {printed:?}");
     }
 }
+
+#[test]
+fn pg_timezone_names_shows_the_offset_from_utc() {
+    let offset = "SELECT utc_offset FROM pg_timezone_names WHERE name = 'Asia/Kolkata';";
+    assert_eq!(Server::start().psql(offset).expect_success().trim(), "05:30:00");
+}

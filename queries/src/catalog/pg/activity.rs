@@ -194,7 +194,7 @@ pub(in crate::catalog) fn time_zones(time: i64) -> Vec<[Datum; 4]> {
         let found = zone::find(&name)?;
         let (abbreviation, summer) = zone::abbreviation_at(&found, time);
         let offset = zone::offset_at(&found, time);
-        let offset = Interval { microseconds: offset, ..Interval::default() };
+        let offset = Interval { microseconds: offset * 1_000_000, ..Interval::default() };
         Some([text(name), text(abbreviation), Datum::Interval(offset), bool(summer)])
     };
     names.into_iter().filter_map(row).collect()
