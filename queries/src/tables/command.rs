@@ -218,7 +218,7 @@ fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Res
             format!("column \"{name}\" of relation \"{}\" cannot be updated", target.table());
         return Err(SqlError::unsupported(message)
             .with_detail(format!("It is {what}."))
-            .with_hint("Delete the row and insert it anew."));
+            .with_hint("Delete the row and insert a new one."));
     }
     Ok(())
 }

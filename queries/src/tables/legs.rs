@@ -59,7 +59,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::text(leg.suffix().to_string()),
     },
     Column {
-        definition: required("day_of_origin", Date, "The day on which the flight begins, in UTC.").kept(ColumnKind::Date),
+        definition: required("day_of_origin", Date, "Local date on which the first leg of the flight departs.").kept(ColumnKind::Date),
         stored: |_, value, _| Ok(Datum::Date(Fields::at(value, leg::DAY_OF_ORIGIN).int4()?)),
         value: |leg, _| Datum::Date(leg.designator.day_of_origin.0),
     },

@@ -138,7 +138,7 @@ struct ReplicaArguments {
     /// Follow one of these nodes as a read replica: their PostgreSQL ports.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     replica_of: Vec<String>,
-    /// The role that a replica connects as; a superuser on the nodes it follows.
+    /// The role that a replica connects as. It needs REPLICATION on the nodes that it follows.
     #[arg(long, env = "ROTABASE_REPLICA_USER", value_name = "ROLE",
           default_value = crate::roles::BOOTSTRAP_ROLE)]
     replica_user: String,
@@ -187,7 +187,7 @@ struct ServerArguments {
     /// Where PostgreSQL clients connect; port 0 picks a free one [default: 127.0.0.1:7432].
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
-    /// Where metrics and health are served; port 0 picks a free one [default: 127.0.0.1:7480].
+    /// Address of the console, metrics and health checks; port 0 picks a free one [default: 127.0.0.1:7480].
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
     /// How much is logged: error, warn, info, debug, trace, or a filter [default: info].
