@@ -1,4 +1,5 @@
-//! Who is logged in: each browser by a random cookie, with a few sessions of its role.
+//! The registry of logged-in browsers. A random cookie identifies each login, which has a small pool of sessions of its
+//! role.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,23 +19,23 @@ use crate::error::Refusal;
 use crate::receipts::Receipts;
 use crate::{Console, Peer};
 
-/// The browsers that may be logged in; the one that was not used for longest makes room for the next.
+/// The maximum number of logins. A new login beyond it evicts the least recently used one.
 const LOGINS_MAX: usize = 64;
 
-/// The statements that a login may run at once, each in a session of its own.
+/// The maximum number of concurrent requests per login, each with its own session.
 pub(crate) const SESSIONS_MAX: usize = 4;
 
-/// When a login ends by itself.
+/// The maximum lifetime of a login.
 pub(crate) const LOGIN_LASTS: Duration = Duration::from_hours(12);
 const LOGIN_RESTS_MAX: Duration = Duration::from_hours(2);
 
-/// How long a session is kept that nobody needs.
+/// The time after which an idle session is closed.
 const SESSION_RESTS_MAX: Duration = Duration::from_mins(1);
 
-/// What sessions begin with.
+/// The initial settings of console sessions.
 const SETTINGS: [(&str, &str); 2] = [("application_name", "console"), ("statement_timeout", "30s")];
 
-/// All that are logged in, by what their cookies say.
+/// All logins, keyed by their cookie tokens.
 #[derive(Default)]
 pub(crate) struct Logins {
     by_token: Mutex<BTreeMap<String, Arc<Login>>>,
@@ -43,20 +44,20 @@ pub(crate) struct Logins {
 /// A browser that is logged in.
 pub(crate) struct Login {
     pub(crate) role: String,
-    /// Of the password that it has proved, if it had to.
+    /// The verifier of the password used to log in, if one was required.
     proved: Option<ScramVerifier>,
     visitor: ClientInfo,
     begun: Instant,
     used: Mutex<Instant>,
-    /// How many sessions may still be taken.
+    /// One permit for each session that may be in use.
     pub(crate) places: Arc<Semaphore>,
-    /// Sessions that nobody uses now, and since when.
+    /// Idle sessions, each with the time at which it became idle.
     idle: Mutex<Vec<(Instant, Session)>>,
     pub(crate) receipts: Receipts,
 }
 
 impl Login {
-    /// A role that has proved who it is.
+    /// Creates a login for an authenticated role.
     pub(crate) fn new(role: String, proved: Option<ScramVerifier>, peer: &Peer) -> Self {
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
         let visitor = ClientInfo {
@@ -83,7 +84,8 @@ impl Login {
             || now.duration_since(*self.used.lock()) >= LOGIN_RESTS_MAX
     }
 
-    /// Whether its role would still be let in: a login opens sessions without proving anything again.
+    /// Returns whether the role may still log in and its password is unchanged and unexpired. A login opens new
+    /// sessions without authenticating again.
     fn is_admitted(&self, database: &Database) -> bool {
         database.login(&self.role).is_some_and(|role| {
             role.can_login
@@ -91,7 +93,7 @@ impl Login {
         })
     }
 
-    /// A session that is kept, or a new one.
+    /// Returns an idle session, or opens a new one.
     pub(crate) fn take(
         &self,
         console: &Console,
@@ -104,12 +106,12 @@ impl Login {
         Ok(console.database().session_of(&self.role, visitor)?)
     }
 
-    /// Keeps a session for the next request.
+    /// Returns a session to the pool.
     pub(crate) fn keep(&self, session: Session) {
         self.idle.lock().push((Instant::now(), session));
     }
 
-    /// Takes out the sessions that have rested long enough.
+    /// Removes and returns the sessions that have been idle for too long.
     fn rested(&self, now: Instant) -> Vec<Session> {
         let mut idle = self.idle.lock();
         let rests =
@@ -119,7 +121,7 @@ impl Login {
 }
 
 impl Logins {
-    /// Takes a login in.
+    /// Registers a login, evicting the least recently used one if the registry is full.
     pub(crate) fn add(&self, token: String, login: Login) {
         let mut by_token = self.by_token.lock();
         if by_token.len() >= LOGINS_MAX {
@@ -131,7 +133,7 @@ impl Logins {
         by_token.insert(token, Arc::new(login));
     }
 
-    /// Whose cookie this is.
+    /// Returns the valid login for a cookie token and resets its idle timer.
     fn find(&self, token: &str, database: &Database) -> Option<Arc<Login>> {
         let now = Instant::now();
         let mut by_token = self.by_token.lock();
@@ -144,7 +146,7 @@ impl Logins {
         Some(Arc::clone(login))
     }
 
-    /// Whether a login still holds. Unlike a request, this question does not prolong it.
+    /// Returns whether a login is still valid, without resetting its idle timer.
     pub(crate) fn has(&self, token: &str, database: &Database) -> bool {
         let by_token = self.by_token.lock();
         by_token
@@ -152,12 +154,12 @@ impl Logins {
             .is_some_and(|login| !login.has_ended(Instant::now()) && login.is_admitted(database))
     }
 
-    /// Ends a login with its sessions.
+    /// Ends a login and its sessions.
     pub(crate) fn remove(&self, token: &str) {
         self.by_token.lock().remove(token);
     }
 
-    /// Ends logins and sessions that have rested long enough.
+    /// Ends expired logins and closes sessions that have been idle for too long.
     pub(crate) async fn tidy(&self) {
         let now = Instant::now();
         let logins: Vec<Arc<Login>> = {
@@ -171,14 +173,14 @@ impl Logins {
     }
 }
 
-/// A request of somebody who is logged in.
+/// An authenticated request.
 #[derive(Clone)]
 pub(crate) struct Visit {
     pub(crate) console: Console,
     pub(crate) login: Arc<Login>,
     pub(crate) token: String,
     pub(crate) peer: Peer,
-    /// What the browser has seen, and wants to see at least.
+    /// The position token that the browser has seen. Reads must cover at least this position.
     pub(crate) position: Option<String>,
 }
 
@@ -200,7 +202,7 @@ impl FromRequestParts<Console> for Visit {
     }
 }
 
-/// The value of a cookie.
+/// Returns the value of the cookie called `name`.
 fn cookie<'p>(parts: &'p Parts, name: &str) -> Option<&'p str> {
     let cookies = parts.headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
     let mut pairs = cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));

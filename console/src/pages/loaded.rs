@@ -183,7 +183,7 @@ fn figure(number: &str, what: &str) -> Markup {
 }
 
 /// Splits the summary notice of an SSIM import into numbers and their labels. An example notice is
- /// `17 legs: 3 new, 2 re-timed; 1 violation appeared, 0 ended`.
+/// `17 legs: 3 new, 2 re-timed; 1 violation appeared, 0 ended`.
 fn figures(message: &str) -> Option<Vec<(String, String)>> {
     let (legs, rest) = message.split_once(": ")?;
     let mut figures: Vec<(String, String)> = Vec::new();

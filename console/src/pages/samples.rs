@@ -1,5 +1,5 @@
-//! The last quarter of an hour in a few numbers, which are read every ten seconds, whether anybody looks or not: whoever
-//! opens the page does so because something was slow a minute ago.
+//! Charts of the last 15 minutes of activity for the Cluster page. Samples are taken every ten seconds even without a
+//! viewer, because operators usually open the page after a slowdown.
 
 use std::collections::VecDeque;
 use std::sync::Weak;
@@ -15,19 +15,19 @@ use super::values;
 use crate::Shared;
 use crate::sessions::texts;
 
-/// The samples that are kept.
+/// The number of samples kept.
 const SAMPLES_MAX: usize = 90;
 
 const SAMPLED_EVERY: Duration = Duration::from_secs(10);
 
-/// The role that every database has.
+/// The built-in role that every database has.
 const OWNER: &str = "rotabase";
 
-/// The newest samples, the oldest first.
+/// The most recent samples, oldest first.
 #[derive(Default)]
 pub(crate) struct Samples(Mutex<VecDeque<Sample>>);
 
-/// What is read at an instant. The first two only grow.
+/// The metrics at one point in time. `transactions` and `entries` are cumulative counters.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     at: Instant,
@@ -37,13 +37,13 @@ struct Sample {
     lag: f64,
 }
 
-/// Takes samples as long as there is the console.
+/// Takes samples until the console is dropped.
 pub(crate) async fn sample(shared: Weak<Shared>) {
     loop {
         let Some(console) = shared.upgrade() else { return };
         match take(&console.database).await {
             Ok(sample) => console.samples.add(sample),
-            // A gap says as much as a number.
+            // A failed sample is skipped.
             Err(error) => tracing::debug!(%error, "could not take a sample for the console"),
         }
         drop(console);
@@ -81,7 +81,7 @@ impl Samples {
         }
     }
 
-    /// The numbers as charts.
+    /// Renders the samples as charts.
     pub(super) fn charts(&self) -> Markup {
         let samples: Vec<Sample> = self.0.lock().iter().copied().collect();
         let rate = |count: fn(&Sample) -> f64| -> Vec<f64> {
@@ -105,7 +105,7 @@ impl Samples {
     }
 }
 
-/// The height of a chart in its own measure; a sample is one wide.
+/// The height of a chart in SVG units. Each sample is one unit wide.
 const HEIGHT: f64 = 30.0;
 
 fn chart(title: &str, values: &[f64]) -> Markup {
@@ -121,7 +121,7 @@ fn chart(title: &str, values: &[f64]) -> Markup {
     }
 }
 
-/// The newest value stands at the right.
+/// Returns the points of the SVG polyline, with the newest value at the right edge.
 fn points(values: &[f64], most: f64) -> String {
     let first = SAMPLES_MAX - values.len().min(SAMPLES_MAX);
     let height = |value: f64| {
@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_value_stands_at_the_right() {
+    fn newest_value_is_at_the_right_edge() {
         assert_eq!(points(&[0.0, 2.0], 2.0), "89,29.0 90,1.0");
         assert_eq!(points(&[0.0], 0.0), "90,29.0");
         assert_eq!(points(&[], 0.0), "");

@@ -1,4 +1,4 @@
-//! What the protocol layer counts.
+//! The Prometheus counters of the protocol layer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use rotabase_queries::error::{Result, SqlState};
 use crate::metrics::{Counter, Metrics};
 use crate::session::{Execution, ResultRows, RowsTag};
 
-/// The commands that are counted by name; all others are `other`.
+/// The commands that have their own metric label. All others are counted as `other`.
 const COMMANDS: [&str; 12] = [
     "SELECT", "INSERT", "UPDATE", "DELETE", "BEGIN", "COMMIT", "COPY", "EXPLAIN", "FETCH",
     "ROLLBACK", "SET", "SHOW",
@@ -72,7 +72,7 @@ impl ProtocolMetrics {
         })
     }
 
-    /// Counts a statement that has been executed; `EXECUTE` as what it has run.
+    /// Counts an executed statement. `EXECUTE` is counted as the command that it ran.
     pub(crate) fn executed(&self, command: &str, executed: &Result<Execution>) {
         let tag = match executed {
             _ if command != "EXECUTE" => command,
@@ -92,7 +92,7 @@ impl ProtocolMetrics {
         found.map_or(&self.statements_other, |(_, counter)| counter).increment();
     }
 
-    /// Counts an error by the class of its code.
+    /// Counts an error by its SQLSTATE class.
     pub(crate) fn error(&self, state: SqlState) {
         let class = state.0.get(..2).unwrap_or("XX");
         let mut errors = self.errors.lock();

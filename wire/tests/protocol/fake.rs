@@ -1,4 +1,4 @@
-//! A session that understands a handful of words, and a server over it.
+//! A fake session that implements a few keyword statements, and a test server that uses it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -17,11 +17,11 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::{Datum, PgType};
 use tokio::sync::Notify;
 
-/// What the tests look at from outside.
+/// The state of the fake sessions that tests can observe.
 #[derive(Debug, Default)]
 pub(crate) struct Observed {
     pub(crate) closed: AtomicUsize,
-    /// Futures that were dropped before their end.
+    /// The number of futures that were dropped before completion.
     pub(crate) dropped: AtomicUsize,
     pub(crate) copied: AtomicUsize,
     pub(crate) waiting: Notify,
@@ -131,7 +131,7 @@ impl RowSource for Counting {
 
 struct Lines {
     left: usize,
-    /// After the lines, wait until cancelled.
+    /// If set, the source waits for cancellation after its last line.
     cancel: Option<Arc<(AtomicBool, Notify)>>,
 }
 
@@ -161,7 +161,7 @@ async fn wait(cancel: &(AtomicBool, Notify)) -> SqlError {
     SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
 }
 
-/// Notes when a future is dropped before its end.
+/// Counts a future that is dropped before completion.
 struct Unfinished(Arc<Observed>, bool);
 
 impl Drop for Unfinished {
@@ -329,7 +329,7 @@ impl SessionApi for FakeSession {
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> Vec<Result<Execution>> {
         let mut results = Vec::new();
-        // Two at a time.
+        // Run at most two executions per call.
         while results.len() < 2
             && let Some(parameters) = runs.pop_front()
         {
@@ -431,7 +431,7 @@ impl SessionApi for FakeSession {
     }
 }
 
-/// A server over the fake, on a free port.
+/// A server with the fake backend, listening on a free port.
 pub(crate) struct Running {
     pub(crate) server: Server,
     pub(crate) observed: Arc<Observed>,
@@ -444,7 +444,7 @@ impl Running {
     }
 }
 
-/// How a test wants its server.
+/// The options of a test server.
 pub(crate) struct Options {
     pub(crate) local: AuthMethod,
     pub(crate) tls: Option<Tls>,
