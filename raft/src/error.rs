@@ -1,4 +1,4 @@
-//! How a write or a strong read can fail, and what is then certain.
+//! The errors of writes, strong reads and node startup.
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
@@ -6,65 +6,66 @@ use rotabase_engine::position::ShardId;
 
 use crate::replica::type_config::Machine;
 
-/// Why a statement was not acknowledged. All but [`WriteError::OutcomeUnknown`] say that nothing was stored.
+/// The reason why a statement failed. Every variant except [`WriteError::OutcomeUnknown`] guarantees that nothing was
+/// stored.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError<D: Domain> {
-    /// A rule of the domain refused a command; the statement left no trace.
+    /// A domain rule refused a command.
     #[error("{refusal}")]
     Refused {
-        /// Which of the statement's requests, from 0; the first if several were refused.
+        /// The zero-based index of the first refused request.
         request: usize,
-        /// Why.
+        /// The rule's reason for the refusal.
         refusal: D::Refusal,
     },
-    /// Aggregates do not have the versions that requests expected; the statement left no trace.
+    /// Some aggregates do not have the versions that the requests expected.
     #[error("{} of the changed rows have another version than expected", requests.len())]
     VersionMismatch {
-        /// All requests whose expectation failed, in ascending order.
+        /// The indexes of all mismatching requests, in ascending order.
         requests: Vec<usize>,
     },
-    /// The shard is led by another machine; nothing was stored.
+    /// Another node leads the shard.
     #[error("shard {shard} is led by another machine")]
     NotLeader {
-        /// Which shard.
+        /// The shard that rejected the statement.
         shard: ShardId,
-        /// The machine that leads it.
+        /// The shard's current leader.
         leader: Machine,
     },
-    /// The shard has no leader, lost it, or is closing; nothing was stored.
+    /// The shard has no leader, has just lost it, or is closing.
     #[error("shard {shard} has no leader at the moment")]
     Unavailable {
-        /// Which shard.
+        /// The unavailable shard.
         shard: ShardId,
     },
-    /// This machine is no member of the cluster any more; nothing was stored.
+    /// This node was removed from the cluster.
     #[error("this node was removed from the cluster")]
     Removed,
-    /// The leader was lost after the proposal: it may be stored, now or later, wholly or in part.
+    /// The leader was lost after the proposal. The statement may be committed, now or later.
     #[error("the leader was lost before the outcome was known")]
     OutcomeUnknown,
-    /// A queue is full; nothing was stored.
+    /// A queue is full.
     #[error("too many commands are waiting")]
     Overloaded,
-    /// There is no room for more on the leader's disk; nothing was stored.
+    /// The leader's disk is full.
     #[error("the disk is full")]
     DiskFull,
-    /// The deadline passed before anything was proposed; nothing was stored.
+    /// The deadline passed before the statement was proposed.
     #[error("the deadline passed while the command was waiting")]
     Deadline,
-    /// Another statement holds an aggregate, and waiting for it could be a deadlock; nothing was stored.
+    /// Another statement holds an aggregate or row, and this one may not wait for it, for example to avoid a deadlock.
     #[error("another statement is changing the same aggregate")]
     Conflict,
-    /// The statement is larger than a node takes; nothing was stored.
+    /// The statement exceeds a size limit.
     #[error("the statement is too large")]
     TooLarge,
-    /// This machine's storage failed before anything was proposed; nothing was stored.
+    /// This node's storage failed before the statement was proposed.
     #[error(transparent)]
     Store(StoreError),
 }
 
 impl<D: Domain> WriteError<D> {
-    /// The error for a shard that is not led here: another machine leads it, if that is known.
+    /// Returns the error for a shard that this node does not lead, naming the leader if it is known.
     pub(crate) fn not_led(shard: ShardId, leader: Option<Machine>) -> Self {
         match leader {
             Some(leader) => Self::NotLeader { shard, leader },
@@ -72,8 +73,8 @@ impl<D: Domain> WriteError<D> {
         }
     }
 
-    /// Whether nothing was stored only because a leadership has moved, so that the statement can be put again. One that
-    /// was put before, `again`, may meet what is still held of its earlier attempt.
+    /// Returns whether a leader change explains the error, so that the statement can be retried. Set `again` for a
+    /// retry, which may conflict with the reservations of its own earlier attempt.
     pub fn is_passing(&self, again: bool) -> bool {
         match self {
             Self::NotLeader { .. } | Self::Unavailable { .. } => true,
@@ -83,21 +84,21 @@ impl<D: Domain> WriteError<D> {
     }
 }
 
-/// Why a node did not open.
+/// The reason why a node failed to open.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum NodeError {
-    /// Its storage failed or is not what it should be.
+    /// The storage failed or has unexpected contents.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The configuration contradicts what is stored, or itself.
+    /// The configuration is inconsistent, or contradicts the stored data.
     #[error("{0}")]
     Config(String),
-    /// Raft did not start.
+    /// A shard's Raft replica failed to start.
     #[error("shard {shard} did not start: {reason}")]
     Start {
-        /// Which shard.
+        /// The shard that failed.
         shard: ShardId,
-        /// Why.
+        /// The cause of the failure.
         reason: String,
     },
 }

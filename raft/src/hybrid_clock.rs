@@ -1,4 +1,4 @@
-//! The hybrid-logical clock of a node.
+//! A node's hybrid logical clock, which timestamps log entries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,32 +12,32 @@ use crate::cluster::standing::Standing;
 use crate::node::CLOCK_OFFSET_DEFAULT;
 use crate::node::NodeConfig;
 
-/// Gives timestamps that are near the wall clock. They never repeat or go back, whatever the wall clock does within what
-/// clocks may differ by.
+/// Issues timestamps close to the wall clock. They increase strictly, as long as the wall clock moves back by no more
+/// than the tolerated offset.
 ///
-/// A time that lies further ahead was given by a clock that was wrong. Nobody follows it: otherwise all that comes would
-/// carry such times for ever. What has to be later than one all the same, since it happens to the same aggregate, says so
-/// ([`HybridClock::tick_after`]).
+/// A timestamp further ahead than that offset came from a wrong clock. It is not adopted, or all later timestamps would
+/// inherit the error. An event that must still follow it, because it belongs to the same aggregate, uses
+/// [`HybridClock::tick_after`].
 #[derive(Debug)]
 pub(crate) struct HybridClock {
     wall: Arc<dyn Clock>,
-    /// On a member of a cluster, what others think of the wall clock.
+    /// On a cluster member, the check of the wall clock against the peers' clocks.
     standing: Option<Arc<Standing>>,
-    /// By how much clocks may differ, as timestamps count.
+    /// The maximum tolerated clock offset, in timestamp units.
     reach: u64,
     last: AtomicU64,
-    /// The latest time that was met, however far ahead.
+    /// The highest timestamp observed or used as an id, however far ahead.
     met: AtomicU64,
 }
 
 impl HybridClock {
-    /// A clock for a node without others.
+    /// Creates a clock for a node without peers.
     #[cfg(test)]
     pub(crate) fn new(wall: Arc<dyn Clock>) -> Self {
         Self::with(wall, CLOCK_OFFSET_DEFAULT, None)
     }
 
-    /// The clock of a node.
+    /// Creates the clock for a node's configuration.
     pub(crate) fn of(config: &NodeConfig, wall: Arc<dyn Clock>) -> Self {
         Self::with(wall, config.clock_offset_max, config.standing.clone())
     }
@@ -57,7 +57,7 @@ impl HybridClock {
         Timestamp::from_microseconds(self.now_microseconds())
     }
 
-    /// A timestamp later than all that were given or observed.
+    /// Returns a timestamp later than all issued and adopted ones.
     pub(crate) fn tick(&self) -> Timestamp {
         let now = self.now();
         if planted::has(Bug::ClockGoesBack) {
@@ -74,12 +74,13 @@ impl HybridClock {
         next(before)
     }
 
-    /// The same for what has to be later than `before` as well, however far ahead that is.
+    /// Returns a new timestamp that is also later than `before`, however far ahead that is.
     pub(crate) fn tick_after(&self, before: Timestamp) -> Timestamp {
         self.tick().max(Timestamp(before.0.saturating_add(1)))
     }
 
-    /// A time that nothing else is named by, in this run of the node or, as far as the log says, in an earlier one.
+    /// Returns a timestamp for use in an id. It is unique within this run of the node, and later than all timestamps
+    /// observed in the logs.
     pub(crate) fn name(&self) -> Timestamp {
         let now = self.tick();
         let next = |met| Some(Timestamp(met).tick(now).0);
@@ -90,7 +91,8 @@ impl HybridClock {
         Timestamp(before).tick(now)
     }
 
-    /// Makes sure that later timestamps are later than one that was met in a log. False if that is too far ahead.
+    /// Adopts a timestamp from a log, so that new timestamps are later. Returns `false` if it is too far ahead to
+    /// adopt.
     pub(crate) fn observe(&self, timestamp: Timestamp) -> bool {
         if timestamp.0 <= self.last.load(Ordering::Acquire) {
             return true;
@@ -103,7 +105,7 @@ impl HybridClock {
         is_near
     }
 
-    /// Whether a timestamp is later than those that this clock gives now.
+    /// Returns whether a timestamp is later than the last one issued or adopted.
     pub(crate) fn is_ahead(&self, timestamp: Timestamp) -> bool {
         timestamp.0 > self.last.load(Ordering::Acquire)
     }
@@ -141,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_no_clock_can_have_is_not_followed() {
+    fn timestamp_beyond_the_tolerated_offset_is_not_adopted() {
         let wall = Arc::new(Wall::default());
         let clock = HybridClock::new(Arc::<Wall>::clone(&wall));
         let at = |microseconds| {
@@ -158,7 +160,7 @@ mod tests {
         assert!(clock.tick() < ahead, "and nothing else");
         let names = [clock.name(), clock.name()];
         assert!(names[0] > ahead && names[1] > names[0], "it may name something: {names:?}");
-        // The clock was wrong, and comes right.
+        // The wall clock jumps ahead and is then corrected.
         let wrong = at(400 * DAY);
         assert!(clock.tick() >= wrong);
         let right = at(DAY + 5);

@@ -1,35 +1,35 @@
-//! Replicas agree: shards as Raft groups whose log is the event store.
+//! Replication, sharding and two-phase commit. Each shard is a Raft group whose log is the event store.
 //!
 //! # The life of a command
 //!
-//! 1. [`Node::execute`] finds the shard of each aggregate ([`placement`]). A statement for one shard goes into the
-//!    queue of that shard's leader task in one step; one for several goes the longer way of [`transactions`].
-//! 2. The leader task takes what has queued, reads the aggregates that are not in memory, and decides command
-//!    after command on the speculative state: what is committed, and what is on its way. The events of the whole
-//!    batch are encoded into one entry.
-//! 3. The entry is proposed to openraft, at most a few at a time. [`replica::log`] queues it for the engine's writer,
-//!    where one sync makes the entries of many shards durable, while [`transport`] carries it to the other voters.
-//!    Where there are no other voters and can be none, the leader task asks the writer itself (`replica/sole_voter.rs`).
-//! 4. When a majority has it, each client is answered with versions and a position. A refusal that rested on
-//!    something not yet committed waits for that, too.
-//! 5. [`replica::state_machine`] applies it on every replica: it checks that the entry follows the one it was decided on,
-//!    writes the index behind the log, and publishes it to the [`feed`].
+//! 1. [`Node::execute`] finds the shard of each aggregate ([`placement`]). A single-shard statement joins the queue of
+//!    that shard's leader task. A multi-shard statement goes through [`transactions`].
+//! 2. The leader task takes the queued statements and loads any uncached aggregates. It decides the commands in order
+//!    against the speculative state, which includes uncommitted events, and encodes the batch's events as one entry.
+//! 3. The task proposes the entry to openraft, with only a few in flight. [`replica::log`] passes it to the engine's
+//!    log writer, which syncs the entries of many shards together, while [`transport`] sends it to the other replicas.
+//!    A shard that can never have other replicas uses the log writer directly (`replica/sole_voter.rs`).
+//! 4. Once a quorum has the entry, each client receives its versions and position. A refusal that depends on
+//!    uncommitted events also waits for them to commit.
+//! 5. On every replica, [`replica::state_machine`] checks that the entry follows the one on which it was decided,
+//!    updates the index and publishes the entry to the [`feed`].
 //!
 //! # Invariants
 //!
-//! - What was acknowledged is in the log of a majority. What was refused is in no log, or void in all.
-//! - An entry counts only if it directly follows the one it was decided on. So versions have no gaps, even when a
-//!   leader accepts a proposal after having refused the one before it.
-//! - The times of an aggregate's events never go back. Those of a shard's entries do not either, but for outcomes, which
-//!   carry the time at which their transaction was decided, and after a clock that was ahead (`leader/times.rs`).
-//! - What is stored in several entries is prepared, decided in one log, and concluded (`transactions/commit.rs`): all
-//!   of it happens or nothing, whatever crashes, and what nobody concludes `transactions/resolve.rs` does.
-//! - A client that hears "nothing was stored" can rely on it; where nobody knows, it hears that.
+//! - An acknowledged write is in the logs of a quorum. A rejected write is in no log, or is void (without effect) in
+//!   all.
+//! - An entry is void unless it directly follows the entry on which it was decided. Versions therefore have no gaps,
+//!   even if a leader accepts a proposal after rejecting the previous one.
+//! - The timestamps of an aggregate's events never decrease. Neither do those of a shard's entries, except for
+//!   outcomes, which carry their decision's timestamp, and after a clock was ahead (`leader/times.rs`).
+//! - A write with several entries is atomic despite crashes. It uses two-phase commit (`transactions/commit.rs`), and
+//!   `transactions/resolve.rs` completes it if the coordinator fails.
+//! - An error that reports that nothing was stored is definite. An unknown outcome is reported as such.
 //! - All queues are bounded, and every call returns within its deadline.
 //!
-//! # What this crate must never know
+//! # Boundaries
 //!
-//! SQL, projections, the domain's rules, and whether there is only one node.
+//! This crate is generic over the domain. It does not depend on SQL, projections or the domain's rules.
 
 pub mod cluster;
 mod error;

@@ -1,39 +1,40 @@
-//! What a node has done so far, in numbers that only grow.
+//! The monotonic counters of a node's write path.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counters of a node, over all its shards. Reading them costs nothing to those who write.
+/// A node's counters, summed over its shards. Reading them does not block writers.
 #[derive(Debug, Default)]
 pub struct NodeMetrics {
-    /// Commands that were decided, refused ones included.
+    /// The number of decided commands, including refused ones.
     pub commands: AtomicU64,
-    /// Statements that a rule or an expected version refused.
+    /// The number of statements refused by a domain rule or a version mismatch.
     pub refusals: AtomicU64,
-    /// Events that were committed.
+    /// The number of committed events.
     pub events: AtomicU64,
-    /// Log entries that were proposed.
+    /// The number of proposed log entries.
     pub entries: AtomicU64,
-    /// The bytes of these.
+    /// The total size of the proposed log entries, in bytes.
     pub entry_bytes: AtomicU64,
-    /// Log entries that were committed; with [`NodeMetrics::commit_microseconds`] the mean latency of a commit.
+    /// The number of committed log entries. Dividing [`NodeMetrics::commit_microseconds`] by it gives the mean commit
+    /// latency.
     pub commits: AtomicU64,
-    /// The time from proposal to commit, summed.
+    /// The total time from proposal to commit, in microseconds.
     pub commit_microseconds: AtomicU64,
-    /// How many commits took at most so long and longer than the bound before it; and those above the last bound.
+    /// A non-cumulative histogram of commit latencies. The last bucket counts those above the highest bound.
     pub commit_buckets: [AtomicU64; COMMIT_BOUNDS_MICROSECONDS.len() + 1],
-    /// Log entries that were refused or lost on the way.
+    /// The number of proposed entries that were rejected or whose outcome is unknown.
     pub lost_entries: AtomicU64,
-    /// Commands that were refused because a queue was full.
+    /// The number of rejections caused by a full queue.
     pub overloads: AtomicU64,
-    /// Transactions over several entries that were begun here.
+    /// The number of two-phase commits that this node started.
     pub transactions: AtomicU64,
-    /// Those of them of which nothing was stored.
+    /// The number of two-phase commits that this node started and then aborted.
     pub transactions_given_up: AtomicU64,
-    /// Transactions that were prepared under an earlier leader and were ended here.
+    /// The number of orphaned two-phase commits that this node resolved.
     pub transactions_resolved: AtomicU64,
-    /// Log entries that prepare.
+    /// The number of prepare entries.
     pub prepares: AtomicU64,
-    /// How often this node began to lead a shard.
+    /// The number of times that this node became the leader of a shard.
     pub leaderships: AtomicU64,
 }
 
@@ -44,7 +45,7 @@ pub const COMMIT_BOUNDS_MICROSECONDS: [u64; 16] = [
 ];
 
 impl NodeMetrics {
-    /// Notes how long a commit took.
+    /// Records the latency of one commit.
     pub(crate) fn committed(&self, microseconds: i64) {
         let microseconds = u64::try_from(microseconds).unwrap_or(0);
         let bucket = COMMIT_BOUNDS_MICROSECONDS.partition_point(|bound| *bound < microseconds);

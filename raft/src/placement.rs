@@ -1,13 +1,14 @@
-//! Which shard an aggregate lives in, and which replica ids a new database begins with.
+//! Maps aggregates to shards, and assigns the initial replica ids.
 
 use rotabase_engine::domain::Domain;
 use rotabase_engine::position::ShardId;
 
 use crate::replica::type_config::{MachineId, ReplicaId};
 
-/// The shard of an aggregate, by its encoded id. Fixed for ever: what is stored was put where this said.
+/// Returns the shard for an encoded aggregate id. The function must never change, because stored data is placed by it.
 ///
-/// FNV-1a, whose lowest bits are then mixed with the others as `MurmurHash3` ends (both public domain).
+/// The hash is FNV-1a followed by the finaliser of `MurmurHash3`, which mixes the low bits. Both are in the public
+/// domain.
 pub fn shard_of_encoded(id: &[u8], shards: u16) -> ShardId {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     for byte in id {
@@ -30,8 +31,8 @@ pub fn shard_of<D: Domain>(id: &D::Id, shards: u16) -> ShardId {
     shard_of_encoded(&encoded, shards)
 }
 
-/// The id of the replica that a machine has of a shard when the database is created. Replicas that come later get
-/// ids with a higher last part, so that none is ever used again.
+/// Returns the id of a node's first replica of a shard. The low 16 bits are a generation, so that later replicas need
+/// not reuse an id.
 pub fn first_replica_id(machine: MachineId, shard: ShardId) -> ReplicaId {
     ReplicaId(u64::from(machine.0) << 32 | u64::from(shard.0) << 16 | 1)
 }

@@ -1,4 +1,4 @@
-//! What those who are no members ask: machines that want to be, and administrators.
+//! The admin protocol: requests that need no cluster membership, such as those of joining nodes and administrators.
 
 use std::fmt::Debug;
 use std::io;
@@ -21,115 +21,115 @@ use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::{Machine, MachineId};
 use crate::shard::ShardStatus;
 
-/// How long an answer may take on its way, beside the time that the question takes.
+/// The network time allowed for a response, in addition to the request's execution timeout.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// What is asked.
+/// An admin request to a cluster member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Admin {
-    /// To be admitted.
+    /// Admit a new node to the cluster.
     Join {
-        /// Where the machine is reached.
+        /// The new node's advertised address.
         address: String,
-        /// What it calls itself until it has an id.
+        /// A random token that identifies the node until it has an id.
         token: u64,
     },
-    /// How the cluster is doing.
+    /// Return the cluster status.
     Status,
-    /// To let a member go.
+    /// Remove a member.
     Remove(MachineId),
-    /// To have a shard led by a machine.
+    /// Transfer a shard's leadership to a node.
     Transfer(ShardId, MachineId),
-    /// To give each shard so many voters.
+    /// Set the number of voters per shard.
     Voters(u8),
-    /// To have a member vote nowhere.
+    /// Move all votes away from a member.
     Drain(MachineId),
-    /// To have it vote again.
+    /// Allow a drained member to vote again.
     Restore(MachineId),
-    /// To have a member vote in a shard in the place of another.
+    /// Replace one voter of a shard with another member.
     Move {
-        /// Which shard.
+        /// The shard to change.
         shard: ShardId,
-        /// Who votes there.
+        /// The voter to replace.
         from: MachineId,
-        /// Who is to.
+        /// The new voter.
         to: MachineId,
     },
-    /// What its clock says, and whether its disk is full. Nodes of before refuse the question.
+    /// Return the node's clock reading and whether its disk is full. Older nodes reject this request.
     Condition,
-    /// For rows of a shard's log, by a member that cannot read its own.
+    /// Return entries of a shard's log, for a member that is repairing its own.
     Rows {
-        /// Which shard.
+        /// The shard to read.
         shard: ShardId,
-        /// The first row.
+        /// The index of the first entry.
         from: LogIndex,
     },
 }
 
-/// What is answered.
+/// The response to a successful admin request.
 #[derive(Clone, Debug)]
 pub enum AdminAnswer {
-    /// It is done.
+    /// The request succeeded and has no result.
     Done,
-    /// The machine is a member now.
+    /// The node was admitted.
     Admitted(Admission),
-    /// How the cluster is doing.
+    /// The cluster status.
     Status(ClusterStatus),
-    /// What the clock says, and whether the disk is full.
+    /// The node's clock reading and disk state.
     Condition(Condition),
-    /// Rows of a log.
+    /// The requested log entries.
     Rows(LoggedRows),
 }
 
-/// What a machine is told that was admitted.
+/// The information that a new member receives on admission.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Admission {
-    /// The cluster.
+    /// The cluster ID.
     pub cluster: Uuid,
-    /// The shards of its database.
+    /// The number of data shards.
     pub shards: u16,
-    /// The machine's id.
+    /// The id assigned to the new member.
     pub machine: MachineId,
-    /// All members, the new one included.
+    /// The ids and addresses of all members, including the new one.
     pub members: Vec<(MachineId, String)>,
 }
 
-/// A member, as another one sees it.
+/// The status of a member, as seen by the reporting node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Which machine.
+    /// The member's id.
     pub machine: MachineId,
-    /// Where it is reached.
+    /// The member's advertised address.
     pub address: String,
-    /// Whether it can be asked now.
+    /// Whether the reporting node is connected to the member.
     pub connected: bool,
-    /// Whether it is to vote nowhere.
+    /// Whether the member is being drained of its votes.
     pub draining: bool,
 }
 
-/// How a cluster is doing, as one member sees it.
+/// The status of a cluster, as seen by one member.
 #[derive(Clone, Debug)]
 pub struct ClusterStatus {
-    /// Who says so.
+    /// The reporting node.
     pub machine: MachineId,
-    /// The cluster.
+    /// The cluster ID.
     pub cluster: Uuid,
-    /// The voters that each shard is to have.
+    /// The configured number of voters per shard.
     pub voters: u8,
-    /// The members.
+    /// The status of each member.
     pub members: Vec<MemberStatus>,
-    /// The system shard.
+    /// The status of the system shard.
     pub system: Vec<ShardStatus>,
-    /// The shards of the data.
+    /// The status of each data shard.
     pub shards: Vec<ShardStatus>,
-    /// Who is to vote where.
+    /// The target voters of each shard.
     pub placement: Placement,
-    /// Whether the node was removed from the cluster.
+    /// Whether the reporting node was removed from the cluster.
     pub removed: bool,
 }
 
 impl ClusterStatus {
-    /// Whether votes and leaderships are where the cluster's state says; as far as is known here.
+    /// Returns whether every shard has its target voters and is led by one of them.
     pub fn is_settled(&self) -> bool {
         let settled = |(shard, voters): (&ShardStatus, &Voters)| {
             let leads = shard.leader.as_ref().is_some_and(|leader| voters.contains(&leader.id));
@@ -140,7 +140,7 @@ impl ClusterStatus {
             && self.system.iter().zip([&self.placement.system]).all(settled)
     }
 
-    /// A shard that would be without a majority if a machine were gone.
+    /// Returns a shard that would lose its quorum without `machine`.
     fn needs(&self, machine: MachineId) -> Option<&ShardStatus> {
         let there = |it: &MachineId| {
             self.members.iter().any(|member| member.machine == *it && member.connected)
@@ -153,7 +153,7 @@ impl ClusterStatus {
     }
 }
 
-/// Asks a node of a cluster.
+/// Sends an admin request to the node at `address`. The inner error is the node's reason for rejecting it.
 pub async fn ask(
     address: &str,
     security: &dyn Security,
@@ -163,7 +163,7 @@ pub async fn ask(
     unpack(&answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
-/// Asks to be admitted.
+/// Asks the member at `seed` to admit this node to its cluster.
 pub async fn join(
     seed: &str,
     security: &dyn Security,
@@ -177,7 +177,7 @@ pub async fn join(
     }
 }
 
-/// Asks a node of a cluster for the time, in microseconds since 2000; none if it is one of before, which does not tell.
+/// Returns a node's clock reading in microseconds since 2000, or `None` if the node is too old to report it.
 pub async fn ask_time(address: &str, security: &dyn Security) -> io::Result<Option<i64>> {
     Ok(match ask(address, security, &Admin::Condition).await? {
         Ok(AdminAnswer::Condition(condition)) => Some(condition.now_microseconds),
@@ -185,7 +185,7 @@ pub async fn ask_time(address: &str, security: &dyn Security) -> io::Result<Opti
     })
 }
 
-/// Where guests are answered.
+/// The server side of the admin protocol.
 #[derive(Debug)]
 pub(super) struct AdminService {
     pub(super) cluster: Weak<Inner>,
@@ -228,7 +228,7 @@ impl Inner {
                         "a shard with {voters} voters would have no majority without node {machine}: drain it first"
                     ));
                 }
-                // What it leads is handed over first, so that nobody waits for an election.
+                // Transfer its leaderships first, so that clients need not wait for elections.
                 self.relieve(machine).await;
                 self.run(Command::Remove(machine)).await
             }

@@ -1,8 +1,8 @@
-//! A machine that stands in the place of a member of another cluster.
+//! Takes a node out of service if it has bootstrapped a new cluster at the address of another cluster's member.
 //!
-//! A member whose disk is lost or not mounted, and which is started as the first one of a cluster, founds another cluster
-//! at its old address. Whatever that took would be known to nobody else, so it has to take nothing once the members of the
-//! real one have called. Only the caller of [`Cluster::heed_claims`] knows whether its data could be such a mistake.
+//! This happens when a member's disk is lost or not mounted and the node is started without `--join`. The real cluster
+//! would never see the writes that it accepts, so it must reject them once the real members contact it. Only the caller
+//! of [`Cluster::heed_claims`] knows whether the data directory could result from such a mistake.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use crate::net::{CALLED_WITHIN, Claim};
 use crate::runtime;
 
 impl Cluster {
-    /// Has this machine end its service if a member of another cluster calls it, unless it has had others of its own.
-    /// Returns when whoever runs there has had the time to call.
+    /// Makes this node stop serving if another cluster claims it as a member, unless its own cluster ever had other
+    /// members. Returns after such a cluster has had time to connect.
     pub async fn heed_claims(&self) {
         if self.inner.has_had_others() {
             return;
@@ -20,18 +20,18 @@ impl Cluster {
         let heeding = runtime::spawn(Arc::clone(&self.inner).heed_claims());
         self.inner.tasks.lock().push(heeding);
         let mut claim = self.inner.network.claim();
-        // Either it was called, or nobody knows it.
+        // A timeout means that no other cluster has claimed this node so far.
         let _ = tokio::time::timeout(CALLED_WITHIN, claim.wait_for(Option::is_some)).await;
     }
 
-    /// What members of another cluster take this machine for, if it has ended its service for that.
+    /// Returns the other cluster's claim that took this node out of service, if any.
     pub fn claimed(&self) -> Option<Claim> {
         self.inner.claimed.get().copied()
     }
 }
 
 impl Inner {
-    /// Whether somebody has joined since the cluster was founded.
+    /// Returns whether any node has joined since the cluster was bootstrapped.
     fn has_had_others(&self) -> bool {
         self.view.state().last > FOUNDER || self.machine.id != FOUNDER
     }
@@ -53,7 +53,7 @@ impl Inner {
         self.retire_data();
     }
 
-    /// Has the data's node take nothing more. The cluster's own state goes on: it is what knows of this.
+    /// Makes the data node reject statements. The control node keeps running, so that it can report the claim.
     pub(super) fn retire_data(&self) {
         if let Some(data) = &*self.data.lock() {
             data.retire();

@@ -1,4 +1,4 @@
-//! Members ask each other for the time and for room on their disks, and those that should not lead hand over.
+//! Polls the other members for their clocks and disk space, and gives up leaderships if this node is unfit to lead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,29 +12,29 @@ use super::standing::Condition;
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::MachineId;
 
-/// How often the others are asked.
+/// The polling interval.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long an answer may take.
+/// The timeout of one poll.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// How long after its start a machine decides nothing because nobody tells it the time.
+/// How long a starting node waits for a peer's clock reading before it leads without one.
 const PATIENCE_AT_START: Duration = Duration::from_secs(3);
 
-/// How long to wait before members are asked that could not be reached at the start.
+/// The polling interval at startup, until a peer responds.
 const RETRY_AT_START: Duration = Duration::from_millis(20);
 
-/// What is known of another member: by how many microseconds its clock is ahead of this one, and whether its disk is full.
+/// For each peer, how many microseconds its clock is ahead of the local one, and whether its disk is full.
 pub(super) type Conditions = BTreeMap<MachineId, (i64, bool)>;
 
 impl Inner {
-    /// What others are told.
+    /// Returns this node's clock reading and disk state.
     pub(super) fn condition(&self) -> Condition {
         let is_full = self.data.lock().as_ref().is_some_and(|data| data.is_full());
         Condition { now_microseconds: self.standing.wall_microseconds(), is_full }
     }
 
-    /// Compares this machine with the others until the cluster is closed.
+    /// Polls the peers until the cluster is closed.
     pub(super) async fn compare(self: Arc<Self>) {
         let mut stopped = self.stop.subscribe();
         let started = tokio::time::Instant::now();
@@ -57,7 +57,7 @@ impl Inner {
         }
     }
 
-    /// Asks everybody once; whether anybody has answered, if there is anybody.
+    /// Polls all connected peers once. Returns `false` if there are peers and none responded.
     async fn compare_once(&self) -> bool {
         let state = self.view.state();
         let others = state.members.keys().filter(|it| **it != self.machine.id);
@@ -86,7 +86,7 @@ impl Inner {
         true
     }
 
-    /// Asks one member; none if it does not answer. One of before does not know the question.
+    /// Polls one peer. Returns `None` if it does not respond, and no condition if it is too old to support the request.
     async fn ask(&self, machine: MachineId) -> Option<(MachineId, Option<(i64, bool)>)> {
         let before = self.standing.wall_microseconds();
         let asked = self.network.ask(machine, pack(&Admin::Condition));
@@ -101,7 +101,7 @@ impl Inner {
         }
     }
 
-    /// The members that should not lead: their clocks are wrong, as far as is known here, or their disks are full.
+    /// Returns the peers that should not lead, because their clock appears wrong or their disk is full.
     pub(super) fn unfit(&self) -> Vec<MachineId> {
         let right = self.standing.offset_microseconds().saturating_neg();
         let is_unfit = |(ahead, is_full): &(i64, bool)| {
@@ -111,7 +111,7 @@ impl Inner {
         conditions.iter().filter(|(_, it)| is_unfit(it)).map(|(machine, _)| *machine).collect()
     }
 
-    /// Hands over what this machine leads, if it should not and another one can.
+    /// Transfers this node's leaderships if its clock is untrusted, or if its disk is full and a peer has free space.
     pub(super) async fn yield_leaderships(&self) {
         let is_full = self.condition().is_full && self.standing.others_have_room();
         if !is_full && !self.standing.yields() {

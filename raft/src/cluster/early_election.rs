@@ -1,12 +1,11 @@
-//! Elections without waiting: a machine that was connected and then refuses connections has no process any more, so that
-//! nobody needs to wait until the heartbeats of its leaders have been missing for long enough.
+//! Starts elections immediately when a leader's process exits, without waiting for the election timeout.
 //!
-//! Who has seen that takes back the promise to vote for nobody but that leader for a while (its lease), and stands for
-//! election. This begins with a pre-vote, which whoever still hears the leader refuses: nothing happens to a leader
-//! whom a minority does not reach. A voter that has not seen it yet refuses as well, so that it is asked again for a
-//! while. If nothing comes of it, elections happen as they always do, after a timeout.
+//! If a previously connected node refuses connections, its process has ended. A voter that observes this drops the
+//! leader's lease and starts a pre-vote. Voters that still receive heartbeats reject the pre-vote, so a minority cannot
+//! depose a leader. Voters that have not yet noticed the exit also reject it, so it is repeated for a while. If all
+//! attempts fail, the normal election timeout applies.
 //!
-//! It must never know how connections are made.
+//! The transport detects the exit. This module only reacts to it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,21 +19,21 @@ use crate::node::NodeInner;
 use crate::replica::type_config::{MachineId, ReplicaId, Vote};
 use crate::shard::Shard;
 
-/// How often voters are asked.
+/// The maximum number of pre-vote attempts.
 const ATTEMPTS: u32 = 20;
 
-/// How long between two times. All of them together take about as long as a timeout would.
+/// The pause between attempts. All attempts together take about one election timeout.
 const PAUSE: Duration = Duration::from_millis(25);
 
-/// A leader on a machine that is gone, in its term.
+/// A leader whose process has exited, and the vote under which it led.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Lost {
     leader: ReplicaId,
     vote: Vote,
 }
 
-/// Stands for election in each shard that was led by a machine whose process has ended. Returns when that has come to
-/// something, or to nothing.
+/// Starts an election in each shard led by `machine`, whose process has exited. Returns when each has a new leader or
+/// term, or has run out of attempts.
 pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, machine: MachineId) {
     let led = node.shards.iter().filter_map(|shard| Some((shard, led_by(shard, machine)?)));
     // An attempt must not restart the pre-vote before the responses to the previous one can arrive.
@@ -45,7 +44,7 @@ pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, machine: Mac
     join_all(standing).await;
 }
 
-/// The leader that a shard has on a machine, if this machine votes there.
+/// Returns the shard's leader if it is on `machine` and the local replica is a voter.
 fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<Lost> {
     let metrics = shard.group.raft()?.server_metrics();
     let metrics = metrics.borrow_watched();
@@ -59,13 +58,13 @@ fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<Lost> {
 async fn stand<D: Domain>(shard: Arc<Shard<D>>, machine: MachineId, lost: Lost, pause: Duration) {
     tracing::info!(shard = shard.id.0, %machine, "standing for election: the leader's process has ended");
     let Some(replica) = shard.group.raft() else { return };
-    // As if it had handed over to nobody in particular: this ends its lease here, if it is still the leader.
+    // Simulate a transfer from the leader to itself. This ends its lease on this replica if its vote is still current.
     let handed = TransferLeaderRequest::new(lost.vote, lost.leader, None);
     if replica.handle_transfer_leader(handed).await.is_err() {
         return;
     }
     for _ in 0..ATTEMPTS {
-        // A replica that is closed has nothing to stand for.
+        // The replica is closed.
         if replica.trigger().elect(true).await.is_err() {
             return;
         }
@@ -91,7 +90,7 @@ mod tests {
     use crate::storage::memory::{MemoryLog, MemoryStore};
     use crate::transport::router::Router;
 
-    /// How long to wait for what has to come.
+    /// The timeout for expected events.
     const DEADLINE: Duration = Duration::from_secs(30);
 
     #[derive(Debug, Default)]
@@ -118,7 +117,7 @@ mod tests {
     }
 
     impl Voters {
-        /// Three of them. Once somebody leads, no timeout makes anybody stand for election.
+        /// Starts three voters, and disables election timeouts once they have a leader.
         async fn start() -> Self {
             let (router, mut nodes) = (Router::new(), Vec::new());
             let machine = |id: u32| Machine { id: MachineId(id), address: String::new() };
@@ -150,7 +149,7 @@ mod tests {
             node.expect("a voter").status().remove(0)
         }
 
-        /// The leader that all agree on but one, who is not looked at, and its term.
+        /// Waits until all voters except `gone` agree on a leader. Returns the leader and its term.
         async fn agreed(&self, gone: Option<MachineId>) -> (MachineId, u64) {
             let until = tokio::time::Instant::now() + DEADLINE;
             loop {
@@ -183,7 +182,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_leader_whose_process_has_ended_is_followed_without_a_timeout() {
+    async fn exited_leader_is_replaced_without_an_election_timeout() {
         let voters = Voters::start().await;
         let (leader, term) = voters.agreed(None).await;
         voters.router.remove(leader);
@@ -197,13 +196,13 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn who_alone_has_lost_a_leader_changes_nothing() {
+    async fn one_mistaken_voter_cannot_depose_the_leader() {
         let voters = Voters::start().await;
         let known = voters.agreed(None).await;
         let mistaken = voters.others(known.0).remove(0);
         elect_early(Arc::clone(&mistaken), known.0).await;
         assert_eq!(voters.agreed(None).await, known);
-        // Nor who says so of one that does not lead.
+        // Wrongly reporting a follower's exit has no effect either.
         elect_early(voters.others(known.0).remove(1), mistaken.config.machine.id).await;
         assert_eq!(voters.agreed(None).await, known);
         drop(mistaken);

@@ -1,16 +1,18 @@
-//! Brings the replicas of each shard to where they should be. Each shard's leader does so for its own shard, one step at
-//! a time, from what it sees: so there is one mover for each shard, and a crashed one has nothing to be continued.
+//! Moves each shard's Raft membership toward the placement in the cluster state.
 //!
-//! 1. A joint configuration that a leader left behind is ended.
-//! 2. Who is to vote, by the cluster's state, and has caught up, votes; as long as others are still behind, those whose
-//!    place they take go on voting, so that there are never fewer than before.
-//! 3. A leader that is not to vote hands over to one that is, and that one takes its vote.
-//! 4. Replicas of machines that are no members any more are dropped.
-//! 5. A member without a replica gets one, as a learner.
-//! 6. Who leads two shards more than another hands one over to it; while some voter is not reached, four: elections have
-//!    just moved leaderships about, and each hand-over costs writes a moment.
+//! Each leader manages its own shard, one step at a time, based only on the current membership. A shard therefore has
+//! one manager, and a crash leaves no state to resume. In order of priority:
 //!
-//! A move is cheap: who is to vote has the log as a learner already, unless it has just joined.
+//! 1. Leave a joint configuration that a former leader left behind.
+//! 2. Promote target voters that have caught up. The voters that they replace stay until then, so the count never
+//!    drops.
+//! 3. If the leader is not a target voter, transfer leadership to one. The new leader then demotes the old one.
+//! 4. Remove the replicas of former members.
+//! 5. Add a learner on each member without a replica.
+//! 6. Transfer a leadership to a node that leads at least two fewer shards. While a voter is unreachable the threshold
+//!    is four, because elections have just moved leaders and each transfer briefly delays writes.
+//!
+//! Moving a vote is cheap, because the new voter already has the log as a learner, unless it has just joined.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -28,16 +30,16 @@ use crate::placement::first_replica_id;
 use crate::replica::type_config::{Machine, MachineId, ReplicaId};
 use crate::shard::Shard;
 
-/// How long one change of a shard's replicas may take before it is looked at anew.
+/// The timeout of one membership change, after which the shard is reassessed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The log entries that a replica may lack and still have caught up.
+/// The maximum lag, in log entries, of a replica that counts as caught up.
 const CAUGHT_UP_ENTRIES: u64 = 64;
 
-/// How many more shards than another a machine leads that hands one over.
+/// The difference in the number of led shards that triggers a leadership transfer.
 const UNEVEN: usize = 2;
 
-/// The same while some voter is not reached.
+/// The difference that triggers a transfer while a voter is unreachable.
 const UNEVEN_WHILE_LOST: usize = 4;
 
 type Change = ChangeMembers<ReplicaId, Machine>;
@@ -50,11 +52,11 @@ struct Replicas {
     joint: bool,
     voters: BTreeSet<ReplicaId>,
     machines: BTreeMap<ReplicaId, MachineId>,
-    /// Those that have caught up, the leader included.
+    /// The replicas that have caught up, including the leader.
     caught_up: BTreeSet<ReplicaId>,
 }
 
-/// The next step of a shard.
+/// A change to a shard's membership or leadership.
 #[derive(Debug, PartialEq, Eq)]
 enum Step {
     Vote(BTreeSet<ReplicaId>),
@@ -63,16 +65,16 @@ enum Step {
     Hand(MachineId),
 }
 
-/// What a shard's replicas should be.
+/// The target membership of a shard.
 #[derive(Clone, Copy, Debug)]
 struct Wanted<'a> {
     state: &'a ClusterState,
-    /// Who is to vote; none while nobody has said so.
+    /// The target voters, or `None` if the shard has no placement yet.
     voters: Option<&'a Voters>,
 }
 
 impl Replicas {
-    /// Those of a shard; none of one that can have no others.
+    /// Reads a shard's membership. Returns `None` for a sole voter, which cannot have other replicas.
     fn of<D: Domain>(shard: &Shard<D>) -> Option<Self> {
         let metrics = shard.group.raft()?.metrics();
         let metrics = metrics.borrow_watched();
@@ -95,7 +97,7 @@ impl Replicas {
         })
     }
 
-    /// What is to be done next; `reaches` says which machines answer.
+    /// Returns the next step toward `wanted`. `reaches` reports whether a node is connected.
     fn next(&self, wanted: Wanted<'_>, reaches: impl Fn(MachineId) -> bool) -> Option<Step> {
         if self.joint {
             return Some(Step::Vote(self.voters.clone()));
@@ -127,7 +129,7 @@ impl Replicas {
         })
     }
 
-    /// The step towards those who are to vote, if it can be taken.
+    /// Returns the next step toward the target voters, if one is possible now.
     fn next_voters(
         &self,
         state: &ClusterState,
@@ -147,22 +149,22 @@ impl Replicas {
             let successor = next
                 .iter()
                 .find(|it| self.voters.contains(it) && self.caught_up.contains(it) && reached(it));
-            // Whoever takes over takes the vote as well.
+            // The successor will demote this replica.
             if let Some(machine) = successor.and_then(|it| self.machines.get(it)) {
                 return Some(Step::Hand(*machine));
             }
-            // A leader that has no vote any more, since it has ended a joint configuration, leads until somebody can.
+            // A leader that lost its vote by leaving a joint configuration keeps leading until a successor is ready.
             if next.iter().any(|it| self.voters.contains(it)) {
                 return None;
             }
-            // Nobody who stays votes yet: first they are to, beside the leader.
+            // No target is a voter yet, so first promote them alongside the leader.
             next.insert(self.here);
             return Some(Step::Vote(next));
         }
         if !complete {
             next.extend(self.stand_ins(state, target.len() - next.len(), is_target));
             if next.len().is_multiple_of(2) {
-                // One more that can fail is of no use.
+                // An even number of voters tolerates no more failures, so postpone one promotion.
                 let least = next.iter().copied().find(|it| !self.voters.contains(it));
                 next.remove(&least?);
             }
@@ -170,7 +172,8 @@ impl Replicas {
         (!next.is_empty() && next != self.voters).then_some(Step::Vote(next))
     }
 
-    /// Those who vote on for machines that are not ready to: the leader first, then members that stay, then others.
+    /// Chooses `count` current voters to stay until their replacements are ready. Prefers the leader, then members that
+    /// are not leaving.
     fn stand_ins(
         &self,
         state: &ClusterState,
@@ -191,8 +194,7 @@ impl Replicas {
     }
 }
 
-/// Takes the next step of each shard that is led here; whether any was taken. `voters` says of each shard who is to
-/// vote there.
+/// Takes one step in each locally led shard, toward the target voters in `voters`. Returns whether any step was taken.
 pub(super) async fn tend<D: Domain>(
     node: &Node<D>,
     state: &ClusterState,
@@ -214,7 +216,7 @@ pub(super) async fn tend<D: Domain>(
 async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: Step) {
     let Some(raft) = shard.group.raft() else { return };
     tracing::info!(shard = shard.id.0, ?step, "changing the replicas");
-    // From here on it has others, and needs a sense of time.
+    // The replica is about to have peers, so it needs heartbeats and election timeouts.
     raft.runtime_config().tick(true);
     let change = async {
         let changed = match step {
@@ -241,7 +243,7 @@ async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: Step) {
     }
 }
 
-/// Hands one shard over if another voter leads so many fewer than this machine that it should; whether one was.
+/// Transfers one leadership if another voter leads sufficiently fewer shards than this node. Returns whether it did.
 pub(super) async fn balance<D: Domain>(
     node: &Node<D>,
     voters: &[Voters],
@@ -250,7 +252,7 @@ pub(super) async fn balance<D: Domain>(
     let here = node.inner.config.machine.id;
     let mut led: BTreeMap<MachineId, usize> = BTreeMap::new();
     for status in node.status() {
-        // While some shard has no leader, nobody knows what is even.
+        // The balance is unknown while a shard has no leader.
         let Some(leader) = status.leader else { return false };
         *led.entry(leader.id).or_default() += 1;
     }
@@ -258,7 +260,7 @@ pub(super) async fn balance<D: Domain>(
     let lost = voters.iter().flatten().any(|machine| *machine != here && !reaches(*machine));
     let uneven = if lost { UNEVEN_WHILE_LOST } else { UNEVEN };
     let mut candidates: Vec<_> = node.inner.shards.iter().filter(|shard| shard.leads()).collect();
-    // What it leads longest goes first: what it has just been given by an operator stays.
+    // Transfer the oldest leadership first, so that an operator's recent transfer is not undone.
     candidates.sort_by_key(|shard| shard.leadership.load(Ordering::Relaxed));
     for shard in candidates {
         let Some(replicas) = Replicas::of(shard) else { continue };
@@ -316,7 +318,7 @@ mod tests {
         machines.iter().copied().map(MachineId).collect()
     }
 
-    /// The next step where everybody is a member and is reached.
+    /// Returns the next step, with all nodes reachable.
     fn step(replicas: &Replicas, members: &[u32], target: &[u32]) -> Option<Step> {
         let (state, target) = (state(members), places(target));
         replicas.next(Wanted { state: &state, voters: Some(&target) }, |_| true)
@@ -328,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_has_no_vote_any_more_hands_over() {
+    fn leader_without_a_vote_transfers_leadership() {
         let mut replicas = caught_up(replicas(&[2, 3, 4], &[1]), &[1, 2, 3, 4]);
         replicas.here = replica(1);
         let next = step(&replicas, &[1, 2, 3, 4], &[2, 3, 4]);
@@ -336,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_becomes_a_learner_and_two_of_them_voters_once_they_have_caught_up() {
+    fn new_members_become_learners_and_are_promoted_in_pairs() {
         let (members, target) = (&[1, 2, 3][..], &[1, 2, 3][..]);
         let first = step(&replicas(&[1], &[]), members, target);
         assert!(matches!(first, Some(Step::Learn(it, _)) if it == replica(2)), "{first:?}");
@@ -354,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn whose_place_is_taken_votes_until_it_is() {
+    fn voter_stays_until_its_replacement_catches_up() {
         let (members, target) = (&[1, 2, 3, 4][..], &[1, 2, 4][..]);
         let behind = replicas(&[1, 2, 3], &[4]);
         assert_eq!(step(&behind, members, target), None, "the fourth is behind");
@@ -367,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_removed_votes_until_it_is_replaced_and_is_then_dropped() {
+    fn removed_member_votes_until_replaced_and_is_then_dropped() {
         let (members, target) = (&[1, 2, 4][..], &[1, 2, 4][..]);
         let behind = replicas(&[1, 2, 3], &[4]);
         assert_eq!(step(&behind, members, target), None);
@@ -378,19 +380,19 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_is_to_go_hands_over_to_one_that_stays() {
+    fn outgoing_leader_transfers_to_a_remaining_voter() {
         let moved = caught_up(replicas(&[1, 2, 3], &[4]), &[4]);
         assert_eq!(step(&moved, &[1, 2, 3, 4], &[2, 3, 4]), Some(Step::Hand(MachineId(2))));
         let fewer = replicas(&[1, 2, 3], &[]);
         assert_eq!(step(&fewer, &[1, 2, 3], &[3]), Some(Step::Hand(MachineId(3))));
-        // All three are replaced: one after the other, as they are ready.
+        // All three voters are replaced one by one, as their replacements catch up.
         let all = caught_up(replicas(&[1, 2, 3], &[4, 5, 6]), &[5]);
         let members = &[1, 2, 3, 4, 5, 6];
         assert_eq!(step(&all, members, &[4, 5, 6]), Some(Step::Vote(ids(&[1, 2, 5]))));
     }
 
     #[test]
-    fn an_only_voter_is_replaced_by_way_of_two() {
+    fn single_voter_is_replaced_through_a_two_voter_configuration() {
         let alone = replicas(&[1], &[2]);
         assert_eq!(step(&alone, &[1, 2], &[2]), None, "the other is behind");
         let ready = caught_up(alone, &[2]);
@@ -400,14 +402,14 @@ mod tests {
     }
 
     #[test]
-    fn what_a_leader_left_behind_is_ended_first() {
+    fn leftover_joint_configuration_is_completed_first() {
         let mut left = replicas(&[1, 2, 3], &[]);
         left.joint = true;
         assert_eq!(step(&left, &[1], &[1]), Some(Step::Vote(ids(&[1, 2, 3]))));
     }
 
     #[test]
-    fn while_nobody_has_said_who_votes_nobody_is_moved() {
+    fn voters_do_not_change_without_a_placement() {
         let cluster = state(&[1, 2, 3]);
         let wanted = Wanted { state: &cluster, voters: None };
         let ready = caught_up(replicas(&[1], &[2, 3]), &[2, 3]);

@@ -1,8 +1,8 @@
-//! Rows of the logs for a member that cannot read all of its own any more.
+//! Fetches log entries from other members to repair a corrupt local log.
 //!
-//! All members have the same committed rows, so that any of them can help out. Where a log cannot be read up to its end, this
-//! machine no longer knows what it has acknowledged to a leader. That may be on one other machine only; so all of them are
-//! asked, and what the one with the newest log has is taken: whatever a majority had is there.
+//! All members have the same committed entries, so any of them can supply these. If the end of its log is unreadable,
+//! however, a node no longer knows which entries it has acknowledged, and only one other node may have them. It
+//! therefore queries all members and copies from the newest log, which contains every entry that reached a quorum.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,18 +28,18 @@ use crate::replica::type_config::{LogId, MachineId, RaftEntry};
 use crate::storage::aggregate_source::Store;
 use crate::storage::directory::DirectoryStore;
 
-/// The bytes of rows that a member gives at a time, one row at least.
+/// The size limit of the entries in one response. At least one entry is always returned.
 const ROWS_BYTES: usize = 4 << 20;
 
-/// The pause before a member is asked again that did not answer.
+/// The delay before retrying a member that did not respond.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Rows of a shard's log as a member has them.
+/// A range of one member's log of a shard, sent for a repair.
 #[derive(Clone, Default)]
 pub struct LoggedRows {
-    /// Its newest row.
+    /// The id of the member's last log entry.
     last: Option<LogId>,
-    /// Rows from the one on that was asked for, committed or not.
+    /// The entries starting at the requested index, including uncommitted ones.
     entries: Vec<RaftEntry>,
 }
 
@@ -61,7 +61,7 @@ impl Codec for LoggedRows {
     }
 }
 
-/// Rows of a shard from `from` on, for another member.
+/// Reads a shard's log entries starting at `from`, for another member's repair.
 pub(super) async fn logged_rows<D: Domain>(
     node: &Node<D>,
     shard: ShardId,
@@ -81,30 +81,31 @@ pub(super) async fn logged_rows<D: Domain>(
     read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
-/// The members that a node knew when it was closed, itself included.
+/// Reads the member list, including this node, from a closed node's system shard.
 pub fn known_members(control: &DirectoryStore) -> Result<Members, StoreError> {
     let mut aggregates = Store::<Control>::aggregates(control, ShardId(0));
     let (state, _) = aggregates.load(&ClusterId)?;
     Ok(state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect())
 }
 
-/// The other members, as a member sees them that makes its log anew. Asked for rows, it waits until all have answered.
+/// A source of log entries for a repair, backed by the other members. A shard's first read waits for all members to
+/// respond.
 #[derive(Debug)]
 pub struct OtherMembers {
     members: Members,
     security: Arc<dyn Security>,
     runtime: Handle,
-    /// The terms up to which this machine has voted, and so may have rows.
+    /// The term of this node's last vote in each shard. It cannot have acknowledged entries of later terms.
     terms: BTreeMap<ShardId, u64>,
-    /// Who has the newest log.
+    /// The member with the newest log of each shard.
     newest: BTreeMap<ShardId, MachineId>,
-    /// Whether anybody waits for the log.
+    /// Dangles once the repair is cancelled.
     wanted: Weak<()>,
 }
 
 impl OtherMembers {
-    /// Those of `members` that are not `here`. To be used on a thread that may block, which ends when nobody holds what
-    /// `wanted` belongs to.
+    /// Creates a source from all `members` except `here`. Its reads block the thread, and stop retrying once `wanted`
+    /// has no strong references.
     pub fn new(
         mut members: Members,
         here: MachineId,
@@ -116,7 +117,7 @@ impl OtherMembers {
         Self { members, security, runtime: Handle::current(), terms, newest, wanted }
     }
 
-    /// Whether there is anybody to ask.
+    /// Returns whether there are no other members.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }

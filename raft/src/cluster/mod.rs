@@ -1,4 +1,4 @@
-//! A cluster: its members, and what one of them does for the whole.
+//! Cluster membership, voter placement and leader balancing.
 //!
 //! ```text
 //! rotabase start --join ──guest──▶ any member ──Admit──▶ control node, one shard on all members
@@ -7,14 +7,14 @@
 //!                  manager ◀── state ─────┘        each shard's leader: learners, voters, even leaders
 //! ```
 //!
-//! The cluster's own state is an aggregate ([`control`]) in a node of its own, with one shard, the system shard, on the
-//! same machinery as the data: it is replicated, elected and forwarded to like any shard. Every member follows its
-//! events ([`view`]), so that it knows the others at once when it is started again.
+//! Each member runs two [`Node`]s. The data node holds the database's shards. The control node holds one shard, the
+//! system shard, whose only aggregate is the cluster state ([`control`]). The system shard is replicated like any
+//! other. Every member applies its events ([`view`]), so it knows its peers immediately after a restart.
 //!
-//! Every member has every shard: as a voter, where the state places it ([`placing`]), or else as a learner, so that its
-//! projections fold its own log.
+//! Every member stores every shard, as a voter if the placement ([`placing`]) assigns it one and otherwise as a
+//! learner. Its projections therefore read only local logs.
 //!
-//! It must never know what the data is.
+//! This module is independent of the data's domain.
 
 mod admin;
 mod claimed;
@@ -68,41 +68,41 @@ use crate::shard::ShardStatus;
 use crate::storage::aggregate_source::Store;
 use crate::transport::Transport;
 
-/// The machine that founds a cluster; all others join.
+/// The id of the node that bootstraps a cluster. All other nodes join it.
 pub const FOUNDER: MachineId = MachineId(1);
 
-/// The number of the data's node on the network.
+/// The network space that carries the data node's messages.
 pub const DATA_SPACE: u8 = 0;
 
-/// The number of the control node.
+/// The network space that carries the control node's messages.
 pub const CONTROL_SPACE: u8 = 1;
 
-/// How often leaders look at their shards' replicas.
+/// The interval at which leaders reconcile their shards' memberships.
 const TEND_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What a machine says that is no member any more.
+/// The consequences of removal, as logged by a removed node.
 const REMOVED: &str = "it takes no writes, and what it shows grows old";
 
-/// How long what the cluster is asked may take.
+/// The timeout of a command to the system shard.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// How this machine takes part.
+/// The settings of this node as a cluster member.
 #[derive(Clone, Debug)]
 pub struct ClusterOptions {
-    /// This machine, and where others reach it.
+    /// This node's id and advertised address.
     pub machine: Machine,
-    /// The members, as far as they are known before the system shard is here: who was told when it joined.
+    /// The members reported at join time. They are used until the system shard has replicated to this node.
     pub members: Members,
-    /// How patient replicas are with each other.
+    /// Raft's heartbeat and election timeouts.
     pub timing: Timing,
-    /// By how much the clocks of members may differ.
+    /// The maximum tolerated clock offset between members.
     pub clock_offset_max: Duration,
 }
 
-/// A node that is looked after.
+/// The domain-independent interface through which the cluster manages the control node and the data node.
 pub(crate) trait Tended: Debug + Send + Sync + 'static {
-    /// Takes a step for each shard that is led here; whether there was any to take. `voters` says of each shard who is
-    /// to vote in it.
+    /// Takes one membership step in each locally led shard, toward the target voters in `voters`. Returns whether any
+    /// step was taken.
     fn tend<'a>(
         &'a self,
         state: &'a ClusterState,
@@ -110,7 +110,7 @@ pub(crate) trait Tended: Debug + Send + Sync + 'static {
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool>;
 
-    /// Hands one shard over, if that makes it more even, but to nobody who is `unfit`; whether one was.
+    /// Transfers one leadership to a node not in `unfit`, if that improves the balance. Returns whether it did.
     fn balance<'a>(
         &'a self,
         voters: &'a [Voters],
@@ -118,33 +118,33 @@ pub(crate) trait Tended: Debug + Send + Sync + 'static {
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool>;
 
-    /// Hands over what is led by a machine, as far as that can be done.
+    /// Transfers the leaderships of `machine` to other reachable voters, where possible.
     fn relieve<'a>(
         &'a self,
         machine: MachineId,
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, ()>;
 
-    /// Hands over what this machine leads to others, but for those that are `unfit`.
+    /// Transfers this node's leaderships to reachable voters not in `unfit`.
     fn hand_over<'a>(
         &'a self,
         unfit: &'a [MachineId],
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, ()>;
 
-    /// Whether there is no room on its disk.
+    /// Returns whether the node's disk is full.
     fn is_full(&self) -> bool;
 
-    /// Takes no more commands and answers no more strong reads: this machine is no member any more.
+    /// Makes the node reject commands and strong reads, because it is no longer a member.
     fn retire(&self);
 
-    /// Hands a shard over.
+    /// Transfers a shard's leadership to node `to`.
     fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>>;
 
-    /// How its shards are doing.
+    /// Returns the status of each shard.
     fn status(&self) -> Vec<ShardStatus>;
 
-    /// Rows of a shard from an index on, for a member that cannot read its own.
+    /// Reads a shard's log entries starting at `from`, for a member that is repairing its log.
     fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>>;
 }
 
@@ -239,7 +239,7 @@ impl<D: Domain> Tended for Node<D> {
     }
 }
 
-/// This machine's part in a cluster. Cloning it is cheap.
+/// A handle to this node's cluster membership. Cloning it is cheap.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     inner: Arc<Inner>,
@@ -251,21 +251,22 @@ struct Inner {
     network: Arc<dyn ClusterNetwork>,
     control: Node<Control>,
     view: Arc<View>,
-    /// How this machine compares with the others, and what these have said.
+    /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     standing: Arc<Standing>,
     conditions: Mutex<Conditions>,
-    /// The data's node, once it is open.
+    /// The data node, once it is open.
     data: Mutex<Option<Arc<dyn Tended>>>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
-    /// Whether this machine is no member any more.
+    /// Whether this node was removed from the cluster.
     removed: watch::Sender<bool>,
-    /// What members of another cluster take this machine for, if that has ended its service.
+    /// Another cluster's claim that this node is its member, if that has taken the node out of service.
     claimed: OnceLock<Claim>,
     stop: watch::Sender<bool>,
 }
 
 impl Cluster {
-    /// Opens the control node and begins to follow it. The founder makes the cluster, if it is new.
+    /// Opens the control node and starts applying its events. On its first start, the first node bootstraps the
+    /// cluster.
     pub async fn open(
         options: ClusterOptions,
         network: Arc<dyn ClusterNetwork>,
@@ -323,12 +324,12 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// The way of the data's node to other machines.
+    /// Returns the transport for the data node.
     pub fn transport(&self) -> Arc<dyn Transport> {
         self.inner.network.space(DATA_SPACE)
     }
 
-    /// How the data's node of this machine is to be opened.
+    /// Returns the configuration with which to open the data node.
     pub fn node_config(&self) -> NodeConfig {
         NodeConfig {
             machine: self.inner.machine.clone(),
@@ -341,12 +342,12 @@ impl Cluster {
         }
     }
 
-    /// How this machine compares with the others.
+    /// Returns this node's clock and disk health relative to its peers.
     pub fn standing(&self) -> &Standing {
         &self.inner.standing
     }
 
-    /// Looks after the shards of the data's node from now on.
+    /// Starts managing the membership and leadership of the data node's shards.
     pub fn tend<D: Domain>(&self, node: &Node<D>) {
         *self.inner.data.lock() = Some(Arc::new(node.clone()));
         if self.claimed().is_some() {
@@ -356,37 +357,37 @@ impl Cluster {
         self.inner.tasks.lock().push(tending);
     }
 
-    /// This machine.
+    /// Returns this node's id and address.
     pub fn machine(&self) -> &Machine {
         &self.inner.machine
     }
 
-    /// The state of the cluster, as far as it is known here.
+    /// Returns the cluster state as applied on this node.
     pub fn state(&self) -> Arc<ClusterState> {
         self.inner.view.state()
     }
 
-    /// The events that the state is the fold of.
+    /// Returns the feed of the system shard, from whose events the cluster state is built.
     pub fn feed(&self) -> Arc<dyn Feed> {
         self.inner.control.feed()
     }
 
-    /// Tells when the state has changed.
+    /// Returns a watch that fires when the cluster state may have changed.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.inner.view.changes()
     }
 
-    /// What this machine has sent to others.
+    /// Returns this node's outgoing traffic counters.
     pub fn traffic(&self) -> Arc<Traffic> {
         self.inner.network.traffic()
     }
 
-    /// Whether a machine can be asked now; this one always can.
+    /// Returns whether a node is currently connected. The local node always is.
     pub fn reaches(&self, machine: MachineId) -> bool {
         machine == self.inner.machine.id || self.inner.network.reaches(machine)
     }
 
-    /// Whether this machine was removed from the cluster: it takes no writes and answers no strong reads.
+    /// Returns whether this node was removed from the cluster. A removed node rejects writes and strong reads.
     pub fn is_removed(&self) -> bool {
         *self.inner.removed.borrow()
     }
@@ -396,12 +397,12 @@ impl Cluster {
         self.inner.network.rollback()
     }
 
-    /// Asks the cluster for something, and waits until it is seen here.
+    /// Executes a command in the system shard, and waits until this node has applied its events.
     pub async fn execute(&self, command: Command) -> Result<(), WriteError<Control>> {
         self.inner.execute(command).await
     }
 
-    /// Has the catalog replaced, if it was replaced `revision` times before.
+    /// Replaces the catalog, provided that its current revision is `revision`.
     pub async fn replace_catalog(
         &self,
         revision: u64,
@@ -410,24 +411,24 @@ impl Cluster {
         self.execute(Command::ReplaceCatalog(revision, catalog)).await
     }
 
-    /// The members, their addresses, and what each shard's replicas are.
+    /// Returns the members and the status of every shard.
     pub fn status(&self) -> ClusterStatus {
         self.inner.status()
     }
 
-    /// Hands what this machine leads over to others, before it stops.
+    /// Transfers this node's leaderships to other nodes before a shutdown.
     pub async fn hand_over(&self) {
         let relieve = self.inner.relieve(self.inner.machine.id);
-        // Who does not take over is elected when this machine is gone.
+        // Shards that are not transferred in time elect a new leader after this node stops.
         let _ = tokio::time::timeout(Duration::from_secs(2), relieve).await;
     }
 
-    /// Closes the control node and ends all connections. The data's node has to be closed before.
+    /// Closes the control node and all connections. The data node must be closed first.
     pub async fn close(&self) {
         self.inner.stop.send_replace(true);
         let tasks = std::mem::take(&mut *self.inner.tasks.lock());
         for task in tasks {
-            // A task that has panicked has nothing more to say.
+            // A task's panic was already reported.
             let _ = task.await;
         }
         self.inner.control.shutdown().await;
@@ -443,12 +444,12 @@ impl Inner {
         Ok(())
     }
 
-    /// Talks to those who are members, and to nobody else.
+    /// Updates the network's member list from the cluster state.
     fn apply_members(&self) {
         let state = self.view.state();
         if state.last < self.machine.id {
-            // The system shard is not here as far as to this machine's admission. Those who were members before that may
-            // have gone, and those who came are to be heard: what was told at joining holds.
+            // The local system shard has not yet reached this node's admission, so its member list is outdated. Keep
+            // the list received at join time.
             return;
         }
         let mut members: Members =
@@ -458,7 +459,7 @@ impl Inner {
         self.network.admitted_up_to(state.last);
     }
 
-    /// Follows the cluster's events until it is closed.
+    /// Reacts to changes in the cluster state until the cluster is closed.
     async fn follow(self: Arc<Self>) {
         let (mut stopped, mut changes) = (self.stop.subscribe(), self.view.changes());
         let mut removal_notice = self.network.removal_notice();
@@ -466,7 +467,7 @@ impl Inner {
             self.apply_members();
             let state = self.view.state();
             let own = state.members.get(&self.machine.id);
-            // Who is gone is seldom told by the log: nobody sends it to a machine that is no member.
+            // A removed node rarely learns of its removal from the log, because leaders stop replicating to it.
             let gone = own.is_none() && state.last >= self.machine.id;
             if (gone || *removal_notice.borrow_and_update()) && !self.removed.send_replace(true) {
                 let node = self.machine.id.0;
@@ -479,7 +480,7 @@ impl Inner {
                     if let Err(error) = self.execute(here).await {
                         tracing::warn!(%error, "could not tell the others where this node is now");
                     }
-                    // If it is known, and not yet here, it comes.
+                    // Give a committed address change time to replicate here before retrying.
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 } else {
                     std::future::pending::<()>().await;
@@ -494,7 +495,7 @@ impl Inner {
         }
     }
 
-    /// The nodes here, each with who is to vote in its shards.
+    /// Returns the control node and the data node, each with the target voters of its shards.
     fn nodes<'s>(&self, state: &'s ClusterState) -> Vec<(Arc<dyn Tended>, &'s [Voters])> {
         let control: Arc<dyn Tended> = Arc::new(self.control.clone());
         let Placement { system, shards } = &state.placement;
@@ -502,7 +503,7 @@ impl Inner {
         std::iter::once((control, std::slice::from_ref(system))).chain(data).collect()
     }
 
-    /// Tells the cluster how many shards the data has, if nobody has yet; who leads the system shard does so.
+    /// Records the number of data shards in the cluster state, if it is unset and this node leads the system shard.
     async fn count_shards(&self, state: &ClusterState) {
         let leads = self.control.status().iter().all(|shard| shard.leading);
         if state.members.is_empty() || state.shards != 0 || !leads {
@@ -514,7 +515,7 @@ impl Inner {
         }
     }
 
-    /// Looks after the shards until the cluster is closed.
+    /// Reconciles shard memberships and balances leaders until the cluster is closed.
     async fn tend(self: Arc<Self>) {
         let mut stopped = self.stop.subscribe();
         loop {
@@ -530,7 +531,7 @@ impl Inner {
                         changed |= node.tend(&state, voters, &*self.network).await;
                     }
                 }
-                // One thing at a time: who votes first, then who leads.
+                // Balance leaders only once the voters have stopped changing.
                 let unfit = self.unfit();
                 for (node, voters) in self.nodes(&state).into_iter().filter(|_| !changed) {
                     node.balance(voters, &unfit, &*self.network).await;
@@ -544,7 +545,7 @@ impl Inner {
         }
     }
 
-    /// Hands over what a machine leads.
+    /// Transfers the leaderships of `machine` to other voters.
     async fn relieve(&self, machine: MachineId) {
         for (node, _) in self.nodes(&self.view.state()) {
             node.relieve(machine, &*self.network).await;

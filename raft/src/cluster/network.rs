@@ -1,6 +1,6 @@
-//! The network as a cluster uses it: who may talk to whom, and a way to others for each node of a machine.
+//! The network interface that cluster management needs.
 //!
-//! [`Network`] is the one between machines; a simulation has another.
+//! [`Network`] implements it over TCP, and the simulation has its own implementation.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -14,22 +14,22 @@ use crate::net::{Claim, Guests, Members, Network, Rollback, Traffic};
 use crate::replica::type_config::MachineId;
 use crate::transport::Transport;
 
-/// This machine's end of a network; see [`Network`].
+/// This node's endpoint of the cluster network. See [`Network`].
 pub trait ClusterNetwork: Debug + Send + Sync + 'static {
-    /// The end of one node; each node of a machine has a number of its own.
+    /// Returns the transport of a network space. The control node and the data node each have their own.
     fn space(&self, number: u8) -> Arc<dyn Transport>;
 
-    /// Says who belongs to the cluster: others are not talked to.
+    /// Sets the members, which are the only nodes that may connect as peers.
     fn set_members(&self, members: Members);
 
-    /// Says which number a machine was given last: who has none higher and is no member was one. Until that is this
-    /// machine's own, or a higher one, it listens to all machines of the cluster.
+    /// Records the highest node id assigned so far. A non-member with an id up to it was removed. Until it reaches this
+    /// node's own id, all nodes of the cluster may connect.
     fn admitted_up_to(&self, machine: MachineId);
 
-    /// Tells when another member says that this machine is none any more.
+    /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     fn removal_notice(&self) -> watch::Receiver<bool>;
 
-    /// Tells when a member of another cluster has called this machine as one of theirs.
+    /// Returns a watch that is set when another cluster contacts this node as one of its members.
     fn claim(&self) -> watch::Receiver<Option<Claim>>;
 
     /// The rollback of this node's data directory, if one was detected.
@@ -37,22 +37,22 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
         None
     }
 
-    /// The cluster, and the shards of its database.
+    /// Returns the cluster ID and the number of data shards.
     fn identity(&self) -> (Uuid, u16);
 
-    /// Whether a machine can be asked now.
+    /// Returns whether a node is currently connected.
     fn reaches(&self, machine: MachineId) -> bool;
 
-    /// Puts a question to a member as a guest does; none if there is no answer.
+    /// Sends an admin request to a member. Returns `None` if there is no response.
     fn ask(&self, machine: MachineId, question: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 
-    /// What was sent so far.
+    /// Returns the outgoing traffic counters.
     fn traffic(&self) -> Arc<Traffic>;
 
-    /// Says who answers those who are no members. Counts once.
+    /// Sets the handler for admin requests. Only the first call has an effect.
     fn welcome_guests(&self, guests: Arc<dyn Guests>);
 
-    /// Ends all connections.
+    /// Closes all connections.
     fn stop(&self) -> BoxFuture<'static, ()>;
 }
 

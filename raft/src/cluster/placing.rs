@@ -1,7 +1,8 @@
-//! Who is to vote in which shard: a pure function of who votes there now, who may, and how many are wanted.
+//! Computes the target voters of each shard. This is a pure function of the current placement, the eligible members and
+//! the configured number of voters.
 //!
-//! It changes as little as it can. Who is gone or leaves is replaced; what is missing goes to who has least; and
-//! then shards move from who has most to who has least, until no two machines differ by more than one.
+//! It changes as little as possible. It drops ineligible voters and fills the vacancies with the least loaded members.
+//! It then moves votes from the most to the least loaded member until their loads differ by at most one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,37 +13,37 @@ use rotabase_engine::varint::Reader;
 use crate::remote::codec::Codec;
 use crate::replica::type_config::MachineId;
 
-/// The machines that are to vote in a shard.
+/// The target voters of a shard.
 pub type Voters = BTreeSet<MachineId>;
 
-/// Who is to vote in each shard.
+/// The target voters of all shards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placement {
-    /// In the system shard.
+    /// The voters of the system shard.
     pub system: Voters,
-    /// In the shards of the data, by their numbers; none while nobody has said how many there are.
+    /// The voters of each data shard, indexed by shard. Empty until the shard count is recorded.
     pub shards: Vec<Voters>,
 }
 
-/// What a placement has to do with.
+/// The constraints on a placement.
 #[derive(Debug)]
 pub(super) struct Wanted<'a> {
-    /// Who may vote.
+    /// The members that may vote.
     pub(super) eligible: &'a Voters,
-    /// How many are to, if there are as many.
+    /// The configured number of voters per shard.
     pub(super) voters: u8,
-    /// The shards of the data.
+    /// The number of data shards.
     pub(super) shards: u16,
 }
 
-/// How many vote in a shard when `wanted` are to and `eligible` may: an odd number.
+/// Returns the number of voters per shard: the largest odd number within both limits, or zero.
 pub(super) fn voters_of(wanted: u8, eligible: usize) -> usize {
     let count = usize::from(wanted).min(eligible);
     if count % 2 == 0 { count.saturating_sub(1) } else { count }
 }
 
 impl Placement {
-    /// The placement that follows.
+    /// Returns this placement, adjusted to satisfy `wanted`.
     pub(super) fn adapted(&self, wanted: &Wanted<'_>) -> Self {
         let count = voters_of(wanted.voters, wanted.eligible.len());
         if count == 0 {
@@ -50,22 +51,23 @@ impl Placement {
         }
         let mut next = self.clone();
         next.shards.resize(usize::from(wanted.shards), Voters::default());
-        // The system shard is small: it does not count for what is even.
+        // The system shard is small, so balancing ignores it.
         fill(std::slice::from_mut(&mut next.system), wanted.eligible, count);
         fill(&mut next.shards, wanted.eligible, count);
-        // Two machines of which one would do are not made to need both.
+        // Spreading single voters over two nodes would make the database depend on both. Do so only if one voter is
+        // configured.
         if count > 1 || wanted.voters == 1 {
             balance(&mut next.shards, wanted.eligible);
         }
         next
     }
 
-    /// The shards in which a machine is to vote.
+    /// Returns the number of data shards that have `machine` as a target voter.
     pub fn votes_of(&self, machine: MachineId) -> usize {
         self.shards.iter().filter(|voters| voters.contains(&machine)).count()
     }
 
-    /// Who is to vote in a shard of the data; none if nobody has said so.
+    /// Returns a data shard's target voters, or `None` if it has no placement.
     pub fn of(&self, shard: ShardId) -> Option<&Voters> {
         self.shards.get(usize::from(shard.0))
     }
@@ -81,7 +83,7 @@ fn loads(shards: &[Voters], eligible: &Voters) -> BTreeMap<MachineId, usize> {
     loads
 }
 
-/// Drops who may not vote and who is too many, and adds who is missing.
+/// Removes ineligible and surplus voters, and fills each shard up to `count`.
 fn fill(shards: &mut [Voters], eligible: &Voters, count: usize) {
     for voters in shards.iter_mut() {
         voters.retain(|machine| eligible.contains(machine));
@@ -103,7 +105,7 @@ fn fill(shards: &mut [Voters], eligible: &Voters, count: usize) {
     }
 }
 
-/// Moves votes from who has most to who has least.
+/// Moves votes from the most to the least loaded members until they are balanced.
 fn balance(shards: &mut [Voters], eligible: &Voters) {
     let mut loads = loads(shards, eligible);
     loop {
@@ -161,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_comes_or_goes_shards_are_even_and_no_more_than_needed_move() {
+    fn membership_changes_keep_votes_balanced_with_few_moves() {
         let mut eligible = machines([1]);
         let mut placement = adapted(&Placement::default(), &eligible, 3);
         for step in [2, 3, 4, 5, -1, 6, -4, 7, 8, 9, -9, -2, -3] {
@@ -179,7 +181,7 @@ mod tests {
             assert!(most.zip(least).is_some_and(|(a, b)| a - b <= 1), "{step}: {votes:?}");
             if eligible.len() > 3 {
                 let most = if joined { placement.votes_of(machine) } else { held };
-                // Whoever went is replaced and little else moves.
+                // Few votes move besides those of the member that joined or left.
                 assert!(differences(&before, &placement) <= most + 2, "{step}");
             }
         }
@@ -193,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn two_machines_do_not_need_each_other_unless_one_voter_is_what_is_wanted() {
+    fn two_nodes_split_the_shards_only_if_one_voter_is_configured() {
         let alone = adapted(&Placement::default(), &machines([1]), 3);
         let two = adapted(&alone, &machines([1, 2]), 3);
         assert_eq!(two, alone);
@@ -202,14 +204,14 @@ mod tests {
     }
 
     #[test]
-    fn where_nobody_may_vote_it_stays_as_it_is() {
+    fn placement_is_unchanged_without_eligible_members() {
         let alone = adapted(&Placement::default(), &machines([1]), 3);
         let none = Voters::default();
         assert_eq!(alone.adapted(&Wanted { eligible: &none, voters: 3, shards: SHARDS }), alone);
     }
 
     #[test]
-    fn it_survives_encoding() {
+    fn placement_encoding_round_trips() {
         let placement = adapted(&Placement::default(), &machines(1..=4), 3);
         let bytes = crate::remote::codec::pack(&placement);
         let read: Result<Placement, _> = crate::remote::codec::unpack(&bytes);

@@ -1,7 +1,7 @@
-//! Machines that come back: who leads shards waits longer and longer between two attempts to reach a replica that does
-//! not answer, up to a second. When its machine is connected again, it is sent what it has missed at once.
+//! Resumes replication as soon as the transport reconnects to a node.
 //!
-//! It must never know how connections are made.
+//! A leader backs off for up to a second between attempts to reach an unresponsive replica. Resetting the backoff lets
+//! the replica catch up immediately.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::node::NodeInner;
 use crate::replica::type_config::{MachineId, ReplicaId};
 use crate::transport::Replica;
 
-/// Ends the waiting for a machine's replicas in all shards that are led here.
+/// Resets the replication backoff for a node's replicas in all locally led shards.
 pub(crate) async fn resume_replication<D: Domain>(node: Arc<NodeInner<D>>, machine: MachineId) {
     for shard in node.shards.iter().filter(|shard| shard.leads()) {
         let Some(raft) = shard.group.raft() else { continue };

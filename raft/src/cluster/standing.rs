@@ -1,11 +1,11 @@
-//! How a machine stands among the members of its cluster: whether its clock is about right, and who has room.
+//! Tracks whether a node is fit to lead, based on its clock and disk space relative to its peers.
 //!
-//! Members ask each other for the time and for room on their disks, about once a second ([`super::comparing`]). One whose
-//! clock most others contradict yields: it decides nothing, and hands over what it leads. So does one whose disk is full,
-//! as long as another has room.
+//! Members poll each other about once a second ([`super::comparing`]). A node whose clock a majority contradicts
+//! *yields*: it stops deciding commands and transfers its leaderships. A node with a full disk also transfers them if a
+//! peer has free space.
 //!
-//! A clock that jumps is not followed until the others were asked. Until then it goes on from where it was, by the clock
-//! that never jumps.
+//! A jump of the wall clock is ignored until it has been compared with the peers. Until then, time continues from the
+//! last trusted reading, using the monotonic clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -14,34 +14,34 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rotabase_engine::env::Clock;
 
-/// How this machine stands. Its nodes share it.
+/// This node's clock and disk health relative to its peers. The control node and the data node share it.
 #[derive(Debug)]
 pub struct Standing {
     wall: Arc<dyn Clock>,
-    /// By how many microseconds clocks may differ.
+    /// The maximum tolerated clock offset, in microseconds.
     offset_max: i64,
-    /// When the wall clock was last believed, and what it said.
+    /// The last trusted wall clock reading, and the monotonic time at which it was taken.
     believed: Mutex<(i64, tokio::time::Instant)>,
-    /// What it said last.
+    /// The last accepted wall clock reading.
     seen: AtomicI64,
-    /// How far it is ahead of the members', in microseconds.
+    /// How far the wall clock is ahead of the peers' clocks, in microseconds.
     offset: AtomicI64,
     yields: AtomicBool,
     others_have_room: AtomicBool,
     others_are_full: AtomicBool,
 }
 
-/// What a member answers.
+/// A member's report of its clock and disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Condition {
-    /// Microseconds since 2000 by its clock.
+    /// The member's wall clock reading, in microseconds since 2000.
     pub now_microseconds: i64,
-    /// Whether its disk is full.
+    /// Whether the member's disk is full.
     pub is_full: bool,
 }
 
 impl Standing {
-    /// That of a machine whose clocks may differ by so much from those of others.
+    /// Creates the state for a node whose clock may differ from its peers' by up to `offset_max`.
     pub fn new(wall: Arc<dyn Clock>, offset_max: Duration) -> Arc<Self> {
         let now = wall.now_microseconds();
         Arc::new(Self {
@@ -56,13 +56,14 @@ impl Standing {
         })
     }
 
-    /// What the wall clock says, unless it has just jumped to `now`: then what it would say otherwise.
+    /// Returns the wall clock reading `now`. After an unconfirmed jump, returns the time extrapolated from the last
+    /// trusted reading instead.
     pub(crate) fn steady(&self, now: i64) -> i64 {
         if now.abs_diff(self.seen.load(Ordering::Relaxed)) <= self.offset_max.unsigned_abs() {
             self.seen.store(now, Ordering::Relaxed);
             return now;
         }
-        // A jump, or a long rest.
+        // Either the clock jumped, or it was not read for a long time.
         let mut believed = self.believed.lock();
         let (before, then) = *believed;
         let expected = before.saturating_add(microseconds(then.elapsed()));
@@ -74,18 +75,18 @@ impl Standing {
         now
     }
 
-    /// What the wall clock says, right or wrong.
+    /// Returns the raw wall clock reading, even if it is untrusted.
     pub(super) fn wall_microseconds(&self) -> i64 {
         self.wall.now_microseconds()
     }
 
-    /// Decides nothing until others were asked for the time.
+    /// Makes the node yield until its clock has been compared with its peers'.
     pub(super) fn wait_for_others(&self) {
         self.yields.store(true, Ordering::Release);
     }
 
-    /// Takes in what others have answered: how far their clocks are ahead of this one, and whether their disks are full.
-    /// Says whether this clock is wrong, if that is news.
+    /// Records the peers' clock offsets and whether their disks are full. If this changes whether the node yields,
+    /// returns the new value.
     pub(super) fn compare(&self, others: &[(i64, bool)]) -> Option<bool> {
         let any = |is_full| others.iter().any(|(_, it)| *it == is_full);
         self.others_have_room.store(any(false), Ordering::Release);
@@ -104,8 +105,8 @@ impl Standing {
         (self.yields.swap(is_wrong, Ordering::AcqRel) != is_wrong).then_some(is_wrong)
     }
 
-    /// How far ahead of this clock those are that agree with each other, if they are most of all, this one included, and it
-    /// is none of them. `ahead` ascends.
+    /// Returns the offset of a group of peers that agree with each other, contradict the local clock and form a
+    /// majority of all compared nodes. `ahead` must be sorted.
     fn most_agree_without(&self, ahead: &[i64]) -> Option<i64> {
         let groups = ahead.windows(ahead.len().div_ceil(2) + 1);
         let agree = |group: &&[i64]| {
@@ -118,32 +119,32 @@ impl Standing {
         groups.filter(agree).find(opposes).map(|group| group[group.len() / 2])
     }
 
-    /// By how much clocks may differ.
+    /// Returns the maximum tolerated clock offset.
     pub(super) fn offset_max(&self) -> Duration {
         Duration::from_micros(self.offset_max.unsigned_abs())
     }
 
-    /// Whether two clocks differ by more than they may.
+    /// Returns whether two clock readings differ by more than the tolerated offset.
     pub(super) fn differ(&self, one: i64, other: i64) -> bool {
         one.abs_diff(other) > self.offset_max.unsigned_abs()
     }
 
-    /// Whether this machine decides nothing, since its clock is wrong or was not compared yet.
+    /// Returns whether this node declines to lead, because its clock is wrong or not yet verified.
     pub fn yields(&self) -> bool {
         self.yields.load(Ordering::Acquire)
     }
 
-    /// How far the clock is ahead of the members', in microseconds.
+    /// Returns how far the local clock is ahead of the peers' clocks, in microseconds.
     pub fn offset_microseconds(&self) -> i64 {
         self.offset.load(Ordering::Acquire)
     }
 
-    /// Whether another member has room on its disk.
+    /// Returns whether any peer has free disk space.
     pub(crate) fn others_have_room(&self) -> bool {
         self.others_have_room.load(Ordering::Acquire)
     }
 
-    /// Whether another member has none.
+    /// Returns whether any peer's disk is full.
     pub(crate) fn others_are_full(&self) -> bool {
         self.others_are_full.load(Ordering::Acquire)
     }
@@ -176,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_most_others_contradict_yields() {
+    fn node_yields_if_a_majority_contradicts_its_clock() {
         let wrong = |others: &[i64]| {
             let (_, standing) = standing();
             let others: Vec<_> = others.iter().map(|ahead| (*ahead, false)).collect();
@@ -192,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_jumps_is_followed_once_others_were_asked() {
+    fn clock_jump_is_accepted_only_after_peers_confirm_it() {
         let (wall, standing) = standing();
         let now = |microseconds| {
             wall.0.store(microseconds, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! Handing the leadership of a shard over to another machine.
+//! Transfers a shard's leadership to another node.
 
 use openraft::async_runtime::watch::WatchReceiver;
 use rotabase_engine::domain::Domain;
@@ -10,8 +10,8 @@ use crate::remote::LeaderHandle;
 use crate::replica::type_config::MachineId;
 
 impl<D: Domain> Node<D> {
-    /// Hands the leadership of a shard over to another of its voters, which must have caught up. What is refused
-    /// meanwhile is not stored.
+    /// Starts transferring a shard's leadership to another voter, which must have caught up. Statements rejected during
+    /// the transfer store nothing.
     pub async fn transfer_leader(
         &self,
         shard: ShardId,
@@ -24,7 +24,7 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// The same, where this machine leads.
+    /// Starts transferring the leadership of a shard that this node leads.
     pub(crate) async fn transfer_here(
         &self,
         shard: ShardId,

@@ -1,4 +1,4 @@
-//! The cluster's state as this machine knows it: the fold of the system shard's events, as far as they are here.
+//! This node's view of the cluster state, built from the locally applied events of the system shard.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use super::control::{ClusterState, Control};
 use crate::feed::subscription::Subscription;
 use crate::node::Node;
 
-/// The pause after events could not be read.
+/// The delay before retrying a failed read of the system shard.
 const READ_RETRY: Duration = Duration::from_millis(500);
 
-/// The state, and how far it has come.
+/// The cluster state, and the log index up to which it is built.
 #[derive(Debug)]
 pub(super) struct View {
     state: RwLock<Arc<ClusterState>>,
@@ -25,7 +25,7 @@ pub(super) struct View {
 }
 
 impl View {
-    /// Folds what is here, and goes on folding what comes until the node is closed.
+    /// Applies the stored events, and spawns a task that applies new ones until the node is closed.
     pub(super) async fn open(control: &Node<Control>) -> Result<Arc<Self>, StoreError> {
         let view = Arc::new(Self { state: RwLock::default(), folded: watch::Sender::new(0) });
         let mut subscription = control.subscribe(&Positions::start(1));
@@ -42,19 +42,19 @@ impl View {
         self.folded.subscribe()
     }
 
-    /// Waits until what stands at these positions is folded, or the time is up.
+    /// Waits until the view includes `positions`, or the timeout expires.
     pub(super) async fn wait_for(&self, positions: &Positions, deadline: Duration) {
         let index = positions.get(ShardId(0)).index().0;
         let mut folded = self.folded.subscribe();
-        // What is late is seen later.
+        // After a timeout, the events are still applied later.
         let _ = tokio::time::timeout(deadline, folded.wait_for(|folded| *folded >= index)).await;
     }
 
-    /// Folds what comes next, if anything is there; whether anything was.
+    /// Applies the next available entries. Returns whether there were any.
     async fn fold_next(&self, subscription: &mut Subscription) -> Result<bool, StoreError> {
         let entries = subscription.read().await?;
         self.fold(&entries)?;
-        // Entries without events count: who waits for one of them need not wait for the next event.
+        // Advance past entries without events too, or their waiters would block until the next event.
         let index = subscription.positions().get(ShardId(0)).index().0;
         self.folded.send_if_modified(|folded| std::mem::replace(folded, index) != index);
         Ok(!entries.is_empty())

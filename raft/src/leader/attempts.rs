@@ -1,8 +1,9 @@
-//! Transactions over several entries, as one shard's leader task has them: prepares, decisions, outcomes.
+//! A shard leader's side of two-phase commit: logging prepares, decisions and outcomes. An attempt is one run of the
+//! protocol.
 //!
-//! What was prepared is in the log and does not go with the leadership it was prepared under: whoever leads next finds
-//! it there, holds its aggregates again, and has [`crate::transactions::resolve`] ask the deciding shard what became of
-//! it. What is decided is decided once: the log of the deciding shard is asked before anything is added to it.
+//! Prepares are in the log, so they outlive a leadership. The next leader reserves their aggregates again, and
+//! [`crate::transactions::resolve`] queries the deciding shard. Each attempt is decided only once, because the deciding
+//! shard checks its log before it adds a decision.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,23 +29,23 @@ use crate::storage::shard_log::read_row;
 use crate::transactions::orders::{DecisionAnswer, IfUndecided, PartOutcome, Verdict};
 use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
 
-/// Decisions of this leadership that are remembered before those that are applied are let go.
+/// The number of cached decisions at which the applied ones are evicted.
 const DECISIONS_MAX: usize = 4096;
 
-/// What one leader task knows of transactions over several entries.
+/// The two-phase commit state of one leader task.
 #[derive(Debug)]
 pub(super) struct Attempts<D: Domain> {
-    /// Prepared, and waiting for the outcome.
+    /// The prepared parts that await their outcome.
     prepared: BTreeMap<Attempt, PreparedPart<D>>,
-    /// Aborted before all was decided, with entries that are prepared.
+    /// The parts that were aborted after early prepares and still need outcome entries.
     aborted: Vec<(Attempt, PreparedPart<D>)>,
-    /// Prepared for a machine that is gone: somebody else has to end them.
+    /// The prepared attempts whose coordinator is gone. Recovery must resolve them.
     abandoned: Vec<Attempt>,
-    /// What was prepared under an earlier leadership of this replica, and who held it.
+    /// The attempts prepared in an earlier leadership of this replica, with the writes that hold their reservations.
     held: BTreeMap<Attempt, WriteId>,
-    /// Decided under this leadership, by the sequence of the decision's entry; perhaps not yet applied.
+    /// The decisions of this leadership, which may not be applied yet, with their entries' sequence numbers.
     decisions: BTreeMap<Attempt, (u64, Verdict)>,
-    /// Whether aggregates were taken from who held them when this leadership began.
+    /// Whether recovered prepares took over reservations at the start of this leadership.
     seized: bool,
     recovered: u128,
 }
@@ -52,10 +53,10 @@ pub(super) struct Attempts<D: Domain> {
 #[derive(Debug)]
 struct PreparedPart<D: Domain> {
     write: WriteId,
-    /// The shard that decides.
+    /// The shard that logs the commit decision.
     deciding: ShardId,
     draft: Draft<D>,
-    /// How many events each prepare holds.
+    /// The number of events in each prepare.
     events: Vec<usize>,
     prepares: Prepares,
 }
@@ -67,7 +68,7 @@ enum Prepares {
 }
 
 impl<D: Domain> PreparedPart<D> {
-    /// Whether it is known of all its prepares what became of them.
+    /// Returns whether none of the part's prepares is still in flight.
     fn is_quiet(&self) -> bool {
         match &self.prepares {
             Prepares::Proposed(progress) => progress.is_quiet(),
@@ -100,7 +101,7 @@ impl<D: Domain> Default for Attempts<D> {
 }
 
 impl<D: Domain> Attempts<D> {
-    /// Forgets what only this leadership knew.
+    /// Discards the state that is valid only within one leadership.
     pub(super) fn end_leadership(&mut self) {
         let aborted = std::mem::take(&mut self.aborted);
         let prepared = std::mem::take(&mut self.prepared).into_iter().chain(aborted);
@@ -110,14 +111,14 @@ impl<D: Domain> Attempts<D> {
         self.seized = false;
     }
 
-    /// Ends an aborted statement as soon as what is prepared of it is known to be in the log.
+    /// Schedules abort outcomes for a statement's early prepares, to be logged once these have finished.
     pub(super) fn end_later(&mut self, write: WriteId, draft: Draft<D>, early: EarlyPrepares) {
         let EarlyPrepares { attempt, deciding, progress, events } = early;
         let prepares = Prepares::Proposed(progress);
         self.aborted.push((attempt, PreparedPart { write, deciding, draft, events, prepares }));
     }
 
-    /// Has a statement's attempt ended by somebody else, if it has prepared anything; whether it has.
+    /// Leaves a write's prepared attempt to recovery. Returns `false` if the write has prepared nothing.
     pub(super) fn abandon(&mut self, write: WriteId) -> bool {
         let prepared = self.prepared.iter().find(|(_, part)| part.write == write);
         if let Some((attempt, _)) = prepared {
@@ -126,12 +127,12 @@ impl<D: Domain> Attempts<D> {
         prepared.is_some()
     }
 
-    /// How many have not ended.
+    /// Returns the number of unfinished attempts.
     pub(super) fn count(&self) -> usize {
         self.prepared.len() + self.aborted.len() + self.abandoned.len() + self.held.len()
     }
 
-    /// Whether a statement may have lost aggregates that it was granted.
+    /// Returns whether recovery may have taken reservations from a statement.
     pub(super) fn seized(&self) -> bool {
         self.seized
     }
@@ -149,7 +150,7 @@ impl<D: Domain> Attempts<D> {
 }
 
 impl<D: Domain> LeaderTask<D> {
-    /// Takes up what was prepared before this leadership began: all of it holds its aggregates until its outcome.
+    /// Recovers the open prepares of earlier leaderships, and reserves their aggregates until the outcome.
     pub(super) async fn recover_attempts(&mut self) -> Result<(), StoreError> {
         let open = self.shard.applied.lock().prepared.clone();
         for (attempt, open) in open {
@@ -212,7 +213,7 @@ impl<D: Domain> LeaderTask<D> {
         Ok(())
     }
 
-    /// Logs what the shard holds of a statement, and goes on holding its aggregates.
+    /// Logs the shard's part of a statement as prepared, and keeps its reservations.
     pub(super) async fn prepare(
         &mut self,
         leader: LeaderId,
@@ -225,7 +226,7 @@ impl<D: Domain> LeaderTask<D> {
         };
         let entries = entries.into_entries();
         if entries.is_empty() && early.is_none() {
-            // It was only read here; who holds it lets it go when the statement ends.
+            // The statement only read this shard. Its coordinator releases the reservations when it ends.
             let timestamp = self.shard.clock.tick();
             return self.confirm(timestamp, vec![Answer::Part(PartProgress::new(1, reply))]);
         }
@@ -241,7 +242,7 @@ impl<D: Domain> LeaderTask<D> {
         progress.finish(reply);
     }
 
-    /// Logs entries of a statement whose events have to be later than `after`: so is the time that it is told.
+    /// Proposes prepare entries with a timestamp later than `after`, which is also reported to the coordinator.
     pub(super) async fn propose_prepares(
         &mut self,
         leader: LeaderId,
@@ -264,24 +265,24 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Ends what was aborted with entries prepared.
+    /// Logs the abort outcomes of aborted statements whose early prepares have finished.
     pub(super) async fn end_aborted(&mut self, leader: LeaderId) {
         while let Some(at) = self.attempts.aborted.iter().position(|(_, part)| part.is_quiet()) {
             let (attempt, part) = self.attempts.aborted.swap_remove(at);
             self.attempts.prepared.insert(attempt, part);
             let verdict = Verdict::abort(self.shard.clock.tick());
-            // Nobody waits for it.
+            // The reply has no recipient.
             let (reply, _) = oneshot::channel();
             self.conclude(leader, (attempt, None), verdict, reply).await;
         }
     }
 
-    /// Makes orphans of what was prepared for a machine that is gone, once it is known what is in the log of it.
+    /// Passes abandoned attempts to recovery as orphans, once none of their prepares is in flight.
     pub(super) fn orphan_abandoned(&mut self) {
         let attempts = &mut self.attempts;
         let mut waiting = Vec::new();
         for attempt in std::mem::take(&mut attempts.abandoned) {
-            // What is not there any more has ended meanwhile.
+            // A missing attempt has ended in the meantime.
             let Some(part) = attempts.prepared.get(&attempt) else { continue };
             if part.is_quiet() {
                 self.shard.orphans.lock().insert(attempt, part.deciding);
@@ -293,7 +294,7 @@ impl<D: Domain> LeaderTask<D> {
         attempts.abandoned = waiting;
     }
 
-    /// Says what was decided of an attempt; decides it as `if_undecided` says if nothing was.
+    /// Replies with an attempt's decision. If there is none yet, logs the one in `if_undecided`.
     pub(super) async fn decide_attempt(
         &mut self,
         leader: LeaderId,
@@ -313,7 +314,7 @@ impl<D: Domain> LeaderTask<D> {
             }
             Err(error) => {
                 tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a decision");
-                // Whoever asked may have gone.
+                // The requester may have gone.
                 let _ = reply.send(DecisionAnswer::Unknown);
             }
         }
@@ -340,7 +341,7 @@ impl<D: Domain> LeaderTask<D> {
                 || parts.of(self.shard.id) == 0
                 || self.attempts.prepared.contains_key(&attempt);
             let Some(own) = own.filter(|_| prepared) else {
-                // What was decided here is lost, with the leadership it was decided under.
+                // A leader change discarded this shard's part.
                 let refused = DecisionAnswer::Refused(self.shard.leader_elsewhere());
                 let _ = reply.send(refused);
                 return;
@@ -355,7 +356,8 @@ impl<D: Domain> LeaderTask<D> {
         self.propose_step(leader, timestamp, entry, (&step, happening), answers).await;
     }
 
-    /// The one entry, perhaps empty, that the shard holds of a statement, which is about to be proposed.
+    /// Takes a statement's only entry, which may be empty, for proposal with the decision. Accepts its draft and
+    /// releases its reservations.
     fn take_only_entry(&mut self, write: WriteId, timestamp: Timestamp) -> Option<EntryBuilder> {
         let StatementPart { draft, entries, early, .. } = self.parts.remove(&write)?;
         assert!(early.is_none(), "what is prepared is not stored with the decision");
@@ -372,14 +374,14 @@ impl<D: Domain> LeaderTask<D> {
     fn remember_decision(&mut self, attempt: Attempt, verdict: &Verdict) {
         let decisions = &mut self.attempts.decisions;
         if decisions.len() >= DECISIONS_MAX {
-            // Those that are applied are in the index.
+            // Applied decisions can be found in the index.
             let applied = self.shard.applied.lock().entries;
             decisions.retain(|_, (sequence, _)| *sequence >= applied);
         }
         decisions.insert(attempt, (self.speculation.sequence(), verdict.clone()));
     }
 
-    /// Ends what was prepared, and lets its aggregates go.
+    /// Logs the outcome of an attempt's prepares and releases its aggregates.
     pub(super) async fn conclude(
         &mut self,
         leader: LeaderId,
@@ -390,8 +392,8 @@ impl<D: Domain> LeaderTask<D> {
         self.shard.clock.observe(verdict.timestamp);
         let prepared = self.attempts.prepared.get(&attempt);
         if prepared.is_some_and(|part| !part.is_quiet()) {
-            // Whoever gives up does not wait for what it has not heard of. What is on its way into the log is ended once it
-            // is known to be there; to forget it now would be to leave it there for ever.
+            // An aborting coordinator does not wait for in-flight prepares. Leave them to recovery, or they would stay
+            // in the log without an outcome.
             self.attempts.abandoned.push(attempt);
             // The client may be gone.
             let _ = reply.send(PartOutcome { refused: true, ..PartOutcome::default() });
@@ -406,7 +408,7 @@ impl<D: Domain> LeaderTask<D> {
         }
         let progress = PartProgress::new(prepares.len().max(1), reply);
         let Some(part) = part.filter(|_| !prepares.is_empty()) else {
-            // It was only read here, or has ended before.
+            // The statement only read this shard, or has already ended.
             let timestamp = self.shard.clock.tick();
             return self.confirm(timestamp, vec![Answer::Part(progress)]);
         };
@@ -419,7 +421,7 @@ impl<D: Domain> LeaderTask<D> {
             self.speculation.accept(draft, sequence);
         }
         let Verdict { commit, timestamp, parts } = verdict;
-        // What never happens has no time of its own.
+        // An aborted attempt has no commit timestamp.
         let timestamp = if commit { timestamp } else { self.shard.clock.tick() };
         for (prepared, events) in prepares.into_iter().zip(events) {
             let answer = Answer::Part(Arc::clone(&progress));
@@ -436,7 +438,7 @@ impl<D: Domain> LeaderTask<D> {
         self.shard.reservations.release(write);
     }
 
-    /// Waits until not too many entries are under way, or nothing more may be proposed.
+    /// Waits until the in-flight window has capacity or the pipeline breaks.
     pub(super) async fn wait_for_window(&mut self) {
         loop {
             self.finish_durable().await;
@@ -449,7 +451,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Refuses to end an attempt here. What was prepared goes on being held, until it is known who leads.
+    /// Rejects an order to log an outcome. A prepared attempt keeps its reservations until this replica leads again.
     pub(super) fn refuse_to_conclude(
         &mut self,
         attempt: Attempt,

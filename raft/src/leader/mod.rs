@@ -1,11 +1,11 @@
-//! The leader task of a shard: its single writer.
+//! The leader task, which is the single writer of a shard.
 //!
-//! While it leads, it takes the statements that have queued, decides their commands one after the other on the
-//! speculative state ([`speculation`]), and proposes the events of the whole batch as one log entry ([`proposal`]).
-//! Statements that queue meanwhile are the next batch. Each statement is answered when its entry is committed.
+//! While its replica leads, the task takes the queued statements, decides their commands in order against the
+//! speculative state ([`speculation`]), and proposes the batch's events as one log entry ([`proposal`]). Statements
+//! that arrive meanwhile form the next batch. Each statement gets its response when its entry commits.
 //!
-//! When this replica leads, and when it no longer does, is in `leadership.rs`. Statements that wait for aggregates are in
-//! `waiting.rs`; `parts.rs` and `attempts.rs` have the part that a shard plays in statements over several.
+//! `leadership.rs` handles gaining and losing leadership, and `waiting.rs` holds blocked statements. `parts.rs` and
+//! `attempts.rs` implement the shard's role in two-phase commit.
 
 mod attempts;
 pub(crate) mod batching;
@@ -45,58 +45,58 @@ use crate::request::{Decided, Request};
 use crate::shard::{Group, Shard};
 use crate::transactions::reservation::WriteId;
 
-/// Entries under way beyond which a batch waits and grows. A deeper window makes smaller entries, and each entry costs a
-/// round of replication whatever it carries.
+/// The maximum number of in-flight entries. Beyond it, the next batch waits and grows. A larger window produces smaller
+/// entries, and each entry costs one replication round regardless of its size.
 ///
-/// A batch goes out beside an entry that is under way when [`batching`] says so, where this machine has the only replica,
-/// and otherwise once as many statements have gathered as are under way. If it waited until that entry has ended, it would
-/// miss the sync that other shards have begun by then; if it went out at once, each statement would be an entry.
+/// Within the window, [`batching`] decides when a shard with a single replica proposes. A replicated shard proposes
+/// once as many statements have accumulated as are in flight. Waiting for the previous entry would miss the sync that
+/// other shards have started, and proposing immediately would give each statement its own entry.
 const WINDOW_ENTRIES: usize = 2;
 
-/// The same while statements are sent that others wait for, to come behind them in the log: each hop of such a series
-/// takes as long as handing its entry to the log's writer.
+/// The maximum number of in-flight entries for pipelined statements. Each of these waits only until its predecessor
+/// reaches the log writer.
 const WINDOW_SERIES_ENTRIES: usize = 32;
 
-/// The same for the entries of one long statement, which do not grow by waiting.
+/// The maximum number of in-flight entries for a large statement, whose entries are already full.
 const WINDOW_LONG_STATEMENT_ENTRIES: usize = 8;
 
-/// The commands that one batch decides, unless a single statement has more.
+/// The maximum number of commands per batch. The batch's last statement may exceed it.
 const BATCH_COMMANDS_MAX: usize = 2048;
 
-/// What the task knows; most of it is dropped when leadership is lost.
+/// The state of a shard's leader task. Most of it is discarded when leadership is lost.
 pub(crate) struct LeaderTask<D: Domain> {
     shard: Arc<Shard<D>>,
     jobs: mpsc::Receiver<Job<D>>,
     metrics: Metrics,
     speculation: Speculation<D>,
     pipeline: Arc<Pipeline>,
-    /// Whether no other machine has a replica, as far as was known last.
+    /// Whether the shard had no other replicas at the last check.
     alone: bool,
-    /// The replica itself, where there is and will be no other.
+    /// The replica that bypasses openraft, if the shard can never have other replicas.
     sole: Option<SoleVoter<D>>,
-    /// The answers that wait for the newest proposal.
+    /// The responses that wait for the newest proposal.
     newest: Option<Arc<WaitingAnswers<D>>>,
-    /// Taken from the queue and not yet decided.
+    /// The jobs taken from the queue but not yet decided.
     backlog: VecDeque<Job<D>>,
-    /// Waiting for aggregates that other statements hold.
+    /// The jobs blocked by other statements' reservations or row locks.
     waiting: VecDeque<Job<D>>,
-    /// How often aggregates had been released when the waiting jobs were looked at last.
+    /// The reservation release count at the last check of the blocked jobs.
     releases_seen: u64,
-    /// Decided parts of statements that are still being decided in other shards.
+    /// The decided parts of multi-shard statements that are not yet stored or prepared.
     parts: BTreeMap<WriteId, StatementPart<D>>,
-    /// Transactions over several entries.
+    /// The two-phase commits in which this shard takes part.
     attempts: Attempts<D>,
-    /// The entry that is being written, and the answers that wait for it.
+    /// The entry being built. `answers` holds the responses that wait for it.
     entry: EntryBuilder,
     answers: Vec<Answer<D>>,
-    /// How many jobs the last batch had.
+    /// The number of jobs in the last batch.
     last_batch: usize,
-    /// The times in the log, and on their way into it.
+    /// The timestamps of logged and in-flight entries.
     times: Times<D>,
 }
 
 impl<D: Domain> LeaderTask<D> {
-    /// Decides and proposes until leadership is lost or a proposal is.
+    /// Decides and proposes batches until leadership or a proposal is lost.
     async fn lead(&mut self, leader: LeaderId) {
         loop {
             self.finish_durable().await;
@@ -120,7 +120,8 @@ impl<D: Domain> LeaderTask<D> {
                 if decided.is_err_and(|error| !error.is_archive_unavailable())
                     && self.shard.others_vote()
                 {
-                    // A sole voter goes on with what it can read.
+                    // Only step down if another voter can take over. A sole voter keeps serving the aggregates that it
+                    // can read.
                     return self.let_others_lead().await;
                 }
                 continue;
@@ -132,7 +133,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Waits for the next job, order, or end of a proposal; false if this replica leads no more.
+    /// Waits for a job, an order or a finished proposal. Returns `false` if this replica no longer leads.
     async fn wait_for_work(&mut self, leader: LeaderId) -> bool {
         let room = self.backlog.len() < BATCH_COMMANDS_MAX;
         self.shard.parts.store(self.parts.len() + self.attempts.count(), Ordering::Release);
@@ -162,8 +163,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Lets clients go on that are about to send a statement. The first of them wakes this task, so without that many
-    /// entries would carry one statement, and each costs the same whatever it carries.
+    /// Yields to clients that are about to submit a statement. The first submission wakes this task, so many entries
+    /// would otherwise carry one statement at the full cost of an entry.
     async fn let_others_join(&mut self) {
         let has_room = self.pipeline.unfinished() < WINDOW_ENTRIES;
         if self.alone && has_room && self.last_batch > 1 && !self.backlog.is_empty() {
@@ -172,7 +173,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Whether the backlog is decided now. If not, the end of a proposal wakes this task, or another job.
+    /// Returns whether to decide the backlog now. If not, a finished proposal or a new job wakes the task.
     fn may_propose(&self) -> bool {
         let unfinished = self.pipeline.unfinished();
         if self.sole.is_some() && self.backlog.iter().any(Job::has_followers) {
@@ -182,7 +183,7 @@ impl<D: Domain> LeaderTask<D> {
         if unfinished >= WINDOW_ENTRIES {
             return false;
         }
-        // A part of a statement over several shards is proposed when all of them have decided.
+        // Deciding a part proposes nothing until all shards have decided, so it needs no batching.
         let is_part = matches!(self.backlog.front(), Some(Job::Part(_)));
         if self.alone && !is_part {
             return self.shard.batching.may_propose(self.shard.id, self.backlog.len());
@@ -190,8 +191,8 @@ impl<D: Domain> LeaderTask<D> {
         unfinished == 0 || self.backlog.len() >= self.pipeline.statements()
     }
 
-    /// Decides the backlog and proposes it as one entry. An error if an aggregate could not be read; every statement has
-    /// its answer all the same.
+    /// Decides a batch from the backlog and proposes it. Returns an error if an aggregate could not be read, but every
+    /// statement still gets a response.
     async fn decide_batch(
         &mut self,
         leader: LeaderId,
@@ -205,7 +206,7 @@ impl<D: Domain> LeaderTask<D> {
         let missing = self.speculation.missing(ids);
         let mut loaded = Ok(());
         if !missing.is_empty() {
-            // A statement that needs an aggregate which could not be read is told when it is decided.
+            // A statement that needs an unreadable aggregate gets the error when it is decided.
             loaded = self.load(missing).await;
             if let Err(error) = &loaded {
                 tracing::error!(shard = self.shard.id.0, %error, "could not read an aggregate");
@@ -229,7 +230,7 @@ impl<D: Domain> LeaderTask<D> {
             let time = time_of(&floors, job.requests(), timestamp);
             match job {
                 Job::Statement(statement) if time > timestamp => {
-                    // An entry has one time, and what has gathered has another one.
+                    // An entry has a single timestamp, so propose the earlier statements first.
                     self.propose(leader, timestamp).await;
                     let ids: Vec<D::Id> =
                         statement.requests.iter().map(|it| it.id.clone()).collect();
@@ -250,7 +251,7 @@ impl<D: Domain> LeaderTask<D> {
         loaded
     }
 
-    /// Takes the next jobs off the backlog. Those whose aggregates other statements hold wait, or are refused.
+    /// Takes the next batch from the backlog. Blocked jobs move to the wait queue or are rejected.
     fn take_batch(&mut self) -> Vec<Job<D>> {
         let mut batch = Vec::with_capacity(self.backlog.len().min(BATCH_COMMANDS_MAX));
         let mut commands = 0;
@@ -271,7 +272,7 @@ impl<D: Domain> LeaderTask<D> {
         batch
     }
 
-    /// Reads aggregates from the disk. What becomes durable meanwhile does not wait for that.
+    /// Loads aggregates from disk, and meanwhile completes proposals that become durable.
     async fn load(&mut self, missing: Vec<D::Id>) -> Result<(), StoreError> {
         let mut loading = std::pin::pin!(self.speculation.load(missing));
         loop {
@@ -316,7 +317,8 @@ impl<D: Domain> LeaderTask<D> {
         self.answers.push(Answer::Statement { reply, verdict });
     }
 
-    /// Why commands are refused while the disk is full: whoever can lead instead is about to. Who only asks is answered.
+    /// Returns the error for requests with commands if the disk is full. The error is retryable if another node has
+    /// free space and will take over. Read-only requests are accepted.
     fn no_room_for(&self, requests: &[Request<D>]) -> Option<WriteError<D>> {
         let shard = &self.shard;
         let is_refused =
@@ -330,7 +332,7 @@ impl<D: Domain> LeaderTask<D> {
         })
     }
 
-    /// Decides a statement, and adds its events to the entry that is being written: all or none.
+    /// Decides a statement and adds either all or none of its events to the current entry.
     fn try_decide(&mut self, statement: &Statement<D>) -> Result<Decided, Undecided<D>> {
         let Statement { requests, metadata, .. } = statement;
         if let [request] = requests.as_slice() {
@@ -366,7 +368,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Proposes the entry that is being written. Without events, what was decided only has to be confirmed.
+    /// Proposes the current entry. If it has no events, only confirms the decisions.
     async fn propose(&mut self, leader: LeaderId, timestamp: Timestamp) {
         let answers = std::mem::take(&mut self.answers);
         if self.entry.is_empty() {
@@ -377,7 +379,7 @@ impl<D: Domain> LeaderTask<D> {
         self.propose_step(leader, timestamp, entry, (&Step::Events, events), answers).await;
     }
 
-    /// Proposes an entry with which so many events happen.
+    /// Proposes an entry of the given step. `events` is the number of events that take effect with it.
     async fn propose_step(
         &mut self,
         leader: LeaderId,
@@ -405,18 +407,18 @@ impl<D: Domain> LeaderTask<D> {
         let entry = EncodedEntry { bytes };
         let proposed = replica.write(entry).with_leader(leader).responder(responder).await;
         if let Err(error) = proposed {
-            // The proposal was dropped on the way, and has answered.
+            // The proposal was dropped, which has sent its responses.
             tracing::debug!(shard = self.shard.id.0, %error, "could not propose");
         }
     }
 
-    /// Answers what emitted nothing, once all that it was decided on is committed: with the newest proposal, or after
-    /// asking whether this replica still leads.
+    /// Responds to statements without events once the state that they read is committed. They wait for the newest
+    /// proposal or, if there is none, for a leadership check.
     fn confirm(&mut self, timestamp: Timestamp, answers: Vec<Answer<D>>) {
         if answers.is_empty() {
             return;
         }
-        // Nothing of it will be stored.
+        // These statements store nothing, so later pipelined statements need not wait.
         answers.iter().for_each(Answer::hand_over);
         let left = match &self.newest {
             Some(newest) => newest.join(answers),
@@ -431,7 +433,7 @@ impl<D: Domain> LeaderTask<D> {
         self.newest = Some(waiting);
         let replica = match &self.shard.group {
             Group::Raft(replica) => replica.clone(),
-            // All entries have ended, or the answers would have joined the newest.
+            // No entry is in flight, or the responses would have joined the newest proposal.
             Group::SoleVoter(status) => return proposal.end_read(Ok(status.committed())),
         };
         crate::runtime::spawn(async move {
@@ -443,7 +445,7 @@ impl<D: Domain> LeaderTask<D> {
         });
     }
 
-    /// Ends the proposals of a sole voter that have become durable.
+    /// Completes a sole voter's proposals that have become durable.
     async fn finish_durable(&mut self) {
         if let Some(sole) = &mut self.sole {
             sole.finish_durable().await;

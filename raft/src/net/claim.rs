@@ -1,7 +1,7 @@
-//! Calls from members of other clusters.
+//! Records connection attempts by members of another cluster.
 //!
-//! Members call each other by their addresses. If one of another cluster calls this machine, that cluster has a member
-//! here, as far as it knows: a member whose disk was lost or not mounted, and which has then founded a cluster of its own.
+//! Members connect to each other by address. A connection from another cluster therefore means that it has a member at
+//! this node's address. Typically that member's disk was lost or not mounted, and it has bootstrapped a new cluster.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,18 +12,17 @@ use super::Shared;
 use super::handshake::Hello;
 use crate::replica::type_config::MachineId;
 
-/// Within this time a machine that has just been started is called by those who know it and run: a pause between two
-/// attempts, and one attempt.
+/// The time within which running peers connect to a newly started node: one reconnect delay plus one attempt.
 pub const CALLED_WITHIN: Duration = Duration::from_millis(1200);
 
-/// What a member of another cluster takes this machine for.
+/// Another cluster's claim that this node's address belongs to one of its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// The other cluster.
+    /// The other cluster's ID.
     pub cluster: Uuid,
-    /// The member that it has at this machine's address.
+    /// The member that the other cluster expects at this address.
     pub machine: MachineId,
-    /// The member that has called.
+    /// The member that connected.
     pub caller: MachineId,
 }
 
@@ -38,7 +37,7 @@ impl fmt::Display for Claim {
 }
 
 impl Shared {
-    /// Notes the first call from a member of another cluster.
+    /// Records a connection from another cluster, unless one is already recorded.
     pub(super) fn note_claim(&self, hello: &Hello) {
         let claim = Claim { cluster: hello.cluster, machine: hello.to, caller: hello.from };
         self.claim.send_if_modified(|noted| {

@@ -1,8 +1,8 @@
-//! What two machines say first: which protocol they speak, which cluster they are of, and who they are.
+//! The connection handshake, which checks the protocol version, the cluster ID and both node ids.
 //!
-//! A cluster is upgraded machine by machine, so machines of two versions talk to each other. Who connects offers the
-//! newest version that it speaks. One that does not speak it names its own and hangs up, as those of version 4 have
-//! always done; who has connected calls again in that version, if it speaks it, too.
+//! During a rolling upgrade, nodes of two versions communicate. The client offers its newest version. A server that
+//! does not support it names its own and disconnects, as version 4 always did. The client then reconnects with that
+//! version, if it supports it.
 
 use std::io;
 use std::time::Duration;
@@ -17,23 +17,23 @@ use super::frame;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::MachineId;
 
-/// The newest version of all that machines say to each other.
+/// The newest supported version of the peer protocol.
 pub const PROTOCOL_VERSION: u16 = 5;
 
-/// The oldest version that is still spoken: that of the last release, so that a cluster goes on while it is upgraded.
+/// The oldest supported version. It is that of the last release, which allows rolling upgrades.
 pub const PROTOCOL_VERSION_OLDEST: u16 = 4;
 
-/// The versions that a machine speaks.
+/// An inclusive range of supported protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
-    /// The first of them.
+    /// The oldest supported version.
     pub oldest: u16,
-    /// The last.
+    /// The newest supported version.
     pub newest: u16,
 }
 
 impl Versions {
-    /// Those that this program speaks.
+    /// The versions that this build supports.
     pub const SPOKEN: Self = Self { oldest: PROTOCOL_VERSION_OLDEST, newest: PROTOCOL_VERSION };
 
     fn include(self, version: u16) -> bool {
@@ -41,24 +41,24 @@ impl Versions {
     }
 }
 
-/// How long a handshake may take.
+/// The timeout of a handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const MAGIC: [u8; 8] = *b"rotabase";
 const GREETING_BYTES_MAX: usize = 4 << 10;
 
-/// What a connection is for: what must not wait does not stand behind what is long.
+/// The kind of a connection. Separate connections keep urgent messages from queueing behind large ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Purpose {
-    /// Heartbeats, votes, transfers.
+    /// Heartbeats, votes and leadership transfers.
     Control,
-    /// Log entries and statements.
+    /// Log entries and forwarded statements.
     Data,
-    /// One question of somebody who is no member.
+    /// A single admin request, which needs no membership.
     Guest,
 }
 
-/// The first message of who connects.
+/// The client's first message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     pub(super) cluster: Uuid,
@@ -68,27 +68,27 @@ pub(super) struct Hello {
     pub(super) purpose: Purpose,
 }
 
-/// Why a connection is not taken.
+/// The server's reason for rejecting a connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub(super) struct Rejection {
-    /// Whether who connects was a member and is none any more.
+    /// Whether the client was removed from the cluster.
     pub(super) removed: bool,
     pub(super) reason: String,
 }
 
-/// What stands before the version that a machine names. Released machines say it so, and it is read: it stays.
+/// The prefix of a version rejection. Released nodes send it and clients parse it, so it must not change.
 const SPEAKS: &str = "this node speaks version ";
 
 impl Rejection {
-    /// What is said to who offers a version that is not spoken here.
+    /// Creates the rejection of an unsupported protocol version.
     fn of_version(offered: u16, here: Versions) -> Self {
         let spoken = if offered > here.newest { here.newest } else { here.oldest };
         let reason = format!("{SPEAKS}{spoken} of the protocol, not {offered}");
         Self { removed: false, reason }
     }
 
-    /// The version that the other machine speaks, if that is why it has refused.
+    /// Returns the server's version, if this is a version rejection.
     fn spoken(&self) -> Option<u16> {
         self.reason.strip_prefix(SPEAKS)?.split(' ').next()?.parse().ok()
     }
@@ -154,8 +154,8 @@ async fn in_time<T>(greeting: impl Future<Output = io::Result<T>>) -> io::Result
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-/// Connects to a machine by `dial` and introduces this one, in the newest version that both speak; gives the connection
-/// with that version.
+/// Connects with `dial` and performs the client's side of the handshake. Returns the connection and the newest version
+/// that both sides support.
 pub(super) async fn introduce<D: Future<Output = io::Result<Connection>>>(
     dial: impl Fn() -> D,
     hello: &Hello,
@@ -169,7 +169,7 @@ pub(super) async fn introduce<D: Future<Output = io::Result<Connection>>>(
         };
         let refusal = error.get_ref().and_then(|it| it.downcast_ref::<Rejection>());
         match refusal.and_then(Rejection::spoken) {
-            // Each call offers an older one, so there is a last.
+            // Each retry offers an older version, so the loop terminates.
             Some(spoken) if spoken < version && versions.include(spoken) => version = spoken,
             _ => return Err(error),
         }
@@ -191,7 +191,8 @@ async fn greet(connection: &mut Connection, hello: &Hello, version: u16) -> io::
     .await
 }
 
-/// Hears who has connected and in which version, and says whether it may; `examine` gives a reason if it may not.
+/// Performs the server's side of the handshake, and returns the client's greeting and version. `examine` may reject the
+/// client.
 pub(super) async fn welcome(
     connection: &mut Connection,
     versions: Versions,
@@ -205,7 +206,7 @@ pub(super) async fn welcome(
         }
         let version = connection.read_u16().await?;
         let hello = frame::read(connection, GREETING_BYTES_MAX).await?;
-        // What an unknown version says is not read.
+        // The greeting of an unsupported version cannot be decoded.
         let (hello, refusal) = if versions.include(version) {
             let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error))?;
             let refusal = examine(&hello);

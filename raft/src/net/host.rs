@@ -1,7 +1,7 @@
-//! Connections that other machines make: their messages go to the replicas and services of this one.
+//! Serves incoming peer connections, and dispatches their messages to the local replicas and services.
 //!
-//! What comes is not trusted. A message that cannot be read ends the connection; one to a replica that is not here
-//! fails; a replica that is slow makes its own stream fail and holds up nobody else.
+//! Input is untrusted. An undecodable message closes the connection, and a message for an unknown replica fails. A slow
+//! replica fails only its own stream and delays no other.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -30,18 +30,18 @@ use crate::replica::type_config::{MachineId, TypeConfig};
 use crate::transport::Replica;
 use crate::transport::Session;
 
-/// The questions of one connection that may be unanswered.
+/// The maximum number of in-flight requests per connection.
 pub const CALLS_MAX: usize = 8192;
 
-/// The streams of one connection: one for each shard, and some that are about to end.
+/// The maximum number of replication streams per connection. Each shard has one, and others may be closing.
 pub const STREAMS_MAX: usize = 4096;
 
-/// The connections that may be open, handshakes included.
+/// The maximum number of incoming connections, including those in the handshake.
 pub const CONNECTIONS_MAX: usize = 256;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// Takes connections until the network is stopped.
+/// Accepts connections until the network is stopped.
 pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
     let mut stopped = shared.stop.subscribe();
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
@@ -101,7 +101,7 @@ async fn serve(shared: &Arc<Shared>, socket: TcpStream) -> io::Result<()> {
     }
 }
 
-/// Answers the one question of somebody who is no member.
+/// Serves the single request of a guest connection.
 async fn serve_guest(shared: &Arc<Shared>, mut connection: Connection) -> io::Result<()> {
     use tokio::io::AsyncWriteExt as _;
     let read = frame::read(&mut connection, GUEST_BYTES_MAX);
@@ -118,14 +118,14 @@ async fn serve_guest(shared: &Arc<Shared>, mut connection: Connection) -> io::Re
     connection.flush().await
 }
 
-/// The longest question of a guest.
+/// The maximum size of a guest's request.
 pub(super) const GUEST_BYTES_MAX: usize = 64 << 10;
 
 fn malformed(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
-/// What is kept of a connection that a machine has made.
+/// The state of one incoming peer connection.
 struct Visit {
     shared: Arc<Shared>,
     outbox: Arc<Outbox>,
@@ -198,11 +198,11 @@ impl Visit {
     }
 
     fn push(&self, kind: u8, id: u64, payload: Bytes) {
-        // An outbox that is full is one whose connection is about to end.
+        // A full outbox means that the connection is about to close.
         let _ = self.outbox.push(Message::new(kind, id, payload), true);
     }
 
-    /// Waits for an answer beside the connection; none is a failure.
+    /// Spawns a task that awaits a response and sends it. `None` is sent as a failure.
     fn run(&mut self, id: u64, answer: BoxFuture<'static, Option<Bytes>>, urgent: bool) {
         let Ok(place) = Arc::clone(&self.calls).try_acquire_owned() else {
             return self.push(kind::FAILED, id, Bytes::new());
@@ -213,7 +213,8 @@ impl Visit {
             let (kind, payload) =
                 answer.await.map_or((kind::FAILED, Bytes::new()), |it| (kind::ANSWER, it));
             if outbox.push(Message::new(kind, id, payload), urgent).is_err() {
-                // Too long, or too much: whoever asked must not wait for ever.
+                // The response is too large or the outbox is full. Report a failure, so that the requester stops
+                // waiting.
                 let _ = outbox.push(Message::new(kind::FAILED, id, Bytes::new()), urgent);
             }
         });
@@ -236,7 +237,7 @@ impl Visit {
     fn stream(&mut self, to: Address, id: u64, request: Request) {
         let is_data = to.space == DATA_SPACE;
         if is_data && !request.entries.is_empty() && self.shared.is_spent() {
-            // Nothing is lost: the leader sends it again.
+            // The disk is full. The leader will resend the entries.
             self.streams.remove(&id);
             return self.push(kind::STREAM_ENDED, id, Bytes::new());
         }
@@ -254,7 +255,7 @@ impl Visit {
             }
         };
         if sender.try_send(request).is_err() {
-            // It has ended, or is fuller than a machine that counts its answers would make it.
+            // The stream has ended, or the sender exceeded its window.
             self.streams.remove(&id);
             self.push(kind::STREAM_ENDED, id, Bytes::new());
         }
@@ -273,7 +274,7 @@ async fn append(
     (!is_heartbeat || shared.check_heartbeat(to, leader, &response)).then(|| pack(&response))
 }
 
-/// Gives the appends of a stream to a replica, and its answers back in order.
+/// Passes a stream's append requests to a replica, and sends its responses in order.
 async fn append_all(
     shared: Arc<Shared>,
     (to, replica): (Address, Replica),
@@ -300,7 +301,7 @@ async fn append_all(
     let _ = outbox.push(Message::new(kind::STREAM_ENDED, id, Bytes::new()), true);
 }
 
-/// Has a replica answer a message.
+/// Decodes a vote, pre-vote or transfer request, and returns a future of the replica's encoded response.
 fn answer(
     kind: u8,
     replica: Option<Replica>,

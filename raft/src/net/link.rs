@@ -1,6 +1,6 @@
-//! The connection to one machine, for one purpose: dialled, greeted, kept alive, dialled again.
+//! An outgoing control or data connection to one peer, with handshake, keepalive and reconnection.
 //!
-//! What is asked over it ends with it: whoever waits for an answer is told that the connection was lost.
+//! When the connection is lost, all of its in-flight requests fail.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,63 +19,62 @@ use super::outbox::{Message, NotSent, Outbox};
 use super::{Connection, Shared, Traffic};
 use crate::replica::type_config::MachineId;
 
-/// How long connecting may take.
+/// The timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The pause after a connection was lost; it doubles while none is made.
+/// The initial reconnect delay, which doubles after each failure.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
-/// The longest pause.
+/// The maximum reconnect delay.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// How long nothing may come until the other machine is asked whether it is there, and how often then. So who has
-/// connected says something that often, at least.
+/// The interval between pings while nothing is received. It also bounds how long the server goes without a message.
 const ASK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long nothing may come until a connection is given up.
+/// The time without incoming data after which a connection is closed.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// How long nothing may come until nothing more is asked: the machine is busy, or gone.
+/// The time without incoming data after which no new requests are sent, because the peer is busy or down.
 ///
-/// If others have taken over what it led by then, it is gone for those who wait for its answers, and the connection is
-/// given up for them. A machine that is merely busy goes on leading, and is waited for.
+/// If the peer also no longer leads any shard, the connection is closed so that its in-flight requests fail. A peer
+/// that is merely busy keeps its leaderships, and its responses are awaited.
 const SILENCE_SUSPECT: Duration = Duration::from_millis(750);
 
-/// How often it is looked whether they have.
+/// The interval at which to check whether a silent peer still leads any shard.
 const SILENCE_LOOK: Duration = Duration::from_millis(50);
 
-/// How long a heartbeat may wait for others, so that those of many shards go as one frame.
+/// The maximum delay of a heartbeat, so that those of many shards share a frame.
 pub(super) const HEARTBEAT_WINDOW: Duration = Duration::from_millis(20);
 
-/// The appends of one stream that may be unanswered.
+/// The maximum number of in-flight append requests per stream.
 pub(super) const STREAM_WINDOW: usize = 32;
 
-/// The bytes of appends that may wait to be written to one machine.
+/// The maximum total size of the append requests queued for one peer.
 pub(super) const APPEND_BYTES_MAX: u32 = 32 << 20;
 
-/// The way to a machine.
+/// A self-reconnecting connection to a peer.
 #[derive(Debug)]
 pub(super) struct Link {
     target: MachineId,
     purpose: Purpose,
     live: Mutex<Option<Arc<Live>>>,
-    /// Told when the machine is no member any more.
+    /// Notified when the peer is removed from the cluster.
     removed: Notify,
 }
 
-/// A connection that works, as far as is known.
+/// An established connection.
 #[derive(Debug)]
 pub(super) struct Live {
     outbox: Outbox,
     traffic: Arc<Traffic>,
     waiting: Mutex<Waiting>,
-    /// Room for appends.
+    /// The remaining capacity for queued append requests, in bytes.
     room: Arc<Semaphore>,
-    /// When something last came.
+    /// The time at which the last frame arrived.
     heard: Mutex<Instant>,
 }
 
-/// Who waits for answers.
+/// The requests and streams that await responses, by message id.
 #[derive(Debug, Default)]
 struct Waiting {
     next: u64,
@@ -89,15 +88,15 @@ enum Waiter {
     Stream(mpsc::Sender<Streaming>),
 }
 
-/// What comes of a stream.
+/// An item received on a replication stream.
 #[derive(Debug)]
 pub(super) enum Streaming {
     Answer(Bytes),
-    /// The other end has answered everything, or will answer nothing more.
+    /// The peer will send no more responses.
     Ended,
 }
 
-/// A question that was sent; dropping it stops waiting.
+/// An in-flight request. Dropping it discards the response.
 #[derive(Debug)]
 pub(super) struct Asked {
     live: Arc<Live>,
@@ -112,7 +111,7 @@ impl Drop for Asked {
 }
 
 impl Asked {
-    /// The answer; none if the connection was lost, or the other end has failed.
+    /// Waits for the response. Returns `None` if the connection was lost or the peer reported a failure.
     pub(super) async fn answer(mut self) -> Option<Bytes> {
         (&mut self.answer).await.ok()
     }
@@ -126,12 +125,12 @@ impl Link {
         link
     }
 
-    /// The connection, if there is one.
+    /// Returns the current connection, if it is established.
     pub(super) fn live(&self) -> Option<Arc<Live>> {
         self.live.lock().clone()
     }
 
-    /// Ends the connection for good.
+    /// Closes the connection permanently.
     pub(super) fn end(&self) {
         self.removed.notify_one();
     }
@@ -146,7 +145,7 @@ impl Link {
         }
     }
 
-    /// Until the network is stopped or the machine is no member any more.
+    /// Connects and reconnects until the network stops or the peer is removed.
     async fn connect_again_and_again(&self, shared: Weak<Shared>) {
         let mut pause = PAUSE_MIN;
         let mut was_connected = false;
@@ -176,7 +175,7 @@ impl Link {
                 Err(error) => {
                     tracing::debug!(machine = %self.target, purpose = ?self.purpose, %error, "could not connect");
                     let refused = error.kind() == io::ErrorKind::ConnectionRefused;
-                    // Nobody listens there any more. One of the two connections says so for both.
+                    // The peer's process has exited. Only the control connection reports it, to avoid duplicates.
                     if refused
                         && self.purpose == Purpose::Control
                         && std::mem::take(&mut was_connected)
@@ -224,7 +223,7 @@ impl Link {
         }
     }
 
-    /// Writes what is to be written and hands out answers, until the connection breaks.
+    /// Sends queued messages and dispatches responses until the connection fails.
     async fn drive(
         &self,
         connection: Connection,
@@ -243,7 +242,7 @@ impl Link {
             heard: Mutex::new(tokio::time::Instant::now()),
         });
         *self.live.lock() = Some(Arc::clone(&live));
-        // What waited for it goes over this purpose.
+        // Replication uses the data connection, so it can resume now.
         if self.purpose == Purpose::Data
             && let Some(shared) = shared.upgrade()
         {
@@ -253,7 +252,7 @@ impl Link {
         let linger =
             if self.purpose == Purpose::Control { HEARTBEAT_WINDOW } else { Duration::ZERO };
         let write = write_frames(&live.outbox, &mut writing, linger, &live.traffic);
-        // Over the other connection only heartbeats and votes wait, which have a time of their own.
+        // Heartbeats and votes have their own timeouts, so the control connection is never closed early.
         let leads = || {
             self.purpose == Purpose::Control
                 || shared.upgrade().is_some_and(|shared| shared.leads(self.target))
@@ -265,7 +264,7 @@ impl Link {
     }
 }
 
-/// Writes frames as they fill.
+/// Writes an outbox's messages as frames until a write fails.
 pub(super) async fn write_frames(
     outbox: &Outbox,
     writing: &mut (impl AsyncWrite + Unpin),
@@ -286,7 +285,7 @@ pub(super) async fn write_frames(
 }
 
 impl Live {
-    /// Puts a question; the answer comes with the same id.
+    /// Sends a request. Its response will carry the same message id.
     pub(super) fn ask(
         self: &Arc<Self>,
         kind: u8,
@@ -300,14 +299,14 @@ impl Live {
         Ok(asked)
     }
 
-    /// Begins a stream: its id, and what comes of it.
+    /// Opens a replication stream. Returns its id and the receiver for its responses.
     pub(super) fn open_stream(&self) -> Result<(u64, mpsc::Receiver<Streaming>), NotSent> {
-        // Each append that is sent has one answer, and the end is one more.
+        // One slot per in-flight append, plus one for the end of the stream.
         let (sender, answers) = mpsc::channel(STREAM_WINDOW + 1);
         Ok((self.register(Waiter::Stream(sender))?, answers))
     }
 
-    /// Sends an append of a stream, when there is room.
+    /// Sends an append request on a stream, after waiting for queue capacity.
     pub(super) async fn stream(&self, id: u64, payload: Bytes) -> Result<(), NotSent> {
         let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX).min(APPEND_BYTES_MAX);
         let room = Arc::clone(&self.room).acquire_many_owned(bytes).await.map_err(|_| NotSent)?;
@@ -315,13 +314,13 @@ impl Live {
         self.outbox.push(message, true)
     }
 
-    /// Says that nothing more of a stream comes.
+    /// Notifies the peer that a stream has no more requests.
     pub(super) fn end_stream(&self, id: u64) {
-        // A connection that takes nothing ends the stream as well.
+        // If the outbox rejects this, the connection is closing, which ends the stream too.
         let _ = self.outbox.push(Message::new(kind::STREAM_END, id, Bytes::new()), true);
     }
 
-    /// Waits for nothing more of a stream.
+    /// Stops receiving a stream's responses.
     pub(super) fn forget_stream(&self, id: u64) {
         self.waiting.lock().waiters.remove(&id);
     }
@@ -345,7 +344,7 @@ impl Live {
         waiting.waiters.clear();
     }
 
-    /// Whether nothing has come for so long that nothing more should be asked.
+    /// Returns whether the peer has been silent for too long to get new requests.
     pub(super) fn is_silent(&self) -> bool {
         self.heard.lock().elapsed() >= SILENCE_SUSPECT
     }
@@ -354,7 +353,8 @@ impl Live {
         self.waiting.lock().waiters.values().any(|waiter| matches!(waiter, Waiter::Answer(_)))
     }
 
-    /// Waits for a frame, as long as one may come; `leads` says whether the other machine leads a shard.
+    /// Reads the next frame, pinging a silent peer and eventually timing out. `leads` reports whether the peer leads
+    /// any shard.
     async fn next_frame(
         &self,
         reading: &mut (impl AsyncRead + Unpin),
@@ -370,7 +370,7 @@ impl Live {
             let silence = self.heard.lock().elapsed();
             if silence >= asked + ASK_INTERVAL {
                 asked = silence;
-                // An outbox that is full is being written, or its connection is about to end.
+                // A full outbox is either being written or about to be closed.
                 let _ = self.outbox.push(Message::new(kind::PING, 0, Bytes::new()), true);
             }
             let is_suspect = silence >= SILENCE_SUSPECT;
@@ -404,12 +404,12 @@ impl Live {
         }
     }
 
-    /// Gives an answer to who waits for it; false for what is no answer.
+    /// Delivers a response to its waiter. Returns `false` on a protocol violation.
     fn hand_out(&self, message: &ReceivedMessage<'_>, payload: Bytes) -> bool {
         let mut waiting = self.waiting.lock();
         match message.kind {
             kind::ANSWER | kind::FAILED => {
-                // Whoever has stopped waiting is not there any more.
+                // There is no waiter if the request was cancelled.
                 if let Some(Waiter::Answer(sender)) = waiting.waiters.remove(&message.id)
                     && message.kind == kind::ANSWER
                 {
@@ -418,7 +418,7 @@ impl Live {
                 true
             }
             kind::STREAM_ANSWER => match waiting.waiters.get(&message.id) {
-                // More answers than were asked for end the connection.
+                // More responses than requests are a protocol violation.
                 Some(Waiter::Stream(sender)) => {
                     sender.try_send(Streaming::Answer(payload)).is_ok() || sender.is_closed()
                 }

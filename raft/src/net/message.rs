@@ -1,4 +1,4 @@
-//! Raft's messages as bytes. openraft's own types are never serialised: their layout changes between its versions.
+//! The binary encoding of Raft messages. It avoids openraft's own serialisation, whose layout changes between versions.
 
 use bytes::Bytes;
 use openraft::raft::{
@@ -16,10 +16,10 @@ use crate::replica::type_config::{LeaderId, LogId, RaftEntry, ReplicaId, TypeCon
 
 type Read<T> = Result<T, DecodeError>;
 
-/// Terms from here on are nobody's: arithmetic on them could overflow.
+/// The exclusive limit for decoded terms. No node reaches it, and arithmetic on larger values could overflow.
 const TERM_END: u64 = 1 << 62;
 
-/// To which replica a message goes.
+/// The destination replica of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Address {
     pub(super) space: u8,
@@ -80,7 +80,7 @@ impl Codec for Vote {
 
 impl Codec for RaftEntry {
     fn put(&self, out: &mut Vec<u8>) {
-        // Cloning an entry copies a pointer to its bytes.
+        // The clone shares the entry's bytes.
         let row = row_of(self.clone());
         row.index.put(out);
         leader_id_of(row.leader).put(out);
@@ -154,7 +154,7 @@ impl Codec for AppendEntriesResponse<TypeConfig> {
     }
 }
 
-/// The answer to one append of a stream.
+/// The response to one append request of a stream.
 #[derive(Debug)]
 pub(super) struct Streamed(pub(super) StreamAppendResult<TypeConfig>);
 
@@ -231,7 +231,7 @@ impl Codec for TransferLeaderRequest<TypeConfig> {
     }
 }
 
-/// The answer to a transfer.
+/// The response to a leadership transfer request.
 #[derive(Debug)]
 pub(super) struct Transferred(pub(super) TransferLeaderResponse<TypeConfig>);
 
@@ -298,7 +298,7 @@ mod tests {
         }
     }
 
-    /// What is read back gives the same bytes again; every shorter message is an error.
+    /// Asserts that a value's encoding round-trips and that every truncation of it is an error.
     fn reads_back<T: Codec>(value: &T) {
         let bytes = pack(value);
         let again: T = unpack(&bytes).unwrap();
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn every_message_reads_back() {
+    fn every_message_round_trips() {
         reads_back(&append());
         for response in [
             AppendEntriesResponse::Success,
@@ -349,7 +349,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_a_message_or_an_error(bytes: Vec<u8>) {
+        fn decoding_arbitrary_bytes_does_not_panic(bytes: Vec<u8>) {
             let _ = unpack::<AppendEntriesRequest<TypeConfig>>(&bytes);
             let _ = unpack::<AppendEntriesResponse<TypeConfig>>(&bytes);
             let _ = unpack::<Streamed>(&bytes);
@@ -358,7 +358,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_append_is_a_message_or_an_error(at: prop::sample::Index, byte: u8) {
+        fn decoding_a_corrupt_append_does_not_panic(at: prop::sample::Index, byte: u8) {
             let mut bytes = pack(&append()).to_vec();
             let at = at.index(bytes.len());
             bytes[at] = byte;

@@ -1,23 +1,20 @@
-//! The transport between machines: messages of all shards over few connections.
+//! The TCP transport between nodes, which multiplexes the messages of all shards over a few connections.
 //!
 //! ```text
 //! replica, node ──▶ Space ──▶ Link ──▶ Outbox ──▶ one frame ══ TCP, TLS ══▶ host ──▶ replica, service
 //! ```
 //!
-//! Each machine dials each other one, once for what must not wait (heartbeats, votes) and once for data; answers come
-//! back on the connection of their question. A writer takes all that has gathered as one frame ([`outbox`]), so that
-//! the heartbeats of many shards cost few packets. Several nodes, each with shards of its own, can share a network:
-//! each has a [`Space`].
+//! Each node opens two connections to every peer: one for heartbeats and votes, and one for data. A response returns on
+//! its request's connection. The writer sends all queued messages as one frame ([`outbox`]), so the heartbeats of many
+//! shards need few packets. The control node and the data node share the network, each in its own [`Space`]. This
+//! module does not interpret statements or log entries.
 //!
-//! # What holds
+//! # Guarantees
 //!
-//! - Peers are never trusted: lengths are limited, frames have checksums ([`frame`]), what cannot be read ends the
-//!   connection and nothing panics. A machine of another cluster, or that is no member, is refused
-//!   ([`handshake`]).
-//! - Every queue is bounded, and every call returns when its time is up or the connection is lost.
-//! - What is asked over a connection is heard in order, once at most, or not at all.
-//!
-//! It must never know what statements or entries mean.
+//! - Input is untrusted. Lengths are limited and frames have checksums ([`frame`]). An undecodable message closes the
+//!   connection and never panics. The [`handshake`] rejects non-members and nodes of other clusters.
+//! - Every queue is bounded, and every call returns on a timeout or a lost connection.
+//! - The requests on one connection are delivered in order and at most once.
 
 mod claim;
 pub mod frame;
@@ -69,31 +66,31 @@ use crate::storage::shard_log::ShardLog;
 use crate::transport::{AppendAnswers, CallError, Replica, Route, Transport, unreachable};
 use crate::transport::{CallFailure, Service};
 
-/// The members of a cluster, and where they are reached.
+/// The advertised address of each cluster member.
 pub type Members = BTreeMap<MachineId, String>;
 
 /// A connection, encrypted or not.
 pub type Connection = Box<dyn Duplex>;
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Makes connections secure, where certificates are configured.
+/// Wraps TCP connections in TLS, if certificates are configured.
 pub trait Security: Debug + Send + Sync + 'static {
-    /// Secures a connection that was made to `address`.
+    /// Secures an outgoing connection to `address`.
     fn client(
         &self,
         socket: TcpStream,
         address: &str,
     ) -> BoxFuture<'static, io::Result<Connection>>;
 
-    /// Secures a connection that was taken.
+    /// Secures an incoming connection.
     fn server(&self, socket: TcpStream) -> BoxFuture<'static, io::Result<Connection>>;
 }
 
-/// No encryption: for machines that trust the network between them.
+/// Unencrypted connections, for trusted networks.
 #[derive(Clone, Copy, Debug)]
 pub struct Plain;
 
@@ -107,31 +104,31 @@ impl Security for Plain {
     }
 }
 
-/// What answers those who are no members: machines that want to be, and administrators.
+/// The handler for guests: clients that connect without a member identity, such as joining nodes and administrators.
 pub trait Guests: Debug + Send + Sync + 'static {
-    /// Answers a question.
+    /// Handles an encoded request and returns the encoded response.
     fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
-/// Who a machine is.
+/// The identity that a node presents in handshakes.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// Its cluster.
+    /// The cluster ID.
     pub cluster: Uuid,
-    /// The shards of the cluster's database.
+    /// The number of data shards.
     pub shards: u16,
-    /// The machine.
+    /// The node's id.
     pub machine: MachineId,
 }
 
-/// What a machine has sent to others so far, answers included.
+/// Counters of a node's outgoing peer traffic, including responses.
 #[derive(Debug, Default)]
 pub struct Traffic {
-    /// Messages: heartbeats, votes, appends, questions, answers.
+    /// The number of messages of all kinds.
     pub messages: AtomicU64,
-    /// Frames, in which messages travel together.
+    /// The number of frames, each of which carries one or more messages.
     pub frames: AtomicU64,
-    /// The bytes of these.
+    /// The total size of the frames, in bytes.
     pub bytes: AtomicU64,
 }
 
@@ -143,7 +140,7 @@ impl Traffic {
     }
 }
 
-/// This machine's end of the network. Dropping it does not stop it; [`Network::stop`] does.
+/// This node's endpoint of the cluster network. It runs until [`Network::stop`], even if dropped.
 #[derive(Clone, Debug)]
 pub struct Network {
     shared: Arc<Shared>,
@@ -162,15 +159,15 @@ struct Shared {
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
     services: RwLock<BTreeMap<u8, Arc<dyn Service>>>,
     guests: OnceLock<Arc<dyn Guests>>,
-    /// The part of this machine's disk that stays free.
+    /// The disk space that this node keeps free.
     reserve: OnceLock<Arc<Reserve>>,
     links: Mutex<BTreeMap<(MachineId, Purpose), Arc<Link>>>,
     traffic: Arc<Traffic>,
-    /// The last number that a machine of the cluster was given, as far as is known here.
+    /// The highest node id known to have been assigned.
     last: AtomicU32,
-    /// Whether another member has said that this machine was one.
+    /// Whether a peer has reported that this node was removed.
     removal_notice: watch::Sender<bool>,
-    /// Who of another cluster takes this machine for one of theirs.
+    /// The first claim by another cluster that this node is its member.
     claim: watch::Sender<Option<Claim>>,
     stop: watch::Sender<bool>,
 }
@@ -185,12 +182,12 @@ impl Debug for Shared {
 }
 
 impl Network {
-    /// Begins to listen.
+    /// Starts accepting connections on `listener`.
     pub fn start(identity: &Identity, listener: TcpListener, security: Arc<dyn Security>) -> Self {
         Self::start_speaking(Versions::SPOKEN, identity, listener, security)
     }
 
-    /// Begins to listen as a program does that speaks these versions.
+    /// Like [`Network::start`], but supports only the given protocol versions.
     pub fn start_speaking(
         versions: Versions,
         identity: &Identity,
@@ -221,22 +218,23 @@ impl Network {
         Self { shared, accepting: Arc::new(Mutex::new(Some(accepting))) }
     }
 
-    /// The end of one node; each node of a machine has a number of its own.
+    /// Returns the transport of a network space. The control node and the data node each have their own.
     pub fn space(&self, number: u8) -> Arc<dyn Transport> {
         Arc::new(Space { number, shared: Arc::clone(&self.shared) })
     }
 
-    /// Says who answers those who are no members. Counts once.
+    /// Sets the handler for admin requests. Only the first call has an effect.
     pub fn welcome_guests(&self, guests: Arc<dyn Guests>) {
         let _ = self.shared.guests.set(guests);
     }
 
-    /// Takes no more log entries once half of a reserve is used up: leaders send them again. Counts once.
+    /// Makes the node reject replicated data entries once half of the disk reserve is used. Leaders resend them later.
+    /// Only the first call has an effect.
     pub fn spare(&self, reserve: Arc<Reserve>) {
         let _ = self.shared.reserve.set(reserve);
     }
 
-    /// Says who belongs to the cluster: others are not talked to.
+    /// Sets the members. Connects to new ones and disconnects from removed ones.
     pub fn set_members(&self, members: Members) {
         let here = self.shared.machine;
         let others: Vec<MachineId> = members.keys().filter(|it| **it != here).copied().collect();
@@ -255,67 +253,68 @@ impl Network {
         }
     }
 
-    /// Says which number a machine was given last: who has none higher and is no member was one. Until that is this
-    /// machine's own, or a higher one, it listens to all machines of the cluster.
+    /// Records the highest node id assigned so far. A non-member with an id up to it was removed. Until it reaches this
+    /// node's own id, all nodes of the cluster may connect.
     pub fn admitted_up_to(&self, machine: MachineId) {
         self.shared.last.fetch_max(machine.0, Ordering::AcqRel);
     }
 
-    /// Tells when another member says that this machine is none any more.
+    /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     pub fn removal_notice(&self) -> watch::Receiver<bool> {
         self.shared.removal_notice.subscribe()
     }
 
-    /// Tells when a member of another cluster has called this machine as one of theirs.
+    /// Returns a watch that is set when another cluster contacts this node as one of its members.
     pub fn claim(&self) -> watch::Receiver<Option<Claim>> {
         self.shared.claim.subscribe()
     }
 
-    /// The cluster, and the shards of its database.
+    /// Returns the cluster ID and the number of data shards.
     pub fn identity(&self) -> (Uuid, u16) {
         (self.shared.cluster, self.shared.shards)
     }
 
-    /// Whether a machine can be asked now.
+    /// Returns whether the data connection to a node is up.
     pub fn reaches(&self, machine: MachineId) -> bool {
         self.shared.live(machine, Purpose::Data).is_some()
     }
 
-    /// Puts a question to a member as a guest does; none if there is no answer.
+    /// Sends an admin request to a member over a guest connection. Returns `None` if there is no response.
     pub async fn ask(&self, machine: MachineId, question: &[u8]) -> Option<Bytes> {
         let address = self.shared.address_of(machine)?;
         let security = &*self.shared.security;
         ask_as_guest(&address, security, question, HANDSHAKE_TIMEOUT).await.ok()
     }
 
-    /// The version of the protocol that all members speak: what came with a later one is neither sent nor written to a
-    /// log yet. A member that is not connected counts with what it has spoken last, and one that never was with the oldest.
+    /// Returns the highest protocol version that all members support. Features of later versions must not be sent or
+    /// logged yet. A disconnected member counts with its last version, and one that never connected with the oldest.
     pub fn level(&self) -> u16 {
         self.shared.level()
     }
 
-    /// Keeps beside a log what members have spoken, for the next start. It comes before members are set.
+    /// Persists the members' protocol versions in `log`'s metadata, and loads those of the last run. Call it before
+    /// setting the members.
     pub fn keep_versions_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
         self.shared.spoken.keep_in(log)
     }
 
-    /// What was sent so far.
+    /// Returns the outgoing traffic counters.
     pub fn traffic(&self) -> Arc<Traffic> {
         Arc::clone(&self.shared.traffic)
     }
 
-    /// Ends all connections.
+    /// Stops listening and closes all connections.
     pub async fn stop(&self) {
         self.shared.stop.send_replace(true);
         let accepting = self.accepting.lock().take();
         if let Some(accepting) = accepting {
-            // It has ended, however.
+            // It does not matter how the task ended.
             let _ = accepting.await;
         }
     }
 }
 
-/// Puts a question to a machine as a guest of its cluster.
+/// Sends one request over a new guest connection, and returns the response.
 pub async fn ask_as_guest(
     address: &str,
     security: &dyn Security,
@@ -340,7 +339,7 @@ pub async fn ask_as_guest(
 }
 
 impl Shared {
-    /// Whether there is no room for what others have decided.
+    /// Returns whether the disk is too full to accept replicated entries.
     fn is_spent(&self) -> bool {
         self.reserve.get().is_some_and(|reserve| reserve.is_spent())
     }
@@ -360,7 +359,7 @@ impl Shared {
         secured.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
-    /// Why a machine is not talked to.
+    /// Returns the reason to reject a connection, if there is one.
     fn examine(&self, hello: &Hello) -> Option<Rejection> {
         if hello.purpose == Purpose::Guest {
             return None;
@@ -378,7 +377,7 @@ impl Shared {
         } else if let Some(rollback) = self.rollback.detected() {
             rollback.to_string()
         } else if !self.hears(from) {
-            // One that has just been admitted may not be known here yet.
+            // A higher id may belong to a new member whose admission has not replicated here yet.
             removed = from.0 <= self.last.load(Ordering::Acquire);
             format!("node {from} is no member of the cluster")
         } else {
@@ -399,8 +398,8 @@ impl Shared {
         self.members.read().contains_key(&machine)
     }
 
-    /// Whether a machine of the cluster is listened to. One that does not know yet that it was admitted itself cannot say
-    /// who else was, and learns it from them.
+    /// Returns whether to accept messages from a node of this cluster. Until this node has applied its own admission,
+    /// its member list is incomplete, so it accepts all.
     fn hears(&self, machine: MachineId) -> bool {
         self.is_member(machine) || self.last.load(Ordering::Acquire) < self.machine.0
     }
@@ -423,12 +422,12 @@ impl Shared {
         self.replicas.read().get(&(space, shard, to)).cloned()
     }
 
-    /// Tells the nodes of this machine that another one's process has ended.
+    /// Notifies the local services that a peer's process has exited.
     fn lost(&self, machine: MachineId) {
         self.all_services().iter().for_each(|service| service.lost(machine));
     }
 
-    /// Tells them that another one is connected.
+    /// Notifies the local services that a peer is connected.
     fn found(&self, machine: MachineId) {
         self.all_services().iter().for_each(|service| service.found(machine));
     }
@@ -437,7 +436,7 @@ impl Shared {
         self.services.read().values().map(Arc::clone).collect()
     }
 
-    /// Whether a machine leads a shard, as far as is known to the nodes of this one.
+    /// Returns whether any local service knows `machine` as the leader of a shard.
     fn leads(&self, machine: MachineId) -> bool {
         self.all_services().iter().any(|service| service.is_led_by(machine))
     }
@@ -447,7 +446,7 @@ impl Shared {
     }
 }
 
-/// One node's end of a network.
+/// The transport of one `Node` on a shared network. Its number tags that node's messages.
 #[derive(Clone, Debug)]
 struct Space {
     number: u8,
@@ -461,7 +460,7 @@ impl Space {
         out
     }
 
-    /// Sends a message to a replica and waits for its answer, no longer than the message is worth.
+    /// Sends a Raft RPC on the control connection, and waits for the response until the RPC's soft timeout.
     fn ask<Q: Codec, A: Codec + Send>(
         &self,
         (kind, what): (u8, RPCTypes),
@@ -534,7 +533,7 @@ impl Transport for Space {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<AppendEntriesResponse<TypeConfig>, CallError>> {
-        // Only heartbeats can wait for company.
+        // Only heartbeats may be delayed for batching.
         let urgent = !request.entries.is_empty();
         self.ask((kind::APPEND, RPCTypes::AppendEntries), &route, &request, &option, urgent)
     }
@@ -593,7 +592,7 @@ impl Transport for Space {
     }
 }
 
-/// Sends the appends of a stream as they come, so many before the first of them is answered.
+/// Sends a stream's append requests, with at most `STREAM_WINDOW` awaiting a response.
 async fn pump(
     live: Arc<Live>,
     id: u64,
@@ -613,7 +612,7 @@ async fn pump(
     live.end_stream(id);
 }
 
-/// The sender's end of a stream.
+/// The leader's side of a replication stream.
 struct AppendStream {
     live: Arc<Live>,
     id: u64,

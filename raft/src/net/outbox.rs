@@ -1,4 +1,4 @@
-//! What waits to be written to one connection. Its writer takes all of it at once, as one frame.
+//! The send queue of one connection. Its writer batches the queued messages into frames.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,16 +9,16 @@ use tokio::sync::{Notify, OwnedSemaphorePermit};
 
 use super::frame::{self, FRAME_BYTES_FULL, PAYLOAD_BYTES_MAX};
 
-/// The bytes that may wait on one connection, beside what streams of appends hold permits for.
+/// The maximum size of the messages queued on one connection. Streamed appends have a separate limit.
 pub const OUTBOX_BYTES_MAX: usize = 64 << 20;
 
-/// A message that waits.
+/// A queued message.
 #[derive(Debug)]
 pub(super) struct Message {
     pub(super) kind: u8,
     pub(super) id: u64,
     pub(super) payload: Bytes,
-    /// Room that it takes of a stream's, given back when it is written.
+    /// A streamed append's share of the queue capacity, released when the message is put in a frame.
     pub(super) room: Option<OwnedSemaphorePermit>,
 }
 
@@ -28,11 +28,11 @@ impl Message {
     }
 }
 
-/// A message cannot be taken.
+/// The message was not queued, because it is too large or the outbox is full or closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NotSent;
 
-/// Messages for one connection.
+/// The send queue of one connection.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     state: Mutex<OutboxState>,
@@ -44,13 +44,13 @@ pub(super) struct Outbox {
 struct OutboxState {
     messages: VecDeque<Message>,
     bytes: usize,
-    /// Something waits that must not linger.
+    /// Whether a queued message must be sent without a batching delay.
     urgent: bool,
     closed: bool,
 }
 
 impl Outbox {
-    /// Puts a message behind all others. One that is not urgent may wait a little for company.
+    /// Queues a message. Unless it is `urgent`, it may be delayed briefly for batching.
     pub(super) fn push(&self, message: Message, urgent: bool) -> Result<(), NotSent> {
         let mut state = self.state.lock();
         let bytes = if message.room.is_some() { 0 } else { message.payload.len() };
@@ -69,7 +69,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Takes nothing more.
+    /// Discards the queued messages and rejects new ones.
     pub(super) fn close(&self) {
         let messages = {
             let mut state = self.state.lock();
@@ -81,8 +81,8 @@ impl Outbox {
         self.send_now.notify_one();
     }
 
-    /// Waits for messages, lets them gather for `linger` unless one is urgent, and takes them as a frame. Dropping the
-    /// future loses nothing. The number is that of the messages.
+    /// Waits for messages, and then for up to `linger` unless one is urgent. Returns a frame and its number of
+    /// messages. This method is cancel safe.
     pub(super) async fn next_frame(&self, linger: Duration) -> (Vec<u8>, usize) {
         loop {
             let (waiting, urgent) = {
@@ -90,7 +90,7 @@ impl Outbox {
                 (!state.messages.is_empty(), state.urgent)
             };
             if waiting && !urgent && !linger.is_zero() {
-                // Whether it was asked to, or has waited long enough: it sends what is there.
+                // Send after either an urgent message or the timeout.
                 let _ = tokio::time::timeout(linger, self.send_now.notified()).await;
             }
             if waiting {

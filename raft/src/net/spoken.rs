@@ -1,5 +1,7 @@
-//! Which version of the protocol each member has spoken last. A member that is down counts with it, also after this
-//! machine has started anew: a cluster that has lost a minority has to do everything that it did before.
+//! Tracks the protocol version that each member last used.
+//!
+//! A member that is down still counts with its last version, even after this node restarts. A cluster that loses a
+//! minority thus keeps all its features.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,25 +15,25 @@ use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::MachineId;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
-/// The record beside a log.
+/// The name of the log metadata record that stores the versions.
 const RECORD: &str = "spoken";
 
-/// Versions by machine.
+/// The last negotiated protocol version of each peer.
 #[derive(Debug, Default)]
 pub(super) struct Spoken(watch::Sender<BTreeMap<MachineId, u16>>);
 
 impl Spoken {
-    /// What a machine has spoken last, if it was ever connected.
+    /// Returns a peer's last version, or `None` if it never connected.
     pub(super) fn by(&self, machine: MachineId) -> Option<u16> {
         self.0.borrow().get(&machine).copied()
     }
 
-    /// A machine is connected.
+    /// Records the version negotiated with a peer.
     pub(super) fn note(&self, machine: MachineId, version: u16) {
         self.0.send_if_modified(|all| all.insert(machine, version) != Some(version));
     }
 
-    /// Goes on with what is recorded beside a log, and records what changes for as long as the log is open.
+    /// Loads the versions from `log`'s metadata, and persists changes there while the log is open.
     pub(super) fn keep_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
         let shard = ShardId(0);
         // Without a record, members count as the oldest until they are connected.

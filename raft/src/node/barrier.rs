@@ -1,4 +1,4 @@
-//! Barriers: up to where somebody has to read who may miss nothing.
+//! Read barriers: the log positions that a reader must reach for a consistent read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,14 +19,14 @@ use crate::remote::{LEADER_PATIENCE, LEADER_RETRY, LeaderHandle, RemoteLeader};
 use crate::shard::{Group, Shard};
 
 impl<D: Domain> Node<D> {
-    /// The positions that cover everything that any node acknowledged before the call. Whoever has reached them
-    /// reads nothing older.
+    /// Returns positions that cover every write that any node acknowledged before the call. A read at these positions
+    /// is linearizable.
     pub async fn read_barrier(&self, deadline: Duration) -> Result<Positions, WriteError<D>> {
         self.barrier(None, deadline).await
     }
 
-    /// The positions that cover everything that happens up to an instant, acknowledged or not: whatever is decided
-    /// after the call happens later. An instant to come is now.
+    /// Returns positions that cover all events up to a timestamp, acknowledged or not. Events decided after the call
+    /// get later timestamps. A future timestamp is treated as the current time.
     pub async fn instant_barrier(
         &self,
         instant: Timestamp,
@@ -36,19 +36,19 @@ impl<D: Domain> Node<D> {
         self.barrier(Some(instant), deadline).await
     }
 
-    /// The positions that cover everything that was decided before the call, acknowledged or not. What is decided after it
-    /// may belong to any instant.
+    /// Returns positions that cover every write decided before the call, acknowledged or not. It does not constrain the
+    /// timestamps of later writes.
     pub async fn settled_barrier(&self, deadline: Duration) -> Result<Positions, WriteError<D>> {
         self.barrier(Some(Timestamp::default()), deadline).await
     }
 
-    /// The latest time in the logs.
+    /// Returns the latest applied timestamp across all shards.
     pub fn newest_time(&self) -> Timestamp {
         let newest = |shard| self.inner.log.applied(ShardId(shard)).map(|it| it.timestamp);
         (0..self.shards()).filter_map(newest).max().unwrap_or_default()
     }
 
-    /// Whether an instant is still to come. Events may have such times all the same, if a clock was wrong.
+    /// Returns whether a timestamp is in the future. Events can still have such timestamps if a clock was wrong.
     pub fn is_to_come(&self, instant: Timestamp) -> bool {
         instant > self.inner.clock.tick()
     }
@@ -74,7 +74,7 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// Asks the leaders of all shards, each machine once.
+    /// Collects the read indexes of all shards, with one request per leader node.
     async fn read_indexes(
         &self,
         instant: Option<Timestamp>,
@@ -109,8 +109,8 @@ impl<D: Domain> Node<D> {
         Ok(positions)
     }
 
-    /// Up to where what was acknowledged in some shards reaches, or what happens there up to an instant, as this
-    /// machine says, which leads them.
+    /// Returns the read indexes of locally led shards. They cover all acknowledged writes or, if `instant` is given,
+    /// all events up to that time.
     pub(crate) async fn read_indexes_here(
         &self,
         shards: &[ShardId],
@@ -120,7 +120,8 @@ impl<D: Domain> Node<D> {
             let indexes = shards.iter().map(|shard| read_index(self.inner.shard(*shard)));
             return try_join_all(indexes).await;
         };
-        // Whoever decides after this has a later time, unless the clocks of who asks and of this machine are too far apart.
+        // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is too
+        // far ahead.
         if !self.inner.clock.observe(instant) {
             tracing::warn!(
                 "an instant is asked for that is still to come here: the clocks of two nodes differ"
@@ -132,9 +133,9 @@ impl<D: Domain> Node<D> {
         try_join_all(shards.iter().map(|shard| self.settled_index(*shard))).await
     }
 
-    /// The index that covers everything that a shard had decided before the call, once that is committed.
+    /// Waits until all of a shard's earlier decisions are committed, and returns an index that covers them.
     async fn settled_index(&self, shard: ShardId) -> Result<LogIndex, WriteError<D>> {
-        // A statement without requests is confirmed behind all that was decided before it.
+        // An empty statement is confirmed only after all earlier decisions.
         let nothing = (Vec::new(), Metadata::default(), Uuid::nil());
         let answer = self.execute_in(shard, nothing, LEADER_PATIENCE.into(), false);
         match answer.await? {
@@ -144,7 +145,7 @@ impl<D: Domain> Node<D> {
     }
 }
 
-/// The index of the newest entry that was committed in a shard before the call.
+/// Returns a shard's read index, which covers all entries committed before the call.
 async fn read_index<D: Domain>(shard: &Shard<D>) -> Result<LogIndex, WriteError<D>> {
     if planted::has(Bug::StaleLeaderRead) {
         return Ok(LogIndex(shard.applied.lock().log_id.map_or(0, |log_id| log_id.index)));

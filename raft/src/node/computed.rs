@@ -1,17 +1,17 @@
-//! Statements that are computed from what can be read, such as `SET x = x + 1`.
+//! Retries statements whose commands are computed from a read, such as `SET x = x + 1`.
 //!
 //! ```text
 //! read ──▶ compute ──▶ decide, at the versions that were read ──▶ stored
-//!                          │ others were faster
+//!                          │ concurrent change
 //!                          ▼
-//!           hold the aggregates ──▶ read up to there ──▶ compute ──▶ decide ──▶ stored
+//!        reserve the aggregates ──▶ read up to there ──▶ compute ──▶ decide ──▶ stored
 //! ```
 //!
-//! What was read may have changed by the time the aggregates decide. They say so, and the statement is computed again: from
-//! then on it holds the aggregates that it is about, in the order in which it came among those who want the same, so that
-//! it does not lose for ever. One that meets nobody is decided in one step, and holds nothing.
+//! The data may change between the read and the decision. The statement then reserves its aggregates and is recomputed.
+//! Reservations are granted in arrival order, so it cannot starve. Without contention, it is decided in one step and
+//! reserves nothing.
 //!
-//! This module must never know what is read, or how.
+//! The caller does the reading and computing, through [`Computed`].
 
 use std::collections::BTreeSet;
 
@@ -25,49 +25,49 @@ use crate::remote::{LEADER_PATIENCE, LEADER_RETRY};
 use crate::request::Subject;
 use crate::transactions::write::Write;
 
-/// How often a statement may lose although it holds all that it is about: when leaderships move, or when its parts
-/// contradict each other.
+/// The maximum number of conflicts while a statement already holds all its aggregates. These occur after leader
+/// changes, or if its own commands contradict each other.
 const LOST_WHILE_HELD_MAX: usize = 8;
 
-/// Why a statement was not stored.
+/// The reason why an attempt of a computed statement stored nothing.
 #[derive(Debug)]
 pub enum Unstored<D: Domain, E> {
-    /// What it is about is not as it was read, or others hold it.
+    /// These aggregates or rows changed after the read, or another statement holds them.
     Late(Vec<Subject<D>>),
-    /// A leadership has moved.
+    /// A shard's leader changed, so a retry may succeed.
     Moved(E),
-    /// It would fail again.
+    /// The statement failed permanently.
     Failed(E),
 }
 
-/// A statement that can be computed again.
+/// A statement that can be recomputed from newer data.
 pub trait Computed<D: Domain>: Send {
-    /// What it gives.
+    /// The statement's result.
     type Done: Send;
-    /// What its client is told when it fails.
+    /// The error returned to the client.
     type Error: Send;
 
-    /// Who makes it.
+    /// Returns the metadata for the statement's events, such as the user.
     fn metadata(&self) -> Metadata;
 
-    /// Computes it from a state that covers `after`, and stores it by `write`, which holds the aggregates that it was about
-    /// before.
+    /// Recomputes the statement from a state that covers `after`, and commits it through `write`, which holds the
+    /// aggregates of earlier conflicts.
     fn store(
         &mut self,
         write: Write<D>,
         after: &Positions,
     ) -> impl Future<Output = Result<Self::Done, Unstored<D, Self::Error>>> + Send;
 
-    /// Returns when nobody wants it any more.
+    /// Completes with an error when the statement is cancelled.
     fn stopped(&self) -> impl Future<Output = Self::Error> + Send;
 
-    /// What its client is told.
+    /// Converts a write error to the client's error.
     fn failed(&self, error: WriteError<D>) -> Self::Error;
 }
 
 impl<D: Domain> Node<D> {
-    /// Computes and stores a statement that has lost these aggregates to others ([`Node::execute_computed`]), again and
-    /// again until it is stored, or fails for another reason.
+    /// Recomputes and retries a statement after [`Node::execute_computed`] conflicted on `late`, until it commits or
+    /// fails for another reason.
     pub async fn store_computed<C: Computed<D>>(
         &self,
         statement: &mut C,

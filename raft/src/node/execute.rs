@@ -1,8 +1,8 @@
-//! A statement's way to the leader task of its shard, and the way of the answer back.
+//! Submits statements to the shards' leader tasks and waits for their responses.
 //!
-//! A statement whose aggregates are all in one shard is put into that shard's queue; [`crate::leader`] decides and
-//! stores it in one step. One over several shards, or one that fits no single log entry, goes the longer way of
-//! [`Write`]. Where shards may be led by other machines, [`crate::remote`] finds the leader first.
+//! A single-shard statement joins that shard's queue, and [`crate::leader`] decides and stores it in one step. A
+//! statement that spans shards or log entries goes through a [`Write`]. In a cluster, [`crate::remote`] first finds the
+//! leaders.
 
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
@@ -18,25 +18,25 @@ use crate::request::{Outcome, Patience, Request};
 use crate::transactions::reservation::WriteId;
 use crate::transactions::write::Write;
 
-/// The requests up to which a statement for one shard is put to it in one piece.
+/// The maximum number of requests in a statement that takes the single-shard fast path.
 const STATEMENT_REQUESTS_MAX: usize = 1024;
 
-/// A statement before it is put to a shard: its requests, who makes it, and its transaction.
+/// A statement's requests, metadata and transaction id.
 pub(crate) type StatementInput<D> = (Vec<Request<D>>, Metadata, Uuid);
 
-/// How a statement is put to its shard.
+/// The options for queueing a statement in a shard.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct QueueOptions {
-    /// Whether it is refused, and does not wait, while other statements hold its aggregates: it was computed from what
-    /// these are about to change.
+    /// Whether to fail instead of waiting for reserved aggregates, because their holder is about to change the
+    /// statement's input.
     pub(crate) nowait: bool,
-    /// What the statements of one series share; none for a statement that came alone.
+    /// The id shared by pipelined statements, or `None` for a standalone statement.
     pub(crate) series: Option<WriteId>,
-    /// Whether others wait for it to be handed to the log's writer.
+    /// Whether later statements wait for this one to reach the log writer.
     pub(crate) has_followers: bool,
 }
 
-/// When [`Patience`] ends.
+/// The timeouts of a [`Patience`], as absolute deadlines.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Until {
     pub(crate) taken_up: Instant,
@@ -57,9 +57,8 @@ impl Until {
 }
 
 impl<D: Domain> Node<D> {
-    /// Decides the requests of one statement, all or none, stores what they emit and waits until it is safe.
-    /// Returns when patience has ended. A caller that drops the future does not know how the statement ended; it ends all
-    /// the same.
+    /// Executes a statement's requests atomically, and waits until their events are durable or `patience` expires. If
+    /// the future is dropped, the statement may still commit.
     pub async fn execute(
         &self,
         requests: Vec<Request<D>>,
@@ -70,9 +69,8 @@ impl<D: Domain> Node<D> {
         executed.map_err(|error| self.inner.explain(error))
     }
 
-    /// The same for a statement that was computed from what had been read. Where others hold its aggregates it is
-    /// refused with [`WriteError::Conflict`], since they are about to change what it was computed from;
-    /// [`Node::store_computed`] goes on from there.
+    /// Like [`Node::execute`], for a statement computed from a read. Fails with [`WriteError::Conflict`] if another
+    /// statement holds its aggregates and is thus about to change its input. Retry with [`Node::store_computed`].
     pub async fn execute_computed(
         &self,
         requests: Vec<Request<D>>,
@@ -113,7 +111,7 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// The shard that can decide a statement in one step, if there is one.
+    /// Returns the shard that can decide a statement in one step, if there is one.
     pub(crate) fn only_shard(&self, requests: &[Request<D>]) -> Option<ShardId> {
         let (first, others) = requests.split_first()?;
         if requests.len() > STATEMENT_REQUESTS_MAX {
@@ -126,7 +124,7 @@ impl<D: Domain> Node<D> {
             .then_some(shard)
     }
 
-    /// Executes a statement that no single log entry holds; `moves` is told when all of it is decided.
+    /// Executes a statement through a [`Write`]. Reports progress to `moves` once all requests are decided.
     pub(crate) async fn execute_in_pieces(
         &self,
         (requests, metadata, transaction): StatementInput<D>,
@@ -142,7 +140,7 @@ impl<D: Domain> Node<D> {
         Ok(Outcome { versions: decided.versions, emitted: decided.emitted, ..outcome })
     }
 
-    /// Puts a statement to a shard of this machine, and waits for the answer.
+    /// Submits a statement to a local shard and waits for the response.
     pub(crate) async fn execute_in(
         &self,
         shard: ShardId,
@@ -155,8 +153,8 @@ impl<D: Domain> Node<D> {
         self.answered(shard, reply, patience).await
     }
 
-    /// Puts a statement into the queue of a shard of this machine. Statements for the same aggregates are decided in
-    /// the order in which they are put, and so are those of one series.
+    /// Queues a statement in a local shard. Statements for the same aggregates, and pipelined statements, are decided
+    /// in submission order.
     pub(crate) fn put(
         &self,
         shard: ShardId,
@@ -176,7 +174,7 @@ impl<D: Domain> Node<D> {
         reply
     }
 
-    /// Waits for the answer to a statement that was put to a shard.
+    /// Waits for a queued statement's response, and withdraws the statement on a timeout.
     pub(crate) async fn answered(
         &self,
         shard: ShardId,
@@ -188,12 +186,12 @@ impl<D: Domain> Node<D> {
         let here = self.inner.shard(shard);
         loop {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
-            // In a cluster, a statement does not wait until this machine leads: another may lead meanwhile.
+            // In a cluster, limit the wait for this node to become leader, because another node may be elected.
             let slice = if self.inner.config.networked { left.min(LEADER_PATIENCE) } else { left };
             let error = match tokio::time::timeout(slice, &mut reply).await {
                 Ok(Some(answer)) => return Ok(answer),
                 Err(_) if slice < left && (here.leads() || !reply.is_queued()) => continue,
-                // It was taken up, so that its outcome will be known.
+                // The leader has started on the statement, so wait longer for its outcome.
                 Err(_) if until < all.ended && !reply.is_queued() => {
                     until = all.ended;
                     continue;
@@ -209,12 +207,12 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// The transaction of a statement: the one it is given, or a new one.
+    /// Returns a statement's transaction id, assigning a new one if it has none.
     pub(crate) fn transaction_of(&self, metadata: &mut Metadata) -> Uuid {
         *metadata.transaction.get_or_insert_with(|| self.new_transaction())
     }
 
-    /// An id for a transaction.
+    /// Generates a time-ordered transaction id.
     pub fn new_transaction(&self) -> Uuid {
         self.inner.random.uuid_v7(self.inner.clock.now_microseconds())
     }

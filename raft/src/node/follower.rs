@@ -1,10 +1,11 @@
-//! A machine without a vote: it keeps the committed rows of another machine's logs as they are, and feeds them on.
+//! The node of a read replica. It stores an exact copy of another node's committed logs and publishes them to its own
+//! feed.
 //!
-//! Rows come from outside ([`Follower::append`]), in order and without gaps, and are committed already, so none is
-//! ever cut off again. Applying them is what [`crate::replica::state_machine`] does: the index is written behind the log,
-//! and the entry is published. So whoever follows a follower sees what its source shows, at the same positions.
+//! The caller supplies the entries ([`Follower::append`]) in order and without gaps. They are already committed, so the
+//! log is never truncated. They are indexed and published as in [`crate::replica::state_machine`], so subscribers see
+//! the same events at the same positions as on the source.
 //!
-//! It must never know where rows come from.
+//! This is not a Raft follower, and it does not fetch entries itself.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
@@ -28,10 +29,10 @@ use crate::replica::identity;
 use crate::shard::ShardStatus;
 use crate::storage::shard_log::{ShardLog, read_row, resolve_all, submit, submit_and_wait};
 
-/// The record that marks the log of a machine without a vote, kept with the first shard.
+/// The name of the first shard's metadata record that marks a read replica's log.
 pub(super) const FOLLOWER: &str = "follower";
 
-/// The logs of a machine without a vote.
+/// The logs of a read replica.
 #[derive(Debug)]
 pub(crate) struct Follower {
     log: Arc<dyn ShardLog>,
@@ -41,7 +42,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// Goes on where the logs stand; marks them as a follower's the first time.
+    /// Opens the logs and applies any unapplied entries. Marks new logs as a read replica's.
     pub(crate) async fn open(
         log: Arc<dyn ShardLog>,
         feed: Arc<NodeFeed>,
@@ -57,13 +58,13 @@ impl Follower {
         Ok(follower)
     }
 
-    /// The index of the row that has to come next.
+    /// Returns the index of the next entry to append.
     pub(crate) fn next(&self, shard: ShardId) -> LogIndex {
         self.log.last(shard).map_or(LogIndex(0), |(last, _)| LogIndex(last.0 + 1))
     }
 
-    /// Where to begin when rows are asked for: each shard's newest comes again, so that it is seen whether it is the
-    /// same there.
+    /// Returns the positions from which to resume replication. Each shard's last entry is fetched again, to verify that
+    /// the source has the same one.
     pub(crate) fn resume(&self) -> Positions {
         let mut positions = Positions::default();
         for shard in (0..self.log.shards()).map(ShardId) {
@@ -75,16 +76,16 @@ impl Follower {
         positions
     }
 
-    /// Takes rows that are committed and follow the shard's newest, writes them and feeds them on. Rows that are here
-    /// may come again, and must be the same: else they are of another history. Returns before they are durable: what a
-    /// power cut takes can be had again.
+    /// Appends, applies and publishes committed entries. Entries that are already stored may be repeated, but must be
+    /// identical, or the histories have diverged. Returns before the entries are durable, because they can be fetched
+    /// again after a crash.
     pub(crate) async fn append(
         &self,
         shard: ShardId,
         mut rows: Vec<LogRow>,
     ) -> Result<(), StoreError> {
         let mut indexer = self.shard(shard).lock().await;
-        // What could not be read last time is in the log, and comes first.
+        // First apply any stored entries that an earlier read error left unapplied.
         self.catch_up(shard, &mut indexer).await?;
         let next = self.next(shard);
         for row in rows.drain(..rows.partition_point(|row| row.index < next)) {
@@ -104,14 +105,14 @@ impl Follower {
                 "rows of shard {shard} do not follow each other: {next} is the next"
             )));
         }
-        // A failure is found by the next task, and by whoever looks at the log's health.
+        // A write failure surfaces in the next task and in the log's health status.
         let done = Box::new(|_| ());
         submit(&*self.log, WriteTask::Append { shard, rows: rows.clone(), done }).await?;
         submit(&*self.log, WriteTask::Committed(shard, committed)).await?;
         self.apply(shard, &mut indexer, rows).await
     }
 
-    /// How the shards are doing.
+    /// Returns the status of each shard.
     pub(crate) fn status(&self) -> Vec<ShardStatus> {
         let error = self.log.failure().map(|error| error.to_string());
         let status = |shard| {
@@ -132,7 +133,7 @@ impl Follower {
         (0..self.log.shards()).map(ShardId).map(status).collect()
     }
 
-    /// Applies what is in the log and not in the index: because of a crash, or because it could not be read.
+    /// Applies the stored entries that a crash or a read error left unindexed.
     async fn catch_up(&self, shard: ShardId, indexer: &mut Indexer) -> Result<(), StoreError> {
         loop {
             let next = indexer.applied().map_or(0, |applied| applied.index.0 + 1);
@@ -157,7 +158,7 @@ impl Follower {
         rows: Vec<LogRow>,
     ) -> Result<(), StoreError> {
         let (mut entries, mut voids, mut last) = (Vec::new(), Vec::new(), None);
-        // What may fail comes before what cannot be taken back.
+        // Do the fallible reads first, because indexing cannot be undone.
         let resolved = resolve_all(&*self.log, shard, rows.iter())?;
         for (row, resolved) in rows.into_iter().zip(resolved) {
             last = Some(row.index);
@@ -192,8 +193,8 @@ impl Follower {
 }
 
 impl<D: Domain> Node<D> {
-    /// Opens a machine without a vote: a copy of the logs of others, which it is given row by row
-    /// ([`Node::append`]). It takes no commands.
+    /// Opens the node of a read replica. It accepts no commands, and receives another node's log entries through
+    /// [`Node::append`].
     pub async fn open_follower(
         config: NodeConfig,
         environment: Environment<D>,
@@ -226,27 +227,27 @@ impl<D: Domain> Node<D> {
         })
     }
 
-    /// Takes committed rows of another machine's log, which have to follow the newest here. For a machine without a
-    /// vote only.
+    /// Appends committed entries from the source's log, which must continue the local log. Fails unless this node is a
+    /// read replica.
     pub async fn append(&self, shard: ShardId, rows: Vec<LogRow>) -> Result<(), StoreError> {
         let with_vote =
             || StoreError::Incompatible("a machine with a vote decides itself".to_owned());
         self.inner.follower.as_ref().ok_or_else(with_vote)?.append(shard, rows).await
     }
 
-    /// Where a machine without a vote begins when it asks another one for rows: it is given the newest that it has
-    /// once more, and refuses what comes if that is not the same.
+    /// Returns the positions from which a read replica resumes replication. They make the source resend each shard's
+    /// last entry, which is rejected if it differs.
     pub fn resume(&self) -> Positions {
         self.inner.follower.as_ref().map(Follower::resume).unwrap_or_default()
     }
 }
 
-/// Whether a log is that of a machine without a vote.
+/// Returns whether a log belongs to a read replica.
 pub fn is_follower(log: &LogStore) -> Result<bool, StoreError> {
     Ok(log.meta(ShardId(0), FOLLOWER)?.is_some())
 }
 
-/// Refuses the log of a machine without a vote where one with a vote is to be opened.
+/// Fails if the log belongs to a read replica.
 pub(crate) fn refuse_follower(log: &dyn ShardLog) -> Result<(), NodeError> {
     if log.meta(ShardId(0), FOLLOWER)?.is_some() {
         return Err(NodeError::Config(
@@ -256,7 +257,7 @@ pub(crate) fn refuse_follower(log: &dyn ShardLog) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Marks a new log as that of a machine without a vote; refuses that of one with a vote.
+/// Marks a new log as a read replica's. Fails if it belongs to a writable database.
 async fn mark(log: &dyn ShardLog) -> Result<(), NodeError> {
     let first = ShardId(0);
     if log.meta(first, FOLLOWER)?.is_some() {
@@ -305,7 +306,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rows_are_taken_in_order_and_without_gaps() {
+    async fn entries_must_arrive_in_order_without_gaps() {
         let log = MemoryLog::new(2);
         let (follower, feed) = open(&log).await.unwrap();
         let shard = ShardId(1);
@@ -321,7 +322,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rows_of_another_history_are_refused() {
+    async fn diverging_entries_are_rejected() {
         let log = MemoryLog::new(1);
         let (follower, _) = open(&log).await.unwrap();
         let shard = ShardId(0);
@@ -333,14 +334,14 @@ mod tests {
         follower.append(shard, vec![blank(0), row(1, b"ours"), row(2, b"ours")]).await.unwrap();
         assert_eq!(follower.resume().get(shard), Position::end_of(LogIndex(1)));
         follower.append(shard, vec![row(2, b"ours")]).await.unwrap();
-        // The same index in the same term of the same leader.
+        // The entry has the same index, term and leader, but a different payload.
         let other = follower.append(shard, vec![row(2, b"theirs"), row(3, b"theirs")]).await;
         assert!(matches!(other, Err(StoreError::Incompatible(_))), "{other:?}");
         assert_eq!(follower.next(shard), LogIndex(3));
     }
 
     #[tokio::test]
-    async fn rows_that_are_here_may_come_again() {
+    async fn repeated_entries_are_accepted() {
         let log = MemoryLog::new(1);
         let (follower, feed) = open(&log).await.unwrap();
         let shard = ShardId(0);

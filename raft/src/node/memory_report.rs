@@ -1,5 +1,5 @@
-//! What a node holds in memory for statements and readers, beside the limits of that: for whoever watches that memory is
-//! bounded, and that nothing is held when nobody wants anything.
+//! Reports a node's in-memory queues and caches, so that callers can check that they stay within their limits and drain
+//! when idle.
 
 use std::sync::atomic::Ordering;
 
@@ -16,26 +16,26 @@ use crate::shard::Shard;
 use crate::transactions::reservation::WAITERS_MAX;
 use crate::transactions::write::WRITES_MAX;
 
-/// Something that is held, and how much of it there may be.
+/// The current usage and the limit of one bounded resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryUse {
-    /// What it is.
+    /// The resource's description.
     pub what: &'static str,
-    /// How much of it there is.
+    /// The current usage.
     pub held: usize,
-    /// How much there may be.
+    /// The maximum allowed usage.
     pub limit: usize,
 }
 
 impl MemoryUse {
-    /// Whether there is more than there may be.
+    /// Returns whether the usage exceeds the limit.
     pub fn is_over_limit(&self) -> bool {
         self.held > self.limit
     }
 }
 
 impl<D: Domain> Node<D> {
-    /// What has a limit.
+    /// Returns the usage of the node's bounded queues and caches.
     pub fn memory_report(&self) -> Vec<MemoryUse> {
         let open = self.inner.open_writes.load(Ordering::Acquire);
         let mut all =
@@ -54,8 +54,8 @@ impl<D: Domain> Node<D> {
         all
     }
 
-    /// How many prepares are applied, have no outcome, and are not remembered: none, ever. What was prepared goes neither
-    /// with a leadership nor with a process.
+    /// Counts the applied prepares that have no outcome and are missing from memory. This must always be zero, because
+    /// open prepares survive leader changes and restarts.
     ///
     /// # Errors
     ///
@@ -76,9 +76,9 @@ impl<D: Domain> Node<D> {
         Ok(forgotten)
     }
 
-    /// What is held for statements and transactions that have not ended; nothing, if nobody asks for anything and all
-    /// machines are there. Of shards that others lead only what is in the log counts: the rest waits there until the shard
-    /// is led here again.
+    /// Describes the state held for unfinished statements and transactions. The list is empty on an idle, healthy
+    /// cluster. For shards led elsewhere only logged prepares count, because other state may remain until this node
+    /// leads again.
     pub fn unfinished(&self) -> Vec<String> {
         let mut all = Vec::new();
         let mut note = |what: &str, count: usize| {
@@ -98,7 +98,7 @@ impl<D: Domain> Node<D> {
 }
 
 impl<D: Domain> Shard<D> {
-    /// Whether the log says, up to an entry, what has become of a prepare. The index may be behind it for a moment.
+    /// Returns whether the log has a prepare's outcome at or before `up_to`. Reads the log, because the index may lag.
     fn has_outcome(&self, of: &Prepared, up_to: LogIndex) -> Result<bool, StoreError> {
         let rows = self.log.read(self.id, of.index..LogIndex(up_to.0 + 1), usize::MAX)?;
         for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {

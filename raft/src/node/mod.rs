@@ -1,7 +1,7 @@
-//! A node: all shards of one machine, and the one way to them.
+//! [`Node`], the crate's entry point, which owns the local replicas of all shards.
 //!
-//! Statements come in by `execute.rs`. Those over several shards are in [`crate::transactions`], and what a node among
-//! others does beside that in [`crate::remote`] and [`crate::cluster`].
+//! Statements enter through `execute.rs`. [`crate::transactions`] handles multi-shard statements, [`crate::remote`]
+//! forwards them to other nodes, and [`crate::cluster`] manages membership.
 
 mod barrier;
 pub mod computed;
@@ -43,36 +43,35 @@ use crate::storage::shard_log::ShardLog;
 use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
 use crate::transport::Transport;
 
-/// The bytes of encoded events that one statement may hold before it is committed.
+/// The default limit on the memory that one uncommitted statement may use, in bytes.
 pub const STATEMENT_BYTES_MAX: usize = 1 << 30;
 
-/// By how much clocks may differ, where nothing else is said.
+/// The default for the maximum tolerated clock offset.
 pub const CLOCK_OFFSET_DEFAULT: Duration = Duration::from_secs(60);
 
-/// How long a shard may take to finish what is under way when the node is closed.
+/// How long a shutdown waits for the shards to finish in-flight work.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How a node is set up.
+/// The configuration of a [`Node`].
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// This machine.
+    /// This node's id and address.
     pub machine: Machine,
-    /// The machines that host the first replicas, this one included; empty means this one alone. Used when the
-    /// database is created and never again.
+    /// The initial voters, including this node. Empty means only this node. Used only when the database is created.
     pub voters: Vec<Machine>,
-    /// Whether there may be other machines. Commands for a shard that one of them leads then go there.
+    /// Whether there may be other nodes. If so, commands are forwarded to remote leaders.
     pub networked: bool,
-    /// Whether other machines have founded the shards, and give this one its replicas.
+    /// Whether this node joins existing Raft groups instead of bootstrapping them.
     pub joins: bool,
-    /// How patient replicas are with each other.
+    /// Raft's heartbeat and election timeouts.
     pub timing: Timing,
-    /// The bytes of newest entries that the feed keeps in memory, over all shards.
+    /// The size of the feed's cache of recent entries, in bytes across all shards.
     pub feed_bytes: usize,
-    /// The bytes of encoded events that one statement may hold before it is committed.
+    /// The maximum memory that one uncommitted statement may use, in bytes.
     pub statement_bytes_max: usize,
-    /// By how much a time may be ahead of the clock and still be followed.
+    /// How far a timestamp may be ahead of the local clock and still be adopted.
     pub clock_offset_max: Duration,
-    /// How the machine stands among the members of its cluster, if it is one.
+    /// The node's clock and disk health relative to its peers, if it is a cluster member.
     pub standing: Option<Arc<Standing>>,
 }
 
@@ -93,20 +92,20 @@ impl Default for NodeConfig {
     }
 }
 
-/// What a node gets from outside.
+/// The external dependencies of a node: storage, network, time and randomness.
 #[derive(Debug)]
 pub struct Environment<D: Domain> {
-    /// Its storage; the number of shards was fixed when that was created.
+    /// The storage, whose number of shards was fixed at creation.
     pub store: Arc<dyn Store<D>>,
-    /// The way to other nodes; [`crate::transport::router::Router`] for a node alone.
+    /// The transport to other nodes. A single node uses [`crate::transport::router::Router`].
     pub transport: Arc<dyn Transport>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
-    /// Randomness.
+    /// The source of random numbers.
     pub random: Arc<dyn Random>,
 }
 
-/// All shards of one machine. Cloning it is cheap; all clones are one node.
+/// The local replicas of all shards. Clones are cheap and refer to the same node.
 #[derive(Debug)]
 pub struct Node<D: Domain> {
     pub(crate) inner: Arc<NodeInner<D>>,
@@ -115,9 +114,9 @@ pub struct Node<D: Domain> {
 #[derive(Debug)]
 pub(crate) struct NodeInner<D: Domain> {
     pub(crate) config: NodeConfig,
-    /// The shards; none on a machine without a vote.
+    /// The shards. Empty on a read replica.
     pub(crate) shards: Vec<Arc<Shard<D>>>,
-    /// The logs of a machine without a vote.
+    /// The copied logs, if this node is a read replica.
     pub(crate) follower: Option<Follower>,
     pub(crate) feed: Arc<NodeFeed>,
     pub(crate) log: Arc<dyn ShardLog>,
@@ -128,11 +127,11 @@ pub(crate) struct NodeInner<D: Domain> {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
     pub(crate) open_writes: AtomicUsize,
-    /// A random number that only this run of the node has.
+    /// A random number that identifies this run of the node.
     pub(crate) run: u64,
     pub(crate) next_write: AtomicU64,
     pub(crate) closed: AtomicBool,
-    /// Whether this machine is no member of its cluster any more.
+    /// Whether this node was removed from its cluster.
     pub(crate) removed: AtomicBool,
 }
 
@@ -141,7 +140,8 @@ impl<D: Domain> NodeInner<D> {
         self.shards.get(usize::from(shard.0)).expect("a shard of this node")
     }
 
-    /// The error for a client. A leader on another machine has no word for a full disk.
+    /// Refines an error for the client. A remote leader reports a full disk as `Overloaded`, because the protocol has
+    /// no code for it.
     pub(crate) fn explain(&self, error: WriteError<D>) -> WriteError<D> {
         let are_others_full =
             || self.config.standing.as_ref().is_some_and(|standing| standing.others_are_full());
@@ -153,7 +153,7 @@ impl<D: Domain> NodeInner<D> {
         }
     }
 
-    /// What makes attempts of this run of the node differ from those of any other, whatever the clock says.
+    /// Returns a tag that makes this run's attempt ids unique, regardless of the clock.
     pub(crate) fn attempt_tag(&self) -> u64 {
         (self.run << 32) | u64::from(self.config.machine.id.0)
     }
@@ -171,33 +171,33 @@ impl<D: Domain> Node<D> {
         self.inner.log.shards()
     }
 
-    /// The shard that an aggregate lives in; the same for ever.
+    /// Returns an aggregate's shard, which never changes.
     pub fn shard_of(&self, id: &D::Id) -> ShardId {
         placement::shard_of::<D>(id, self.shards())
     }
 
-    /// An id for a statement that holds aggregates; never given twice.
+    /// Returns a new, unique write id.
     pub(crate) fn next_write(&self) -> WriteId {
         let number = self.inner.next_write.fetch_add(1, Ordering::Relaxed);
         WriteId((u128::from(self.inner.run) << 64 | u128::from(number)) % RECOVERED_IDS)
     }
 
-    /// The committed entries of all shards.
+    /// Returns the feed of all shards' committed entries.
     pub fn feed(&self) -> Arc<dyn Feed> {
         Arc::<NodeFeed>::clone(&self.inner.feed)
     }
 
-    /// Follows committed entries from `positions` on, without blocking a thread.
+    /// Subscribes asynchronously to the committed events after `positions`.
     pub fn subscribe(&self, positions: &Positions) -> Subscription {
         Arc::clone(&self.inner.feed).subscribe(positions)
     }
 
-    /// Follows the logs' committed rows from `positions` on, for a machine that keeps a copy.
+    /// Subscribes to the committed raw log entries after `positions`, for a read replica.
     pub fn subscribe_rows(&self, positions: &Positions) -> RowSubscription {
         Arc::clone(&self.inner.feed).subscribe_rows(positions)
     }
 
-    /// Stops taking commands, finishes what was taken, and closes the shards.
+    /// Stops accepting commands, finishes the in-flight ones and closes the shards.
     pub async fn shutdown(&self) {
         if self.inner.closed.swap(true, Ordering::AcqRel) {
             return;
@@ -209,7 +209,7 @@ impl<D: Domain> Node<D> {
         self.inner.orphaned.notify_one();
         let tasks = std::mem::take(&mut *self.inner.tasks.lock());
         let mut tasks = join_all(tasks);
-        // A shard without a majority would wait for ever; closing its replica ends what it waits for.
+        // A shard without a quorum would wait forever. Closing its replica ends the wait.
         let finished = tokio::time::timeout(SHUTDOWN_TIMEOUT, &mut tasks).await.is_ok();
         join_all(self.inner.shards.iter().map(|shard| self.close_replica(shard))).await;
         if !finished {

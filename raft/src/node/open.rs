@@ -1,4 +1,4 @@
-//! Opening a node: each shard's replica is created or recovered, started, and given its leader task.
+//! Opens a node: creates or recovers each shard's replica, starts it and spawns its leader task.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,10 +42,10 @@ use crate::transactions::orders::PartOrders;
 use crate::transactions::resolve::resolve_orphans;
 use crate::transport::{Replica, ReplicaNetwork, Transport};
 
-/// How long a node that is the only voter may take to lead all its shards.
+/// How long a single node may take to become the leader of all its shards.
 const LEAD_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What the shards of a node have in common.
+/// The resources that a node's shards share.
 struct Common<D: Domain> {
     config: NodeConfig,
     raft_config: Arc<Config>,
@@ -61,8 +61,8 @@ struct Common<D: Domain> {
 }
 
 impl<D: Domain> Node<D> {
-    /// Opens the node: creates its replicas the first time, else recovers them. Where it is the only voter, it
-    /// takes commands when this returns.
+    /// Opens a node, creating its replicas on the first start and recovering them otherwise. A node that is the only
+    /// voter accepts commands when this returns.
     pub async fn open(config: NodeConfig, environment: Environment<D>) -> Result<Self, NodeError> {
         let common = Common::new(config, environment)?;
         let shards = (0..common.log.shards()).map(|shard| common.open_shard(ShardId(shard)));
@@ -113,7 +113,7 @@ impl<D: Domain> Common<D> {
         })
     }
 
-    /// The node of these shards, whose leader tasks begin to run.
+    /// Spawns the shards' leader tasks and assembles the node.
     fn into_node(self, shards: Vec<(Arc<Shard<D>>, LeaderTask<D>)>) -> Node<D> {
         let start = |(shard, task): (_, LeaderTask<D>)| (shard, crate::runtime::spawn(task.run()));
         let (shards, tasks) = shards.into_iter().map(start).unzip();
@@ -189,7 +189,7 @@ impl<D: Domain> Common<D> {
         Ok((shard, task))
     }
 
-    /// Opens a replica that has no others, unless it has or may get some.
+    /// Opens the replica as a sole voter, unless it has or may get peers.
     async fn open_alone(
         &self,
         shard: ShardId,
@@ -208,7 +208,7 @@ impl<D: Domain> Common<D> {
             replica_log: replica_log.clone(),
             wake: Arc::clone(self.batching.wake(shard)),
         };
-        // A task of its own: what a crash has left to be applied takes one core for each shard.
+        // A task per shard lets crash recovery replay the shards in parallel.
         let opened = crate::runtime::spawn(SoleVoter::open(setup, machine)).await;
         Ok(opened.map_err(|error| self.not_started(shard, &error))??)
     }
@@ -236,7 +236,7 @@ impl<D: Domain> Common<D> {
         Ok(raft)
     }
 
-    /// The id of this machine's replica of a shard, which is written down before anything is done under it.
+    /// Returns the id of this node's replica of a shard. A new id is persisted before its first use.
     async fn identify(&self, shard: ShardId) -> Result<ReplicaId, NodeError> {
         let here = self.config.machine.id;
         match identity::recorded(&*self.log, shard)? {
@@ -248,13 +248,14 @@ impl<D: Domain> Common<D> {
         }
     }
 
-    /// Founds the Raft group if it is new, and lets a replica that is alone lead at once.
+    /// Bootstraps a new Raft group, or starts an immediate election if the replica is the only voter.
     async fn start(&self, shard: ShardId, replica: &Replica) -> Result<(), NodeError> {
         let initialized =
             replica.is_initialized().await.map_err(|error| self.not_started(shard, &error))?;
         if initialized {
             if is_alone(replica) {
-                // Not restored as leader, so that it is elected anew; there is nobody to wait for.
+                // Leadership is not restored after a restart, and a single voter need not wait for the election
+                // timeout.
                 replica
                     .trigger()
                     .elect(false)
@@ -266,7 +267,7 @@ impl<D: Domain> Common<D> {
         if self.config.joins {
             return Ok(());
         }
-        // One machine founds each group, another one for each shard, so that first leaders are spread.
+        // The voters take turns bootstrapping the groups, which spreads the first leaders.
         let founder = &self.config.voters[usize::from(shard.0) % self.config.voters.len()];
         if *founder != self.config.machine {
             return Ok(());
@@ -283,7 +284,7 @@ impl<D: Domain> Common<D> {
         }
     }
 
-    /// The error for a replica that does not start: the storage's, if that has failed.
+    /// Returns the error for a replica that failed to start, preferring a storage failure as the cause.
     fn not_started(&self, shard: ShardId, error: &dyn std::error::Error) -> NodeError {
         match self.log.failure() {
             Some(failure) => NodeError::Store(failure),

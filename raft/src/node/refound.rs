@@ -1,8 +1,9 @@
-//! Logs that become those of a database of its own: restored from a copy, of a read replica, or of the one machine that is
-//! left of a cluster.
+//! Converts existing logs into a new single-node database: after a restore, the promotion of a read replica, or
+//! permanent quorum loss.
 //!
-//! Whatever is in the logs counts as committed from then on: nobody else can say that it is not. A row at the end of each
-//! names this machine as the only voter. The database gets a new name, so that whoever knew the old one is refused.
+//! All entries in the logs count as committed from then on, because no other node can contradict them. A final
+//! membership entry in each log makes this node the only voter. The database gets a new cluster ID, so peers of the old
+//! one are rejected.
 
 use std::sync::Arc;
 
@@ -28,11 +29,10 @@ use crate::replica::{identity, records};
 use crate::storage::directory::DirectoryStore;
 use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 
-/// The memory for what is applied: nobody follows.
+/// The size of the feed's cache, which is small because it has no readers.
 const FEED_BYTES: usize = 1 << 20;
 
-/// Makes the logs of a machine those of a lone database with a new name. A crash on the way leaves logs with which this can
-/// be done again.
+/// Converts a node's logs into a single-node database with the cluster ID `cluster`. It can be repeated after a crash.
 pub async fn found_anew(
     store: &DirectoryStore,
     cluster: Uuid,
@@ -53,7 +53,7 @@ pub async fn found_anew(
     Ok(here.rename(cluster, names.join("\n").as_bytes(), &[FOLLOWER])?)
 }
 
-/// The databases that one was made of, the last one first; none if it was founded as it is.
+/// Returns the database's former cluster IDs, newest first. The list is empty if it was never converted.
 pub fn origins(log: &LogStore) -> Result<Vec<Uuid>, StoreError> {
     let Some(record) = log.meta(ShardId(0), ORIGIN)? else { return Ok(Vec::new()) };
     let unreadable = |error: &dyn std::fmt::Display| {
@@ -63,7 +63,7 @@ pub fn origins(log: &LogStore) -> Result<Vec<Uuid>, StoreError> {
     text.lines().map(|name| name.parse().map_err(|error| unreadable(&error))).collect()
 }
 
-/// Applies all rows of a shard, and appends one that names this machine as the only voter.
+/// Applies all of a shard's entries, and appends a membership entry that makes this node the only voter.
 async fn take_over(
     log: &Arc<dyn ShardLog>,
     shard: ShardId,

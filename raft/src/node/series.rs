@@ -1,19 +1,18 @@
-//! Statements that a client has sent without waiting for the answer to the one before: a series.
+//! Executes pipelined statements, which a client sends without waiting for earlier responses. The code calls them a
+//! series.
 //!
-//! They may be under way together as long as they end as if each had waited for the one before, whatever happens: each is
-//! decided after it, and none is stored without it.
+//! They may be in flight together, provided that the result equals sequential execution even after a crash: each is
+//! decided after its predecessor, and none is stored without it.
 //!
-//! - Statements for the same shard are put at once. They are decided in the order in which they were put, also where one
-//!   has to wait for an aggregate that somebody holds, and no entry of a shard is in the log without those before it.
-//! - One for another shard is put once all before it have been handed to the log's writer. A machine without others has
-//!   one writer for all shards, and what a crash leaves of its log is what was handed over until some moment. So it costs
-//!   a hop from leader to leader, and the whole series one sync.
+//! - Consecutive statements for one shard are submitted immediately. They are decided in order, even if one waits for a
+//!   reservation, and a shard's log has no gaps.
+//! - A statement for another shard is submitted once all earlier ones have reached the log writer. A single node has
+//!   one writer for all shards, so a crash preserves a prefix. Each change of shard costs one hop between leader tasks,
+//!   and the whole series can share one sync.
 //!
-//! Whoever reads meanwhile, and asks for nothing newer than what is there, may see a statement a moment before the one
-//! before it.
+//! A concurrent reader that does not wait for the latest writes may briefly see a statement before its predecessor.
 //!
-//! A machine among others puts statements again when leadership has moved, and might do so after a later one has
-//! happened. There each waits for the answer to the one before.
+//! In a cluster, a retry after a leader change could reorder statements, so each waits for its predecessor's response.
 
 use std::time::Duration;
 
@@ -29,21 +28,21 @@ use crate::node::Node;
 use crate::node::execute::QueueOptions;
 use crate::request::{Outcome, Request};
 
-/// A statement that was put: the shard, and where the answer will be.
+/// A submitted statement's shard and pending reply.
 type Waiting<D> = (ShardId, Reply<ShardAnswer<D>>);
 
-/// A statement with who makes it.
+/// A statement's requests and metadata.
 type Statement<D> = (Vec<Request<D>>, Metadata);
 
 impl<D: Domain> Node<D> {
-    /// Whether statements of a series can be under way together here.
+    /// Returns whether pipelined statements can be in flight together on this node.
     pub fn takes_series(&self) -> bool {
         let shards = &self.inner.shards;
         !shards.is_empty() && shards.iter().all(|shard| shard.group.raft().is_none())
     }
 
-    /// Executes statements one after the other, as [`Node::execute`] does each, and gives their answers in order. The
-    /// requests of each are for one aggregate.
+    /// Executes statements as if by sequential calls of [`Node::execute`], and returns their results in order. Each
+    /// statement's requests must be for one aggregate.
     pub async fn execute_series(
         &self,
         series: Vec<Statement<D>>,
@@ -60,7 +59,7 @@ impl<D: Domain> Node<D> {
         answers
     }
 
-    /// Executes statements as far as each is handed over in time.
+    /// Executes statements concurrently. Leaves the remainder in `series` if one does not reach the log writer in time.
     async fn execute_together(
         &self,
         series: &mut std::vec::IntoIter<Statement<D>>,
@@ -73,7 +72,7 @@ impl<D: Domain> Node<D> {
         let last_hop = shards.windows(2).rposition(|two| two[0] != two[1]);
         let id = self.next_write();
         let mut waiting: Vec<Waiting<D>> = Vec::with_capacity(shards.len());
-        // How many of them are known to be with the log's writer.
+        // The number of statements known to have reached the log writer.
         let mut handed_over = 0;
         for (number, shard) in shards.into_iter().enumerate() {
             let is_hop = waiting.last().is_some_and(|(before, _)| *before != shard);
@@ -94,7 +93,7 @@ impl<D: Domain> Node<D> {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
             answers.push(match self.answered(shard, reply, left.into()).await {
                 Ok(ShardAnswer::Done(answer)) => answer,
-                // A request that does not fit an entry alone fits none.
+                // A request that is too large for an empty entry cannot be stored at all.
                 Ok(ShardAnswer::TooLong(..)) => Err(WriteError::TooLarge),
                 Err(error) => Err(error),
             });

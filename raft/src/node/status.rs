@@ -1,4 +1,4 @@
-//! How a node is doing: its shards, how far they have come, and whether their leaders are reached.
+//! A node's status and statistics: shard health, log positions, leader reachability and storage usage.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,11 +13,11 @@ use super::Node;
 use crate::metrics::NodeMetrics;
 use crate::shard::{Shard, ShardStatus};
 
-/// How often it is looked whether leaders are reached.
+/// The polling interval for leader reachability.
 const CUT_OFF_LOOK: Duration = Duration::from_millis(250);
 
 impl<D: Domain> Node<D> {
-    /// How the shards are doing.
+    /// Returns the status of each shard.
     pub fn status(&self) -> Vec<ShardStatus> {
         match &self.inner.follower {
             Some(follower) => follower.status(),
@@ -25,8 +25,8 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// The version of the protocol between machines that all members speak. What came with a later one is not written to
-    /// a log before this has it.
+    /// Returns the highest peer protocol version that all members support. Features of later versions must not be
+    /// written to a log.
     pub fn protocol_level(&self) -> u16 {
         self.inner.transport.level()
     }
@@ -40,8 +40,7 @@ impl<D: Domain> Node<D> {
                 .all(|status| status.error.is_none() && (status.leading || status.leader.is_some()))
     }
 
-    /// Whether this machine can ask the leader of every shard, as far as it knows. Where it cannot, nothing newer
-    /// than what is here may come for a while, or ever.
+    /// Returns whether this node can reach the leader of every shard. If not, its data may be stale indefinitely.
     pub fn reaches_leaders(&self) -> bool {
         let mut shards = (0..self.shards()).map(ShardId);
         !self.inner.removed.load(Ordering::Acquire)
@@ -49,8 +48,8 @@ impl<D: Domain> Node<D> {
                 || shards.all(|shard| self.inner.known_leader(shard).is_some()))
     }
 
-    /// The shards that take nothing from this machine now: it does not reach their leaders, or leads them and no longer
-    /// reaches a majority.
+    /// Returns the shards in which this node cannot write now, because it cannot reach the leader, or is the leader and
+    /// has lost its quorum.
     pub fn leaderless(&self) -> impl Iterator<Item = ShardId> + '_ {
         self.inner.shards.iter().filter(|shard| !self.is_led(shard)).map(|shard| shard.id)
     }
@@ -62,8 +61,8 @@ impl<D: Domain> Node<D> {
         self.inner.config.networked && self.inner.known_leader(shard.id).is_some()
     }
 
-    /// Whether this machine reaches too few others for a shard to be led. Where a shard has no leader otherwise, it will
-    /// get one.
+    /// Returns whether this node reaches fewer than a quorum of a shard's voters. Otherwise, a missing leader will be
+    /// elected.
     pub fn is_cut_off_from(&self, shard: ShardId) -> bool {
         let (here, transport) = (self.inner.config.machine.id, &self.inner.transport);
         let voters = self.inner.shard(shard).status().voters;
@@ -71,7 +70,7 @@ impl<D: Domain> Node<D> {
         reached * 2 <= voters.len()
     }
 
-    /// Returns when this machine has not reached some leader for so long without a break.
+    /// Completes once this node has continuously been unable to reach some leader for the given time.
     pub async fn cut_off_for(&self, patience: Duration) {
         let mut cut_off = Duration::ZERO;
         while cut_off < patience {
@@ -80,7 +79,7 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// The watermarks of the newest rows here, committed or not.
+    /// Returns the position of each shard's last local entry, committed or not.
     pub fn newest(&self) -> Positions {
         let mut positions = Positions::default();
         for shard in (0..self.shards()).map(ShardId) {
@@ -100,42 +99,42 @@ impl<D: Domain> Node<D> {
         positions
     }
 
-    /// What the node has done so far.
+    /// Returns the node's counters.
     pub fn metrics(&self) -> &NodeMetrics {
         &self.inner.metrics
     }
 
-    /// Transactions of which a shard here holds a part without knowing what came of them, over all shards.
+    /// Returns the number of prepared transactions without an outcome, summed over the shards.
     pub fn open_prepares(&self) -> usize {
         self.inner.shards.iter().map(|shard| shard.applied.lock().prepared.len()).sum()
     }
 
-    /// What of the logs is damaged, as far as a read has met it.
+    /// Describes the log corruption that reads have encountered, if any.
     pub fn damage(&self) -> Option<String> {
         self.inner.log.damage()
     }
 
-    /// Roughly the bytes of all logs.
+    /// Returns the approximate total size of the logs, in bytes.
     pub fn log_bytes(&self) -> u64 {
         self.inner.log.bytes()
     }
 
-    /// What the log takes, and what is derived from it.
+    /// Returns the sizes of the log and of the data derived from it.
     pub fn log_sizes(&self) -> LogSizes {
         self.inner.log.sizes()
     }
 
-    /// Roughly the bytes of one shard's log on disk; what is in memory only does not count.
+    /// Returns the approximate size of a shard's log on disk, excluding data that is only in memory.
     pub fn shard_log_bytes(&self, shard: ShardId) -> u64 {
         self.inner.log.shard_bytes(shard)
     }
 
-    /// What the caches of aggregates have done.
+    /// Returns the statistics of the aggregate caches.
     pub fn aggregate_stats(&self) -> AggregateStats {
         self.inner.log.aggregate_stats()
     }
 
-    /// The bytes that the log's cache of blocks holds, and how many it may.
+    /// Returns the usage and the capacity of the log's block cache, in bytes.
     pub fn block_cache_bytes(&self) -> (u64, u64) {
         self.inner.log.block_cache_bytes()
     }

@@ -1,4 +1,4 @@
-//! How openraft is configured: the one place that builds its `Config`.
+//! The only place that builds openraft's `Config`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::{Config, SnapshotPolicy};
 use rotabase_engine::planted::{self, Bug};
 
-/// How patient the replicas of a node are with each other and with their disks.
+/// A profile of Raft heartbeat and election timeouts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Timing {
     /// For disks whose syncs take well under 100 ms: a lost leader is replaced within a second.
@@ -50,8 +50,8 @@ struct Milliseconds {
 
 /// Builds openraft's configuration.
 ///
-/// Leader restore must be off: a leader that is restarted in its own term can hand out a log id twice, and
-/// then an acknowledged write is silently lost (`docs/internals/decisions/0006-no-leader-restore.md`).
+/// Leader restore must be off: a leader that restarts in its own term can assign a log id twice, which silently loses
+/// an acknowledged write (`docs/internals/decisions/0006-no-leader-restore.md`).
 pub fn raft_config(timing: Timing) -> Arc<Config> {
     let timing = match timing {
         Timing::Fast | Timing::RoundTrip(_) => {
@@ -88,7 +88,7 @@ pub fn raft_config(timing: Timing) -> Arc<Config> {
         // The log is the data: it is never compacted into a snapshot and never purged.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // An entry is already a batch of commands, and its bytes are bounded where entries are read.
+        // An entry is already a batch of commands, and the log reader limits the bytes per request.
         max_payload_entries: 64,
         max_append_entries: Some(64),
         replication_lag_threshold: 100,

@@ -1,4 +1,4 @@
-//! Which replica a shard's log belongs to, as the log itself says.
+//! The metadata records that identify the replica and node to which a shard's log belongs.
 
 use bytes::Bytes;
 use rotabase_engine::db::StoreError;
@@ -10,29 +10,29 @@ use super::type_config::{MachineId, ReplicaId};
 use crate::placement::first_replica_id;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
-/// The record that a machine with a vote keeps with each shard.
+/// The name of the per-shard record with the replica and node ids. Read replicas have none.
 const REPLICA: &str = "replica";
 
-/// The record of a machine that has founded a cluster without having had any data.
+/// The name of the record that marks a cluster bootstrapped on an empty data directory.
 const FOUNDED: &str = "founded";
 
-/// The record of a database that was made of what another one had.
+/// The name of the record that marks a database derived from another, for example by a restore.
 const ORIGIN: &str = "origin";
 
-/// Notes in new logs that their machine founds a cluster on nothing.
+/// Records in new logs that this node bootstraps a cluster without existing data.
 pub(crate) async fn note_founded(log: &dyn ShardLog) -> Result<(), StoreError> {
     let value = Bytes::from_static(&[1]);
     let note = |done| WriteTask::Meta { shard: ShardId(0), name: FOUNDED, value, done };
     submit_and_wait(log, note).await
 }
 
-/// Whether a log began with nothing: all that is in it came after its machine had founded a cluster.
+/// Returns whether the log was empty when this node bootstrapped its cluster.
 pub(crate) fn began_empty(log: &dyn ShardLog) -> Result<bool, StoreError> {
     let has = |name| log.meta(ShardId(0), name).map(|record| record.is_some());
     Ok(has(FOUNDED)? && !has(ORIGIN)?)
 }
 
-/// The replica that a log is of, and its machine; none for a new log, and for that of a machine without a vote.
+/// Returns the replica and node that own a shard's log, or `None` for a new log or a read replica.
 pub(crate) fn recorded(
     log: &dyn ShardLog,
     shard: ShardId,
@@ -40,7 +40,7 @@ pub(crate) fn recorded(
     log.meta(shard, REPLICA)?.map(|record| records::decode_replica(&record)).transpose()
 }
 
-/// Writes down that the log of a shard is that of a machine's first replica.
+/// Records that a shard's log belongs to the first replica of `machine`, and returns that replica's id.
 pub(crate) async fn claim(
     log: &dyn ShardLog,
     shard: ShardId,

@@ -1,8 +1,7 @@
-//! The replica of a shard on this machine: its log, its state machine, and the protocol between them.
+//! The local replica of a shard: its log, its state machine and the consensus protocol that drives them.
 //!
-//! Where a shard has replicas on several machines, or may get some, openraft is the protocol ([`log`] and
-//! [`state_machine`] are what it is given, [`type_config`] its types). Where this machine has the only one,
-//! `sole_voter` follows the same rules without it.
+//! A shard that has or may get other replicas runs on openraft, with [`log`] and [`state_machine`] as its storage and
+//! [`type_config`] as its types. On a single node, `sole_voter` follows the same rules without openraft.
 
 pub mod config;
 pub(crate) mod identity;

@@ -1,4 +1,4 @@
-//! The cluster's events, commands, refusals and state as bytes.
+//! The binary encoding of the cluster's events, commands, refusals and state.
 
 use bytes::Bytes;
 use rotabase_engine::domain::{DecodeError, EventKind};
@@ -224,7 +224,7 @@ pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
     let catalog = there.then_some(catalog);
     let mut state =
         ClusterState { members, last, voters, catalog, catalog_revision, ..Default::default() };
-    // What was stored before votes were placed ends here.
+    // States stored before voter placement existed end here.
     if from.remaining() > 0 {
         state.draining = Vec::<MachineId>::get(&mut from)?.into_iter().collect();
         state.shards = Codec::get(&mut from)?;

@@ -1,8 +1,8 @@
-//! The cluster's own state, as a domain like any other: one aggregate, its commands and its events.
+//! The cluster state as an event-sourced domain with a single aggregate.
 //!
-//! Who is a member and where it is reached, who is to vote in which shard ([`super::placing`]), and the database's
-//! catalog of names. Where replicas of a shard are is not here: each shard's Raft group knows its own, and its leader
-//! brings it to what this says ([`super::manager`]).
+//! It holds the members and their addresses, the target voters of each shard ([`super::placing`]) and the database's
+//! catalog. It does not hold the shards' actual memberships. Each Raft group tracks its own, and its leader moves it
+//! toward the target ([`super::manager`]).
 
 mod codec;
 
@@ -17,11 +17,11 @@ use rotabase_engine::position::ShardId;
 use super::placing::{Placement, Voters, Wanted, voters_of};
 use crate::replica::type_config::MachineId;
 
-/// The domain.
+/// The domain of the system shard.
 #[derive(Debug)]
 pub struct Control;
 
-/// The one aggregate.
+/// The id of the system shard's only aggregate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterId;
 
@@ -31,39 +31,39 @@ impl fmt::Display for ClusterId {
     }
 }
 
-/// The voters that each shard is to have, where nothing else was said.
+/// The default number of voters per shard.
 pub const VOTERS_DEFAULT: u8 = 3;
 
-/// The members that a cluster can have: each has a copy of all shards.
+/// The maximum number of members. Each member stores every shard.
 pub const MEMBERS_MAX: usize = 9;
 
-/// A member.
+/// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// `host:port` where others reach it.
+    /// The member's advertised address, as `host:port`.
     pub address: String,
-    /// What it called itself when it asked to be admitted, so that it can ask again.
+    /// The token of the member's join request, which makes retries idempotent.
     pub token: u64,
 }
 
 /// The state of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterState {
-    /// The members.
+    /// The current members, by id.
     pub members: BTreeMap<MachineId, Member>,
-    /// The last id that a member was given; none is given twice.
+    /// The highest node id assigned so far. Ids are never reused.
     pub last: MachineId,
-    /// The voters that each shard is to have.
+    /// The configured number of voters per shard.
     pub voters: u8,
-    /// Members that are to vote nowhere.
+    /// The members that are excluded from voting.
     pub draining: BTreeSet<MachineId>,
-    /// The shards of the data; 0 while nobody has said so.
+    /// The number of data shards, or 0 until it is recorded.
     pub shards: u16,
-    /// Who is to vote where.
+    /// The target voters of each shard.
     pub placement: Placement,
-    /// Roles, grants and views, as the layer above encodes them; none until it has written some.
+    /// The roles, grants and views, as encoded by the database layer. `None` until first written.
     pub catalog: Option<Bytes>,
-    /// How often the catalog was replaced.
+    /// The number of times that the catalog was replaced.
     pub catalog_revision: u64,
 }
 
@@ -83,12 +83,12 @@ impl Default for ClusterState {
 }
 
 impl ClusterState {
-    /// Who may vote.
+    /// Returns the members that may vote, which are those not being drained.
     pub fn eligible(&self) -> Voters {
         self.members.keys().filter(|it| !self.draining.contains(it)).copied().collect()
     }
 
-    /// Who is to vote where, after what has changed.
+    /// Returns the placement adjusted to the current members and settings.
     fn adapted(&self) -> Placement {
         let eligible = self.eligible();
         let wanted = Wanted { eligible: &eligible, voters: self.voters, shards: self.shards };
@@ -96,94 +96,94 @@ impl ClusterState {
     }
 }
 
-/// What the cluster is asked.
+/// A command that changes the cluster state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Take a machine in; nothing happens if one with this token is in already.
+    /// Admit a node. Has no effect if a member already has this token.
     Admit(Member),
-    /// Note that a member is reached elsewhere now.
+    /// Change a member's address.
     Move(MachineId, String),
-    /// Let a member go, for ever.
+    /// Remove a member permanently.
     Remove(MachineId),
-    /// Give each shard so many voters.
+    /// Set the number of voters per shard.
     WantVoters(u8),
-    /// Note how many shards the data has.
+    /// Record the number of data shards, unless it is already set.
     CountShards(u16),
-    /// Have a member vote nowhere, so that it can be let go.
+    /// Move all votes away from a member, so that it can be removed.
     Drain(MachineId),
-    /// Have it vote again.
+    /// Allow a drained member to vote again.
     Restore(MachineId),
-    /// Have a member vote in a shard in the place of another.
+    /// Replace one voter of a shard with another member.
     MoveShard {
-        /// Which shard.
+        /// The shard to change.
         shard: ShardId,
-        /// Who votes there.
+        /// The voter to replace.
         from: MachineId,
-        /// Who is to.
+        /// The new voter.
         to: MachineId,
     },
-    /// Replace the catalog, if it was replaced so often before.
+    /// Replace the catalog, provided that it has the given revision.
     ReplaceCatalog(u64, Bytes),
 }
 
-/// What has happened to the cluster.
+/// A change to the cluster state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A machine became a member.
+    /// A node became a member.
     MemberAdmitted(MachineId, Member),
-    /// A member is reached elsewhere.
+    /// A member's address changed.
     MemberMoved(MachineId, String),
-    /// A member is none any more.
+    /// A member was removed.
     MemberRemoved(MachineId),
-    /// Each shard is to have so many voters.
+    /// The number of voters per shard was set.
     VotersWanted(u8),
-    /// The catalog is another one.
+    /// The catalog was replaced.
     CatalogReplaced(Bytes),
-    /// The data has so many shards.
+    /// The number of data shards was recorded.
     ShardsCounted(u16),
-    /// A member is to vote nowhere.
+    /// A member was excluded from voting.
     MemberDrained(MachineId),
-    /// A member may vote again.
+    /// A drained member became eligible to vote again.
     MemberRestored(MachineId),
-    /// This is who is to vote where.
+    /// The target voters of all shards were set.
     VotersPlaced(Placement),
-    /// This is who is to vote in one shard.
+    /// The target voters of one shard were set.
     ShardPlaced(ShardId, Voters),
 }
 
-/// Why the cluster refuses.
+/// The reason why a cluster command was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// There is no such member.
     #[error("node {0} is no member of the cluster")]
     NoMember(MachineId),
-    /// A cluster has at least one member.
+    /// The last member cannot be removed.
     #[error("the last node of a cluster cannot be removed")]
     LastMember,
-    /// It is full.
+    /// The cluster has the maximum number of members.
     #[error("a cluster has at most {MEMBERS_MAX} nodes")]
     Full,
-    /// A shard has an odd number of voters.
+    /// The requested number of voters is not 1, 3 or 5.
     #[error("a shard has 1, 3 or 5 voters, not {0}")]
     Voters(u8),
-    /// Somebody else was faster.
+    /// The catalog was changed concurrently.
     #[error("the catalog was changed meanwhile")]
     CatalogChanged,
-    /// Too few would be left.
+    /// Draining the node would leave too few members for the current number of voters.
     #[error(
         "without node {0} there are too few nodes for the voters of a shard: add a node, or ask for fewer voters"
     )]
     TooFew(MachineId),
-    /// It is being drained.
+    /// The target node is being drained.
     #[error("node {0} is being drained")]
     Draining(MachineId),
     /// There is no such shard.
     #[error("there is no shard {0}")]
     NoShard(ShardId),
-    /// It does not vote there.
+    /// The node to replace is not a voter of the shard.
     #[error("node {1} has no vote in shard {0}")]
     NoVote(ShardId, MachineId),
-    /// It votes there already.
+    /// The target node is already a voter of the shard.
     #[error("node {1} votes in shard {0} already")]
     Votes(ShardId, MachineId),
 }
@@ -247,7 +247,7 @@ impl Domain for Control {
             }
         };
         let Some(event) = event else { return Ok(Events::<Self>::default()) };
-        // Whoever comes, goes or is wanted, votes follow.
+        // Adjust the placement to the changed members or settings.
         let mut next = state.clone();
         Self::evolve(&mut next, &event);
         let placement = next.adapted();
@@ -358,7 +358,7 @@ fn is_member(state: &ClusterState, machine: MachineId) -> Result<(), Refusal> {
     if state.members.contains_key(&machine) { Ok(()) } else { Err(Refusal::NoMember(machine)) }
 }
 
-/// A member votes nowhere any more, if as many others may vote as do now.
+/// Drains a member, unless that would reduce the number of voters per shard.
 fn drain(state: &ClusterState, machine: MachineId) -> Result<Option<Event>, Refusal> {
     is_member(state, machine)?;
     let eligible = state.eligible();
@@ -371,7 +371,7 @@ fn drain(state: &ClusterState, machine: MachineId) -> Result<Option<Event>, Refu
     Ok(Some(Event::MemberDrained(machine)))
 }
 
-/// Who votes in a shard once one has taken another's place.
+/// Returns a shard's target voters with `from` replaced by `to`.
 fn moved(
     state: &ClusterState,
     shard: ShardId,

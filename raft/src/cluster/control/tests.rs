@@ -1,4 +1,4 @@
-//! The laws of the cluster's state.
+//! Tests of the cluster state's rules and encodings.
 
 use super::*;
 use crate::remote::codec::Codec as _;
@@ -27,7 +27,7 @@ fn run(commands: impl IntoIterator<Item = Command>) -> ClusterState {
 }
 
 #[test]
-fn no_id_is_given_twice_and_asking_again_changes_nothing() {
+fn node_ids_are_not_reused_and_admission_is_idempotent() {
     let state = run([
         Command::Admit(member(1)),
         Command::Admit(member(2)),
@@ -53,7 +53,7 @@ fn four_members() -> Vec<Command> {
 }
 
 #[test]
-fn a_member_that_is_drained_votes_nowhere_and_again_when_it_is_restored() {
+fn drained_member_has_no_votes_until_restored() {
     let [one, two] = [1, 2].map(MachineId);
     let drained = run(four_members().into_iter().chain([Command::Drain(two)]));
     assert_eq!(drained.placement.votes_of(two), 0);
@@ -69,7 +69,7 @@ fn a_member_that_is_drained_votes_nowhere_and_again_when_it_is_restored() {
 }
 
 #[test]
-fn a_shard_that_is_moved_stays_where_it_was_put() {
+fn moving_a_vote_changes_only_that_shard() {
     let before = run(four_members());
     let shard = ShardId(3);
     let voters = before.placement.of(shard).expect("placed");
@@ -84,7 +84,7 @@ fn a_shard_that_is_moved_stays_where_it_was_put() {
 }
 
 #[test]
-fn a_state_of_before_votes_were_placed_can_be_read() {
+fn old_state_without_a_placement_decodes() {
     let state = run([Command::Admit(member(1)), Command::WantVoters(1)]);
     let mut bytes = Vec::new();
     Control::encode_state(&state, &mut bytes);
@@ -98,7 +98,7 @@ fn a_state_of_before_votes_were_placed_can_be_read() {
 }
 
 #[test]
-fn what_cannot_be_is_refused() {
+fn invalid_commands_are_refused() {
     let state = run([Command::Admit(member(1)), Command::CountShards(2)]);
     let [one, seven] = [1, 7].map(MachineId);
     let shard = ShardId(0);
