@@ -32,6 +32,7 @@ const HTTP_GRACE: Duration = Duration::from_secs(2);
 
 /// Responds to liveness probes on the HTTP port while the database is closed. A repair can take longer than a supervisor
 /// waits.
+#[derive(Default)]
 pub(crate) struct Probes(Option<HttpServer>);
 
 impl Probes {

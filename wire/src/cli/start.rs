@@ -45,7 +45,12 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             archive: config.archive_of(data)?,
             ..database_config(data, &config, &random)
         };
-        let probes = Probes::start(config.http, &config).await;
+        // On an ordinary start the port stays closed, because scripts connect as soon as /healthz succeeds.
+        let probes = if needs_repair(data) {
+            Probes::start(config.http, &config).await
+        } else {
+            Probes::default()
+        };
         // A new replica waits for an upstream, and for its projections, for as long as it takes.
         let opened = tokio::select! {
             opened = Database::open_with(database_config) => opened?,
