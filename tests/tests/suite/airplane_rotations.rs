@@ -1,4 +1,4 @@
-//! Airplanes over time: rotations that are flown one after the other, the steps between them, and what loads make of them.
+//! Tests of `airplane_rotations`: airplanes with consecutive rotations, the checks between those rotations, and COPY.
 
 use std::fmt::Write as _;
 
@@ -11,7 +11,7 @@ fn id(number: u8) -> String {
     format!("00000000-0000-4000-8000-0000000000{number:02}")
 }
 
-/// A rotation `R<number>` of legs from airport to airport; each is given with its hours from `start` on.
+/// Returns SQL that creates rotation `R<number>`. Each leg is (from, to, departure, arrival), in hours after `start`.
 fn rotation(number: u8, start: &str, legs: &[(&str, &str, i32, i32)]) -> String {
     let id = id(number);
     let mut sql = format!("INSERT INTO rotations (id, name) VALUES ('{id}', 'R{number}');");
@@ -30,7 +30,7 @@ fn rotation(number: u8, start: &str, legs: &[(&str, &str, i32, i32)]) -> String 
 
 const NOVEMBER: &str = "timestamptz '2026-11-02 00:00Z'";
 
-/// Three rotations of a day each: the second goes on where the first ends, the third does not.
+/// Returns SQL for three one-day rotations. The second starts where the first ends, but the third starts elsewhere.
 fn three_days() -> String {
     [
         "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZA', '1 hour'), ('D-AIZB', '0');"
@@ -66,10 +66,10 @@ async fn planned() -> (Server, Talk) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rotations_of_airplanes_are_a_table() {
+async fn airplane_rotations_supports_dml_and_constraints() {
     let (server, talk) = planned().await;
     talk.run(&insert(&[1])).await;
-    // Either column names the rotation.
+    // The rotation can be given by id or by name.
     let by_name = "INSERT INTO airplane_rotations (registration, rotation) VALUES ('d-aiza ', 'R2')
         RETURNING registration, right(rotation_id::text, 1), rotation, first_departure, last_arrival";
     let row = "D-AIZA|2|R2|2026-11-03 00:00:00+00|2026-11-03 04:00:00+00";
@@ -82,7 +82,7 @@ async fn rotations_of_airplanes_are_a_table() {
     talk.run(&both("R3")).await;
     assert_eq!(talk.rows(FLOWN).await, ["D-AIZA|R1|t", "D-AIZA|R2|t", "D-AIZB|R3|t"]);
 
-    // What is not there, is not one, or is there already.
+    // Missing, ambiguous and duplicate references are rejected.
     let insert_values = |values: &str| format!("INSERT INTO airplane_rotations VALUES {values}");
     let unknown = format!("('D-AIZA', '{}')", id(99));
     let error = talk.refused(&insert_values(&unknown), "23503").await;
@@ -108,13 +108,13 @@ async fn rotations_of_airplanes_are_a_table() {
     )
     .await;
 
-    // Its key stays, and what follows from legs is no statement's to write.
+    // The key cannot be updated, and neither can columns derived from legs.
     let update = |set: &str| format!("UPDATE airplane_rotations SET {set} WHERE rotation = 'R1'");
     talk.refused(&update(&format!("rotation_id = '{}'", id(2))), "0A000").await;
     talk.refused(&update("first_departure = now()"), "428C9").await;
     talk.run(&update("registration = registration")).await;
 
-    // Found by both ends, and gone with either.
+    // Rows can be looked up by rotation, and are deleted with their airplane or rotation.
     let by_rotation = format!("WHERE rotation_id = '{}'", id(3));
     let explained =
         talk.one(&format!("EXPLAIN SELECT * FROM airplane_rotations {by_rotation}")).await;
@@ -135,10 +135,10 @@ async fn rotations_of_airplanes_are_a_table() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_step_to_the_next_rotation_is_checked_as_within_one() {
+async fn continuity_and_ground_time_are_checked_between_rotations() {
     let (_server, talk) = planned().await;
     talk.run(&insert(&[3, 1, 2])).await;
-    // From FRA nothing leads to HAM.
+    // R2 ends in FRA, but R3 starts in HAM.
     assert_eq!(talk.rows(VIOLATIONS).await, ["continuity|2|201|300|D-AIZA"]);
     let continuity =
         "SELECT right(rotation_id::text, 1), arrival_airport, next_departure_airport, registration
@@ -150,7 +150,7 @@ async fn the_step_to_the_next_rotation_is_checked_as_within_one() {
     );
     assert_eq!(talk.rows(&by_rotation).await, ["continuity|D-AIZA"]);
 
-    // Six hours stand between the first two.
+    // The ground time between the first two rotations is six hours.
     let ground_times = "SELECT right(rotation_id::text, 1), registration, airport, ground_time, required, required_by
         FROM ground_time_violations";
     talk.run("UPDATE airplanes SET minimum_ground_time = '7 hours' WHERE registration = 'D-AIZA'")
@@ -167,7 +167,7 @@ async fn the_step_to_the_next_rotation_is_checked_as_within_one() {
     talk.run("UPDATE airports SET minimum_ground_time = '6 hours'").await;
     assert_eq!(talk.rows(ground_times).await, [""; 0]);
 
-    // A leg that makes the way whole, in a block first.
+    // A ferry leg closes the gap, first in a transaction that is rolled back.
     let ferry = format!(
         "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
            departure_time, arrival_time)
@@ -181,7 +181,7 @@ async fn the_step_to_the_next_rotation_is_checked_as_within_one() {
         talk.run(end).await;
         assert_eq!(talk.one("SELECT count(*) FROM schedule_violations").await, left);
     }
-    // Within a rotation the airplane is told, too.
+    // A violation within a rotation also names the airplane.
     talk.run("UPDATE legs SET arrival_airport = 'BOS' WHERE flight_number = 100").await;
     assert_eq!(talk.rows(continuity).await, ["1|BOS|JFK|D-AIZA"]);
     talk.run("DELETE FROM airplane_rotations WHERE rotation = 'R1'").await;
@@ -189,9 +189,9 @@ async fn the_step_to_the_next_rotation_is_checked_as_within_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_an_airplane_cannot_fly_is_a_violation_and_no_error() {
+async fn conflicting_assignments_are_violations_not_errors() {
     let (_server, talk) = planned().await;
-    // Over the end of the first rotation and the beginning of the second.
+    // R4 overlaps the end of the first rotation and the start of the second.
     talk.run(&rotation(4, NOVEMBER, &[("HAM", "HAM", 17, 26)])).await;
     talk.run(&insert(&[1, 2, 4])).await;
     let clashes = ["airplane|1|100|400|D-AIZA", "airplane|4|400|200|D-AIZA"];
@@ -203,7 +203,7 @@ async fn what_an_airplane_cannot_fly_is_a_violation_and_no_error() {
         "airplane D-AIZA is to fly two rotations at once: one begins with leg LH100 FRA of 2026-11-02, \
          the other with leg LH400 HAM of 2026-11-02"
     );
-    // Each further airplane of a rotation.
+    // Each additional airplane of a rotation is one violation.
     talk.run("DELETE FROM airplane_rotations WHERE rotation <> 'R1'").await;
     talk.run("INSERT INTO airplanes (registration) VALUES ('D-AIZC')").await;
     let others = "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-AIZC', 'R1'), ('D-AIZB', 'R1')";
@@ -213,13 +213,13 @@ async fn what_an_airplane_cannot_fly_is_a_violation_and_no_error() {
     assert_eq!(talk.one("SELECT count(*) FROM schedule_violations").await, "2");
     talk.run("DELETE FROM airplane_rotations WHERE registration = 'D-AIZA'").await;
     assert_eq!(talk.rows(VIOLATIONS).await, further[1..]);
-    // A rotation without legs is part of nothing.
+    // A rotation without legs causes no violation.
     talk.run("DELETE FROM legs WHERE rotation_id IS NOT NULL").await;
     assert_eq!(talk.rows(VIOLATIONS).await, [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_airplane_shows_the_rotation_that_is_flown_else_the_next_else_the_last() {
+async fn airplane_shows_current_else_next_else_last_rotation() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     let shown = "SELECT right(rotation_id::text, 1) FROM airplanes";
@@ -237,7 +237,7 @@ async fn an_airplane_shows_the_rotation_that_is_flown_else_the_next_else_the_las
         talk.run(&insert(&[more])).await;
         assert_eq!(talk.one(shown).await, flown);
     }
-    // Found by that one alone, whether by a value or by a join.
+    // Only the current rotation matches `rotation_id`, in a filter and in a join.
     for (number, found) in [(1, ""), (2, "D-AIZA"), (3, ""), (4, "")] {
         let wanted =
             format!("SELECT registration FROM airplanes WHERE rotation_id = '{}'", id(number));
@@ -247,14 +247,14 @@ async fn an_airplane_shows_the_rotation_that_is_flown_else_the_next_else_the_las
     }
     let joined = "SELECT name FROM rotations r JOIN airplanes a ON a.rotation_id = r.id";
     assert_eq!(talk.rows(joined).await, ["R2"]);
-    // The instant counts for what is read as of it.
+    // A time travel query shows the rotation that was current at that time.
     let as_of = |instant: &str| {
         format!("SELECT right(rotation_id::text, 1) FROM airplanes FOR SYSTEM_TIME AS OF {instant}")
     };
     assert_eq!(talk.one(&as_of("now()")).await, "2");
     assert_eq!(talk.one(&as_of(&format!("'{before}'::timestamptz"))).await, "");
 
-    // What it flies anyway changes nothing; anything else could mean any of them.
+    // Setting an already assigned rotation changes nothing. Any other value is ambiguous and is rejected.
     let set = |to: &str| format!("UPDATE airplanes SET rotation_id = {to}");
     let revision = "SELECT revision FROM airplanes";
     let revised = talk.one(revision).await;
@@ -266,7 +266,7 @@ async fn an_airplane_shows_the_rotation_that_is_flown_else_the_next_else_the_las
         let error = talk.refused(&set(other), "55000").await;
         assert!(error.hint().unwrap().contains("airplane_rotations"), "{error:?}");
     }
-    // With one, it is as ever.
+    // With a single rotation, UPDATE replaces it.
     talk.run("DELETE FROM airplane_rotations WHERE rotation <> 'R3'").await;
     for (to, flown) in
         [(format!("'{}'", id(5)), "5"), ("NULL".to_owned(), ""), (format!("'{}'", id(1)), "1")]
@@ -277,7 +277,7 @@ async fn an_airplane_shows_the_rotation_that_is_flown_else_the_next_else_the_las
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_load_adds_to_what_airplanes_fly() {
+async fn copy_adds_assignments_and_replaces_overlapping_ones() {
     let (server, talk) = planned().await;
     let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv, HEADER)";
     let load = async |rows: &str| talk.copy(copy, rows).await.unwrap();
@@ -285,11 +285,12 @@ async fn a_load_adds_to_what_airplanes_fly() {
     assert_eq!(load(&format!("rotation_id,registration\n{},D-AIZA\n", id(3))).await, 1);
     let all = ["D-AIZA|R1|t", "D-AIZA|R2|t", "D-AIZA|R3|t", "D-AIZB|R3|t"];
     assert_eq!(talk.rows(FLOWN).await, all);
-    // Again: nothing is new.
+    // Loading the same row again changes nothing.
     assert_eq!(load("registration,rotation\nD-AIZA,R1\n").await, 1);
     assert_eq!(talk.rows(FLOWN).await, all);
 
-    // The first lasts 18 hours. Nine of them are half, eight are less.
+    // A loaded rotation replaces one that it overlaps by at least half. R1 lasts 18 hours: R5 overlaps 8 of them, and
+    // R6 overlaps 9.
     talk.run(&rotation(5, NOVEMBER, &[("FRA", "FRA", 10, 20)])).await;
     talk.run(&rotation(6, NOVEMBER, &[("FRA", "FRA", -10, 9)])).await;
     let told = |rows: &str| {
@@ -306,12 +307,12 @@ async fn a_load_adds_to_what_airplanes_fly() {
     );
     let flown = "SELECT string_agg(rotation, ' ' ORDER BY rotation) FROM airplane_rotations WHERE registration = 'D-AIZA'";
     assert_eq!(talk.one(flown).await, "R2 R3 R5 R6");
-    // Two of one file stay, and so does what the file names again.
+    // Rotations in the same file do not replace each other.
     talk.run("DELETE FROM airplane_rotations").await;
     assert_eq!(told("D-AIZA,R1\nD-AIZA,R6"), "");
     assert_eq!(told("D-AIZA,R6\nD-AIZA,R1\nD-AIZA,R5"), "");
     assert_eq!(talk.one(flown).await, "R1 R5 R6");
-    // Nothing of a load that has a fault.
+    // A load with an error stores nothing.
     let error = talk.copy(copy, "registration,rotation\nD-AIZA,R2\nD-AIZA,R9\n").await.unwrap_err();
     let error = error.as_db_error().unwrap();
     assert_eq!(error.code().code(), "23503");
@@ -320,7 +321,7 @@ async fn a_load_adds_to_what_airplanes_fly() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_copied_out_comes_in_again() {
+async fn assignments_round_trip_through_copy() {
     let (server, talk) = planned().await;
     talk.run(&insert(&[1, 2, 3])).await;
     talk.run("INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-AIZB', 'R1')")
@@ -346,7 +347,7 @@ async fn what_is_copied_out_comes_in_again() {
         assert_eq!(rows.lines().collect::<Vec<_>>(), flown, "{format}");
         assert_eq!(found.lines().collect::<Vec<_>>(), violations, "{format}");
     }
-    // Some of the rows.
+    // COPY with a WHERE clause.
     talk.run("DELETE FROM airplane_rotations").await;
     let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv) WHERE rotation = 'R1' OR registration = 'D-AIZB'";
     let rows = format!("D-AIZA,{}\nD-AIZA,R2\nD-AIZB,R2\n", id(1));
@@ -354,9 +355,9 @@ async fn what_is_copied_out_comes_in_again() {
     assert_eq!(talk.rows(FLOWN).await, ["D-AIZA|R1|t", "D-AIZB|R2|t"]);
 }
 
-/// What the next issue of a schedule does to the steps is a part of what its notice says.
+/// The notice of an SSIM reload counts violations between an airplane's rotations too.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_schedule_that_is_loaded_again_tells_of_steps_that_it_mends() {
+async fn ssim_reload_reports_resolved_violations_between_rotations() {
     let (server, talk) = planned().await;
     talk.run(&insert(&[1, 2])).await;
     let directory = tempfile::tempdir().unwrap();
@@ -376,7 +377,7 @@ async fn a_schedule_that_is_loaded_again_tells_of_steps_that_it_mends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
+async fn concurrent_assignments_to_one_airplane_are_not_lost() {
     let (server, talk) = planned().await;
     talk.run("INSERT INTO rotations (name) SELECT 'N' || n FROM generate_series(1, 40) n").await;
     let mut sessions = Vec::new();
@@ -385,7 +386,7 @@ async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
         sessions.push(tokio::spawn(async move {
             let mut added = 0;
             for number in 1..=40 {
-                // Each rotation is wanted by two sessions, and one of them gets it for the airplane.
+                // Two sessions insert each assignment, and exactly one succeeds.
                 if number % 2 == session % 2 {
                     let sql = format!(
                         "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-AIZA', 'N{number}')
@@ -404,7 +405,7 @@ async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
     assert_eq!(added, 40);
     assert_eq!(talk.one("SELECT count(*) FROM airplane_rotations").await, "40");
 
-    // A row that is locked is waited for, and one that others have deleted is no row.
+    // DELETE waits for a locked row, and skips a row that another session has deleted.
     let other = Talk::to(&server).await;
     talk.run("BEGIN; SELECT FROM airplane_rotations WHERE rotation = 'N1' FOR UPDATE").await;
     let delete = "DELETE FROM airplane_rotations WHERE rotation = 'N1' RETURNING rotation";
@@ -412,7 +413,8 @@ async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
     talk.run(&format!("{delete}; COMMIT")).await;
     assert_eq!(other.rows(delete).await, [""; 0]);
 
-    // Blocks that change different ones both commit; who has read what the airplane flies does not.
+    // Transactions that change different assignments both commit. One that depends on the airplane's assignments
+    // conflicts.
     talk.run("DELETE FROM airplane_rotations").await;
     for (mine, theirs, both) in [
         (insert(&[1]), insert(&[2]), "R1 R2"),
@@ -436,7 +438,7 @@ async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
     other.run(&insert(&[2])).await;
     talk.refused("COMMIT", "40001").await;
 
-    // What a SERIALIZABLE block has read of an airplane follows from its rotations.
+    // A SERIALIZABLE read conflicts if a change to the airplane's rotations alters its result.
     talk.run("DELETE FROM airplane_rotations").await;
     talk.run(&insert(&[1, 2])).await;
     for read in [
@@ -447,7 +449,7 @@ async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
         talk.run("BEGIN ISOLATION LEVEL SERIALIZABLE").await;
         talk.rows(read).await;
         talk.run("INSERT INTO airports (code) VALUES ('AAA')").await;
-        // The second rotation comes first, from another airport.
+        // The second rotation now starts earlier and from another airport.
         let change = format!(
             "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
                departure_time, arrival_time)
@@ -465,7 +467,7 @@ async fn sessions_that_give_rotations_to_one_airplane_lose_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn histories_and_rights_know_several_rotations() {
+async fn history_and_privileges_cover_multiple_rotations() {
     let (server, talk) = planned().await;
     talk.run(&insert(&[1])).await;
     talk.run(&insert(&[2])).await;
@@ -487,7 +489,7 @@ async fn histories_and_rights_know_several_rotations() {
     talk.run("SET ROLE planner").await;
     assert_eq!(talk.one("SELECT count(*) FROM airplane_rotations").await, "1");
     talk.refused(&insert(&[3]), "42501").await;
-    // Who may say in a load what airplanes fly could do so before there was a table for it.
+    // For compatibility, UPDATE on `airplanes` still permits this COPY.
     talk.run("SET ROLE loader").await;
     let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv)";
     assert_eq!(talk.copy(copy, "D-AIZA,R3\n").await.unwrap(), 1);
@@ -497,7 +499,7 @@ async fn histories_and_rights_know_several_rotations() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_fleet_has_its_rotations_of_half_a_year_at_once() {
+async fn half_a_year_of_assignments_loads_in_one_copy() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     talk.run(

@@ -1,4 +1,4 @@
-//! A generated schedule with planted violations gives exactly its answer key.
+//! Checks that the violations of a generated schedule match the generator's answer key exactly.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -22,7 +22,7 @@ fn designator(leg: &Value) -> String {
         .join(" ")
 }
 
-/// The lines of a query.
+/// Runs a query and returns its output lines.
 fn lines(server: &Server, query: &str) -> BTreeSet<String> {
     server.psql(query).expect_success().lines().map(str::to_owned).collect()
 }

@@ -13,7 +13,7 @@ use rotabase_tests::tool::{self, Printed};
 use rotabase_tests::walk::{Walked, walk};
 use tempfile::TempDir;
 
-/// All that SQL shows of a schedule, histories included.
+/// Queries that dump the whole schedule, including its events.
 const EVERYTHING: &str = "SELECT * FROM airports ORDER BY code; SELECT * FROM airplanes ORDER BY registration; \
     SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
     SELECT * FROM schedule_violations ORDER BY kind, leg_id, other_leg_id; \
@@ -43,7 +43,7 @@ impl World {
         self.0.path().join(name)
     }
 
-    /// A server with several shards, and transactions over them.
+    /// Starts a server with several shards and some cross-shard transactions.
     fn server(&self) -> Server {
         let data = self.path("plan");
         make_sharded(&data);
@@ -56,7 +56,7 @@ impl World {
     }
 }
 
-/// Some rotations with legs, in one transaction over several shards, and a change of each.
+/// Inserts rotations with legs in one cross-shard transaction, then renames them.
 fn change(server: &Server, name: &str) {
     let script = format!(
         "BEGIN;
@@ -76,28 +76,28 @@ fn walked(page: &str, section: &str) {
 }
 
 #[test]
-fn the_page_leads_to_a_backup_and_back() {
+fn backup_and_restore_walkthrough_works() {
     walked("docs/operations/backup.md", "Back up and restore");
 }
 
 #[test]
-fn the_page_brings_a_deleted_rotation_back() {
+fn deleted_rows_recovery_walkthrough_works() {
     walked("docs/operations/recovery.md", "Copy deleted rows from a backup");
 }
 
 #[test]
-fn the_page_makes_a_database_of_a_replica() {
+fn replica_promotion_walkthrough_works() {
     walked("docs/operations/recovery.md", "Promote a read replica");
 }
 
 #[test]
-fn the_page_goes_on_with_one_node_of_three() {
+fn quorum_loss_walkthrough_works() {
     walked("docs/operations/recovery.md", "Recover from quorum loss");
 }
 
-/// Each relation is as it was at the instant, and the log has its places and versions.
+/// Every relation matches its state at the target time, and events keep their positions and versions.
 #[test]
-fn any_instant_comes_back_as_it_was() {
+fn point_in_time_restore_reproduces_past_state() {
     let world = World::new();
     let server = world.server();
     let backup = world.path("backup");
@@ -118,7 +118,7 @@ fn any_instant_comes_back_as_it_was() {
         let restored = Server::start_on(&data, &[]);
         assert!(restored.psql(EVERYTHING).expect_success() == *then, "not as it was at {instant}");
         if number + 1 == instants.len() {
-            // It takes writes, and can share a location with its origin.
+            // The restored database accepts writes, and can share a backup location with its origin.
             change(&restored, "after");
             let shared = world.path("shared");
             back_up(&server, &shared).expect_success();
@@ -135,9 +135,9 @@ fn any_instant_comes_back_as_it_was() {
     assert!(!refused.success && refused.err.contains("ends before"), "{}", refused.err);
 }
 
-/// Whatever is done to the files of a backup is found.
+/// Both verification and restore fail on a modified, truncated or missing file.
 #[test]
-fn a_file_that_is_missing_changed_or_foreign_is_found() {
+fn missing_corrupt_or_foreign_backup_files_are_detected() {
     let world = World::new();
     let server = world.server();
     let backup = world.path("backup");
@@ -169,9 +169,9 @@ fn a_file_that_is_missing_changed_or_foreign_is_found() {
     assert!(refused.err.contains("another database"), "{}", refused.err);
 }
 
-/// A backup that goes on is killed again and again while nodes are, and has at the end what clients were told is stored.
+/// A continuous backup is killed repeatedly, and a node once. The final backup has every acknowledged write.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_under_load_survives_kills_of_nodes_and_its_own() {
+async fn continuous_backup_survives_being_killed_and_node_kills() {
     let world = World::new();
     let mut cluster = Cluster::start(3);
     let backup = world.path("backup");
@@ -205,9 +205,9 @@ async fn a_backup_under_load_survives_kills_of_nodes_and_its_own() {
     told.check(&restored);
 }
 
-/// What had the old name is refused by the database that goes on, which is not disturbed.
+/// A recovered database rejects members and replicas with the old cluster ID, and keeps serving.
 #[test]
-fn old_members_and_replicas_are_refused() {
+fn recovered_database_rejects_old_members_and_replicas() {
     let world = World::new();
     let mut cluster = Cluster::start(3);
     cluster.node(1).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
@@ -230,7 +230,7 @@ fn old_members_and_replicas_are_refused() {
     let codes = recovered.psql("SELECT code FROM airports ORDER BY code;").expect_success();
     assert_eq!(codes.split_whitespace().collect::<Vec<_>>(), ["FRA", "MUC"]);
     recovered.psql("INSERT INTO airports (code) VALUES ('HAM');").expect_success();
-    // The old replica does not take over what the new database has: it waits for its own.
+    // The old replica does not follow the recovered database, because the cluster ID differs.
     let mut old = Command::new(binary());
     old.args(["start", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data"]).arg(&replica);
     old.args(["--replica-of", &recovered.address()]);
@@ -244,9 +244,9 @@ fn old_members_and_replicas_are_refused() {
     assert!(recovered.terminate().success());
 }
 
-/// The oldest part of the log is read from its archive as if it were there.
+/// Archived log entries are read transparently.
 #[test]
-fn an_archived_log_is_read_as_before() {
+fn archived_log_entries_remain_readable() {
     let world = World::new();
     let server = world.server();
     change(&server, "second");

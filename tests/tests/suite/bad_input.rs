@@ -1,4 +1,4 @@
-//! Input that no good client sends: the right error, nothing stored, and the session or the server goes on.
+//! Tests that invalid input gets the right error, stores nothing, and leaves the session or server usable.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -18,7 +18,7 @@ fn start_up() -> Vec<u8> {
     message
 }
 
-/// Sends bytes after a start-up, or instead of it, and reads until the server closes.
+/// Sends raw bytes, after a startup message if `started` is set, and reads until the server closes the connection.
 fn exchange(server: &Server, started: bool, bytes: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(("127.0.0.1", server.port)).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
@@ -73,7 +73,7 @@ fn malformed_bytes_end_the_connection_and_not_the_server() {
 }
 
 #[test]
-fn a_client_that_goes_away_in_the_middle_leaves_the_server_well() {
+fn server_survives_disconnects_during_startup() {
     let server = Server::start();
     for cut in 1..start_up().len() {
         let mut stream = TcpStream::connect(("127.0.0.1", server.port)).unwrap();
@@ -82,7 +82,7 @@ fn a_client_that_goes_away_in_the_middle_leaves_the_server_well() {
     goes_on(&server);
 }
 
-/// What a COPY of text gives: how many rows, or the SQLSTATE, the context and the detail.
+/// Runs COPY FROM and returns the row count, or the error's SQLSTATE, context and detail.
 async fn copy(client: &Client, sql: &str, input: &[u8]) -> Result<u64, (String, String, String)> {
     let all = async {
         let sink = client.copy_in(sql).await?;
@@ -98,7 +98,7 @@ async fn copy(client: &Client, sql: &str, input: &[u8]) -> Result<u64, (String, 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bad_copy_input_names_its_place_and_stores_nothing() {
+async fn bad_copy_input_reports_its_line_and_stores_nothing() {
     let server = Server::start();
     let client = server.connect().await;
     let airports = "COPY airports (code, minimum_ground_time) FROM STDIN";
@@ -122,7 +122,7 @@ async fn bad_copy_input_names_its_place_and_stores_nothing() {
         assert_eq!(found, state, "{} {context}", String::from_utf8_lossy(input));
         assert!(context.contains(place), "{context}");
     }
-    // The first twenty bad records are named.
+    // The error detail lists the first twenty bad records.
     let mut input = b"FRA\t1 hour\n".to_vec();
     input.extend(b"MUC\tsoon\n".repeat(30));
     let (_, _, detail) = copy(&client, airports, &input).await.unwrap_err();
@@ -152,7 +152,7 @@ const FOR_EVER: &str =
     "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 1000000) b";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_statement_ends_at_its_timeout_and_the_session_goes_on() {
+async fn statement_timeout_leaves_the_session_usable() {
     let server = Server::start();
     let client = server.connect().await;
     client.batch_execute("SET statement_timeout = 100").await.unwrap();

@@ -1,9 +1,9 @@
-//! `changes` tells who has changed what together, when and why, however it was stored.
+//! Tests of the `changes` relation, which has one row per committed transaction with its author, time and note.
 
 use rotabase_tests::server::{self, Server};
 use tokio_postgres::{Client, SimpleQueryMessage};
 
-/// The rows of the last query of a text, their values joined by blanks.
+/// Runs SQL and returns its rows, with the values separated by spaces.
 async fn rows(client: &Client, sql: &str) -> Vec<String> {
     let messages = client.simple_query(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
     let row = |message: &SimpleQueryMessage| match message {
@@ -18,7 +18,7 @@ async fn rows(client: &Client, sql: &str) -> Vec<String> {
 
 const TOUCHED: &str = "SELECT legs, rotations, airplanes, airports, note FROM changes";
 
-/// Legs of a flight each, one an hour, in a rotation.
+/// Returns SQL that inserts hourly legs into a rotation, with flight numbers `first` to `last`.
 fn legs(rotation: &str, first: u32, last: u32) -> String {
     format!(
         "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
@@ -31,7 +31,7 @@ fn legs(rotation: &str, first: u32, last: u32) -> String {
 const ROTATION: &str = "00000000-0000-4000-8000-000000000001";
 
 #[tokio::test]
-async fn each_statement_and_each_block_is_a_change() {
+async fn each_committed_transaction_is_one_change() {
     let server = Server::start();
     let client = server.connect().await;
     let rotation = format!("INSERT INTO rotations (id) VALUES ('{ROTATION}')");
@@ -41,7 +41,7 @@ async fn each_statement_and_each_block_is_a_change() {
         "SET rotabase.note = ''",
         &rotation,
         &legs(ROTATION, 1, 20),
-        // Neither nothing nor what is rolled back is a change.
+        // Neither a statement that affects no rows nor a rolled-back transaction is a change.
         "UPDATE legs SET aircraft_type = '320' WHERE flight_number = 99",
         "BEGIN; DELETE FROM legs; ROLLBACK",
         "BEGIN; SET LOCAL rotabase.note = 'slot'; UPDATE legs SET aircraft_type = '320' WHERE flight_number < 4; \
@@ -56,7 +56,7 @@ async fn each_statement_and_each_block_is_a_change() {
         expected[..2]
     );
     assert_eq!(rows(&client, "SELECT count(*) FROM rotabase.changes").await, ["4"]);
-    // Its id is what histories and events call the transaction.
+    // A change's id is the transaction id in histories and events.
     let named = "SELECT c.legs, c.note, c.changed_at = h.changed_at FROM changes c \
         JOIN (SELECT DISTINCT transaction_id, changed_at FROM leg_history WHERE event_type = 'LegRemoved') h ON h.transaction_id = c.id";
     assert_eq!(rows(&client, named).await, ["3 slot t"]);
@@ -69,7 +69,7 @@ async fn each_statement_and_each_block_is_a_change() {
 }
 
 #[tokio::test]
-async fn what_took_long_or_was_much_is_found_by_its_id() {
+async fn large_and_slow_changes_are_found_by_id() {
     let server = Server::start();
     let client = server.connect().await;
     client
@@ -77,7 +77,7 @@ async fn what_took_long_or_was_much_is_found_by_its_id() {
         .await
         .unwrap();
     client.batch_execute(&legs(ROTATION, 1, 6000)).await.unwrap();
-    // Each leg leaves its rotation and comes to its flight.
+    // Each leg moves from its rotation to its flight.
     client.batch_execute("UPDATE legs SET rotation_id = NULL").await.unwrap();
     let moved = "SELECT c.legs, c.rotations FROM changes c WHERE id = \
         (SELECT transaction_id FROM leg_history WHERE event_type = 'OpenLegScheduled' LIMIT 1)";
@@ -87,7 +87,7 @@ async fn what_took_long_or_was_much_is_found_by_its_id() {
         ["6000", "6000", "0"]
     );
 
-    // Of an entry that is stored long after its id was made, the rows say where it is.
+    // A change that commits long after its id was generated is still found by id.
     let late = "WITH waited AS (SELECT pg_sleep(0.7)) INSERT INTO airports (code) SELECT 'FRA' FROM waited";
     client.batch_execute(late).await.unwrap();
     let id = "SELECT airports FROM changes WHERE id = (SELECT transaction_id FROM airport_history)";
@@ -95,7 +95,7 @@ async fn what_took_long_or_was_much_is_found_by_its_id() {
 }
 
 #[tokio::test]
-async fn changes_of_all_shards_and_of_the_past_are_there_after_a_restart() {
+async fn changes_span_shards_support_time_travel_and_survive_restart() {
     let data = tempfile::tempdir().unwrap();
     server::make_sharded(data.path());
     let server = Server::start_on(data.path(), &[]);
@@ -106,7 +106,7 @@ async fn changes_of_all_shards_and_of_the_past_are_there_after_a_restart() {
         client.batch_execute(&rotation).await.unwrap();
         client.batch_execute(&legs(&id, number, number)).await.unwrap();
     }
-    // All shards take part in one change.
+    // This change spans all shards.
     client.batch_execute("UPDATE legs SET rotation_id = NULL").await.unwrap();
     let all = "SELECT id, changed_at, legs, rotations FROM changes ORDER BY changed_at";
     let before = rows(&client, all).await;

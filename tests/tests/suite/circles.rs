@@ -1,14 +1,14 @@
-//! How far files of a crate hang together: who opens one of them should not have to know a hundred others.
+//! Limits the size of import cycles between the files of a crate.
 //!
-//! Files that import each other, by way of others too, are a circle. A `mod.rs` that only lists and re-exports its
-//! modules is none of them: whoever imports through it imports the file that defines the item.
+//! A *circle* is a set of files that import each other, directly or indirectly. A `mod.rs` that only declares and
+//! re-exports modules is not counted: an import through it resolves to the file that defines the item.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::tidy::sources_of;
 
-/// The files of a circle at most.
+/// The maximum number of files in an import cycle.
 const CIRCLE_FILES_MAX: usize = 15;
 
 /// The path of a module within its crate.
@@ -17,17 +17,17 @@ type Module = Vec<String>;
 #[derive(Debug, Default)]
 struct File {
     text: String,
-    /// What its `use` lines bring, by name.
+    /// The paths that its `use` declarations import, by local name.
     brought: BTreeMap<String, Module>,
-    /// What others find here though it is defined elsewhere.
+    /// The paths that it re-exports, by name.
     reexports: BTreeMap<String, Module>,
-    /// The modules of which it re-exports everything.
+    /// The modules that it imports with a glob.
     globs: Vec<Module>,
-    /// The paths that it names.
+    /// All paths within the crate that it references.
     named: Vec<Module>,
 }
 
-/// The code without comments, strings and unit tests.
+/// Strips comments, strings and unit tests from source code.
 fn code_of(text: &str) -> String {
     let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let mut code = String::with_capacity(text.len());
@@ -39,7 +39,7 @@ fn code_of(text: &str) -> String {
     code
 }
 
-/// The module of a file below `src`.
+/// Returns the module path of a file below `src`.
 fn module_of(path: &Path) -> Module {
     let path = path.with_extension("");
     let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
@@ -50,7 +50,7 @@ fn module_of(path: &Path) -> Module {
     module
 }
 
-/// `a::{b, c::d}` as `a::b` and `a::c::d`.
+/// Expands a use tree, such as `a::{b, c::d}` into `a::b` and `a::c::d`.
 fn expanded(tree: &str) -> Vec<String> {
     let Some((head, rest)) = tree.split_once('{') else { return vec![tree.trim().to_owned()] };
     let body = &rest[..rest.rfind('}').unwrap_or(rest.len())];
@@ -70,7 +70,7 @@ fn expanded(tree: &str) -> Vec<String> {
     all
 }
 
-/// A path as one from the root of the crate, if it is of this crate.
+/// Resolves a path relative to the crate root. Returns `None` for a path in another crate.
 fn absolute(path: &str, module: &Module, files: &BTreeSet<Module>) -> Option<Module> {
     let mut parts = path.split("::").map(|part| part.trim().to_owned()).peekable();
     let mut base = module.clone();
@@ -141,7 +141,7 @@ fn read(code: String, module: &Module, files: &BTreeSet<Module>) -> File {
     file
 }
 
-/// Whether a file has nothing but modules and re-exports.
+/// Whether a file contains only module declarations and re-exports.
 fn only_lists(file: &File) -> bool {
     let words = file.text.split(|letter: char| letter.is_whitespace() || letter == ';');
     let mut in_attribute = false;
@@ -156,7 +156,7 @@ fn only_lists(file: &File) -> bool {
     })
 }
 
-/// The file that defines what a path names.
+/// Returns the module that defines an item, following re-exports.
 fn definition(path: &[String], files: &BTreeMap<Module, File>, steps: usize) -> Option<Module> {
     if steps > 8 {
         return None;
@@ -175,7 +175,7 @@ fn definition(path: &[String], files: &BTreeMap<Module, File>, steps: usize) -> 
     through.map_or_else(|| Some(module.to_vec()), further)
 }
 
-/// The files that each file imports.
+/// Returns the direct imports of each file of a crate.
 fn imports(name: &str) -> BTreeMap<Module, BTreeSet<Module>> {
     let sources: Vec<(Module, String)> = sources_of(name)
         .into_iter()
@@ -196,7 +196,7 @@ fn imports(name: &str) -> BTreeMap<Module, BTreeSet<Module>> {
     files.iter().map(of).collect()
 }
 
-/// Everything that a file imports, by way of others too.
+/// Returns the transitive imports of a file.
 fn reached(from: &Module, imports: &BTreeMap<Module, BTreeSet<Module>>) -> BTreeSet<Module> {
     let (mut reached, mut left) = (BTreeSet::new(), vec![from]);
     while let Some(next) = left.pop() {
@@ -207,7 +207,7 @@ fn reached(from: &Module, imports: &BTreeMap<Module, BTreeSet<Module>>) -> BTree
 }
 
 #[test]
-fn no_circle_of_files_is_large() {
+fn import_cycles_stay_small() {
     for name in ["engine/ssim", "queries/values", "queries", "database", "wire"] {
         let imports = imports(name);
         assert!(imports.values().any(|it| !it.is_empty()), "{name} has files that import others");

@@ -1,4 +1,4 @@
-//! Clocks that are years off, and come right again.
+//! Tests with wall clocks that are off by years and are later corrected.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 const YEARS: i64 = 2 * 365 * 86_400;
 
-/// Shifts the wall clock of a program by as many seconds as a file says.
+/// An `LD_PRELOAD` library that shifts the wall clock by the number of seconds stored in a file.
 const SHIFT: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -36,7 +36,7 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
 }
 "#;
 
-/// Programs whose clocks can be set.
+/// Starts servers whose wall clocks the test controls.
 struct Clocks(TempDir);
 
 impl Clocks {
@@ -84,7 +84,7 @@ const NEWEST: &str = "SELECT abs(extract(epoch FROM clock_timestamp() - max(reco
     WHERE aggregate_id = ";
 
 #[test]
-fn what_is_stored_after_a_clock_came_right_has_right_times() {
+fn timestamps_recover_after_the_clock_is_corrected() {
     let clocks = Clocks::new();
     clocks.set("alone", 0);
     let mut server = clocks.launch("alone", &[]).unwrap();
@@ -109,7 +109,7 @@ fn what_is_stored_after_a_clock_came_right_has_right_times() {
         };
         assert_eq!(as_of("now()"), "1", "what has just happened is there now");
         assert_eq!(as_of(&format!("'{before}'")), "0", "and was not before");
-        // What was changed with the wrong clock goes on from there, since its times ascend.
+        // An aggregate changed under the wrong clock keeps future timestamps, because its timestamps never decrease.
         one(&server, "UPDATE airports SET minimum_ground_time = '40 minutes' WHERE code = 'FRA';");
         assert_eq!(one(&server, &format!("{NEWEST}'FRA';")), "f");
         assert_eq!(one(&server, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT minimum_ground_time FROM airports WHERE code = 'FRA'; COMMIT;").lines().nth(1), Some("00:40:00"));
@@ -119,7 +119,7 @@ fn what_is_stored_after_a_clock_came_right_has_right_times() {
 }
 
 #[test]
-fn a_node_with_a_wrong_clock_does_not_join_and_leads_nothing() {
+fn node_with_wrong_clock_cannot_join_or_lead() {
     let clocks = Clocks::new();
     let peers: Vec<String> = (0..4).map(|_| format!("127.0.0.1:{}", free_port())).collect();
     let mut nodes = Vec::new();
@@ -148,7 +148,7 @@ fn a_node_with_a_wrong_clock_does_not_join_and_leads_nothing() {
     expect(&nodes[0], "1,3");
     let (status, body) = nodes[1].http("/readyz");
     assert!(status.contains("503") && body.contains("clock"), "{status} {body}");
-    // It takes statements all the same, which others decide.
+    // The node still accepts statements and forwards them to the leaders.
     one(&nodes[1], "INSERT INTO airports (code) VALUES ('FRA');");
     assert_eq!(one(&nodes[0], &format!("{NEWEST}'FRA';")), "t");
     clocks.set("node1", 0);

@@ -1,4 +1,4 @@
-//! Clusters of processes: statements at any node, nodes killed under load, nodes that come and go.
+//! Tests of multi-process clusters: statements on any node, kills under load, and membership changes.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
 use rotabase_tests::walk::{Walked, walk};
 
-/// Everything that SQL shows of a schedule.
+/// Dumps the whole schedule, including its events.
 fn shown(server: &Server) -> String {
     let script = "SELECT * FROM airports ORDER BY code; SELECT * FROM airplanes ORDER BY registration; \
         SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
@@ -27,7 +27,7 @@ fn verify(cluster: &Cluster, node: usize) {
 }
 
 #[test]
-fn every_node_takes_every_statement_and_shows_the_same() {
+fn every_node_accepts_writes_and_returns_the_same_data() {
     let mut cluster = Cluster::start(3);
     cluster.node(2).psql(&schedule::insert_script(6, 6, 2)).expect_success();
     for node in 1..=3 {
@@ -76,7 +76,7 @@ fn roles_and_views_are_the_same_on_all_nodes() {
     }
 }
 
-/// How long a node waits for another leader until it refuses.
+/// The time that a node waits for a new leader before it rejects a statement.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -97,7 +97,7 @@ async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
         told.stop(clients).await;
         let (unknown, refused) = (told.unknown.len(), told.refused.len());
         println!("node {victim} killed: {gap:?} at most, {unknown} unknown, {refused} refused");
-        // About a second on a machine that is not busy elsewhere, and nobody is refused before the patience is over.
+        // Failover takes about a second on an idle host. No write may be rejected before the timeout.
         let waited = gap >= PATIENCE;
         assert!(refused == 0 || waited, "refused after {gap:?}: {:?}", told.reasons());
         assert!(gap < DEADLINE / 2, "writes stood still for {gap:?}");
@@ -114,7 +114,7 @@ async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
 }
 
 #[test]
-fn a_node_without_a_majority_refuses_and_shows_what_it_has() {
+fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
     let mut cluster = Cluster::start(3);
     cluster.node(3).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
     let eventual = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
@@ -123,7 +123,7 @@ fn a_node_without_a_majority_refuses_and_shows_what_it_has() {
         let looked = cluster.node(3).psql_with(&eventual, count);
         if looked.out == "SET\n1\n" { Ok(()) } else { Err(format!("{looked:?}")) }
     });
-    // The first reader after a start asks the leaders what the node was told before.
+    // The first session-consistent read after a start must contact the leaders, so run it while there is a quorum.
     let default = "SET rotabase.consistency = session; SELECT count(*) FROM airports;";
     assert_eq!(cluster.node(3).psql_with(&eventual, default).expect_success(), "SET\n1\n");
     cluster.kill(1);
@@ -133,7 +133,7 @@ fn a_node_without_a_majority_refuses_and_shows_what_it_has() {
         let refused = cluster.node(3).psql_with(&eventual, sql);
         assert!(refused.err.contains("57P03"), "{sql}: {refused:?}");
     }
-    // What never comes is not waited for without end.
+    // Waiting for an unreachable position times out.
     let ahead = "SET rotabase.consistency = session; SET rotabase.read_after = '0:9000000000000000'; \
         SELECT count(*) FROM airports;";
     let refused = cluster.node(3).psql_with(&eventual, ahead);
@@ -141,7 +141,7 @@ fn a_node_without_a_majority_refuses_and_shows_what_it_has() {
     cluster.restart(1);
     eventually("two of three take writes", || {
         let told = cluster.node(3).psql("INSERT INTO airports (code) VALUES ('HAM');");
-        // A busy machine may take longer to elect than a statement waits.
+        // On a busy host, the election may outlast a statement's timeout.
         if told.success { Ok(()) } else { Err(format!("{told:?}")) }
     });
     let all = "SELECT code FROM airports ORDER BY code;";
@@ -149,7 +149,7 @@ fn a_node_without_a_majority_refuses_and_shows_what_it_has() {
 }
 
 #[test]
-fn a_database_alone_becomes_the_first_node_and_a_lost_node_is_replaced() {
+fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     let mut alone = Cluster::alone();
     alone.node(1).psql(&schedule::insert_script(4, 5, 1)).expect_success();
     alone.node(1).psql("CREATE ROLE planner;").expect_success();
@@ -162,7 +162,7 @@ fn a_database_alone_becomes_the_first_node_and_a_lost_node_is_replaced() {
     let roles = "SELECT count(*) FROM pg_roles WHERE rolname = 'planner';";
     assert_eq!(cluster.node(3).psql(roles).expect_success(), "1\n");
     assert_eq!(shown(cluster.node(3)), shown(cluster.node(1)));
-    // Its disk is lost: it comes back as another one.
+    // Node 2 loses its disk and is replaced by a new node.
     cluster.kill(2);
     cluster.node(3).psql("INSERT INTO airports (code) VALUES ('ZZZ');").expect_success();
     cluster.command(3, &["remove", "2"]).expect_success();
@@ -187,7 +187,7 @@ fn a_database_alone_becomes_the_first_node_and_a_lost_node_is_replaced() {
     assert_eq!(shown(cluster.node(3)), shown(cluster.node(1)));
 }
 
-/// The commands of the walk-through in `docs/operations/clusters.md`, with ports that are free here.
+/// Runs the walkthrough in `docs/operations/clusters.md`.
 #[test]
 fn the_walk_through_works() {
     let Walked { printed, logs } = walk("docs/operations/clusters.md", "Run three nodes");
@@ -196,7 +196,7 @@ fn the_walk_through_works() {
 }
 
 #[test]
-fn nodes_with_certificates_talk_to_nobody_without() {
+fn peers_without_a_valid_certificate_are_rejected() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     certificates::make(directory.path(), "ours", "node");
     certificates::make(directory.path(), "others", "stranger");

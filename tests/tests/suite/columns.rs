@@ -1,10 +1,10 @@
-//! What columns in memory answer is what rows answer, whatever has changed meanwhile.
+//! Checks that queries over in-memory columns return the same results as row-by-row execution, also after changes.
 
 use std::fmt::Write as _;
 
 use rotabase_tests::server::Server;
 
-/// Selections with their groups, each over `legs`; `WHERE` follows.
+/// Queries over `legs`, each split into its select list and the clauses after WHERE.
 const SELECTIONS: [(&str, &str); 18] = [
     ("SELECT count(*)", ""),
     ("SELECT count(rotation_id), count(aircraft_type), min(departure_time), max(arrival_time)", ""),
@@ -75,7 +75,7 @@ const CONDITIONS: [&str; 18] = [
     "flight_number = 12345678901",
 ];
 
-/// Questions that hand columns on from one step to the next; `$` stands for the legs that are asked for.
+/// Queries that pass columns between operators. `$` is replaced by a subquery over the selected legs.
 const FLOWS: [&str; 22] = [
     "SELECT count(*) FROM (SELECT arrival_airport, lead(departure_airport) OVER (PARTITION BY rotation_id ORDER BY departure_time) AS next FROM $ AS l) pairs WHERE arrival_airport <> next",
     "SELECT id, next, number FROM (SELECT id, arrival_airport, lead(departure_airport) OVER w AS next, row_number() OVER w AS number FROM $ AS l WINDOW w AS (PARTITION BY rotation_id ORDER BY departure_time, id)) pairs WHERE arrival_airport <> next AND number > 1 ORDER BY id LIMIT 300",
@@ -123,8 +123,8 @@ fn fill(server: &Server, legs: usize) {
     server.psql(&script).expect_success();
 }
 
-/// Asks with every so many of the conditions by columns, and by rows: what has to be asked row by row is not asked of
-/// columns.
+/// Runs the queries with every `every`th condition, by columns and by rows. A volatile predicate forces execution by
+/// rows.
 fn compare(server: &Server, every: usize) {
     compare_some(server, &SELECTIONS, &FLOWS, every);
 }
@@ -198,7 +198,7 @@ fn only_aggregates_may_leave_an_index_for_columns() {
 }
 
 #[test]
-fn many_readers_give_the_same_answers() {
+fn parallel_column_scans_match_row_execution() {
     let server = load(84_000);
     compare(&server, 4);
     server.psql("UPDATE legs SET arrival_airport = 'HAJ' WHERE flight_number = 3 AND day_of_origin < '2026-02-01'").expect_success();
@@ -206,21 +206,21 @@ fn many_readers_give_the_same_answers() {
 }
 
 #[test]
-fn what_the_memory_does_not_hold_is_done_by_rows() {
+fn queries_beyond_the_memory_limit_fall_back_to_rows() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");
     std::fs::create_dir(&data).expect("created");
     std::fs::write(data.join("rotabase.toml"), "work_bytes = 1048576\n").expect("written");
     let server = Server::start_on(&data, &[]);
     fill(&server, 20_000);
-    // A partition stays in memory whatever works on it, and most legs are of none or to one airport.
+    // Skip queries with one huge window partition, because a partition must always fit in memory.
     let large = ["PARTITION BY rotation_id", "PARTITION BY l.rotation_id", "PARTITION BY code"];
     let flows = FLOWS.into_iter().filter(|flow| !large.iter().any(|it| flow.contains(it)));
     compare_some(&server, &[], &flows.collect::<Vec<_>>(), 8);
 }
 
 #[test]
-fn a_block_sees_its_own_changes_and_an_instant_what_was() {
+fn column_scans_respect_own_writes_and_time_travel() {
     let server = load(3_000);
     let script = "
         SELECT carrier, count(*), max(arrival_airport) FROM legs GROUP BY 1 ORDER BY 1;

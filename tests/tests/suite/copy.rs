@@ -1,4 +1,4 @@
-//! COPY: what is written loads again, and the options mean what they mean in PostgreSQL 15.
+//! Tests that COPY output can be loaded again, and that COPY options behave as in PostgreSQL 15.
 
 use std::fmt::Write as _;
 
@@ -17,7 +17,7 @@ const MORE: &str = "INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000
     INSERT INTO legs (carrier, flight_number, suffix, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
     VALUES ('RB', 901, 'A', '2026-03-28', 'AKL', 'SYD', '2026-03-27 18:00Z', '2026-03-27 21:40Z');";
 
-/// Everything that a database shows of a table, but for what the database itself keeps.
+/// Dumps a table without its bookkeeping columns, such as `version`.
 fn shown(server: &Server, table: &str) -> String {
     let columns = match table {
         "airports" => "code, minimum_ground_time",
@@ -32,7 +32,7 @@ fn shown(server: &Server, table: &str) -> String {
 }
 
 #[test]
-fn what_copy_to_writes_copy_from_loads() {
+fn tables_round_trip_through_copy() {
     let server = Server::start();
     server.psql(&schedule::insert_script(3, 5, 2)).expect_success();
     server.psql(MORE).expect_success();
@@ -48,7 +48,7 @@ fn what_copy_to_writes_copy_from_loads() {
         "format binary",
     ] {
         let loaded = Server::start();
-        // On the way out there is nothing that a header could match.
+        // HEADER MATCH is valid only in COPY FROM.
         let out = options.replace("header match", "header");
         let into = options.replace(", force_quote *", "");
         for table in TABLES {
@@ -63,7 +63,7 @@ fn what_copy_to_writes_copy_from_loads() {
     }
 }
 
-/// The input of a COPY and the options behind it, for airports.
+/// Pairs of COPY options and input for `airports`.
 const INPUTS: &[(&str, &str)] = &[
     ("(format csv, header)", "c,d\nZAA,5 minutes\nZAB,\"1 hour\"\n"),
     ("(format csv, header match)", "code,minimum_ground_time\nZAA,5 minutes\n"),
@@ -110,7 +110,7 @@ const OUTPUTS: &[&str] = &[
 ];
 
 #[test]
-fn the_options_of_copy_mean_what_they_mean_in_postgresql() {
+fn copy_options_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
     postgres.psql(SCHEMA).expect_success();
     let mut script =

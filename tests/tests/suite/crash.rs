@@ -1,4 +1,4 @@
-//! kill -9 under load: everything acknowledged is there, everything refused is not.
+//! Kills the server under load, and checks that acknowledged writes survive and rejected writes never appear.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,10 +14,10 @@ use tokio_postgres::Client;
 
 const CLIENTS: usize = 6;
 const ROUNDS: usize = 8;
-/// A kill comes after as many acknowledged legs as a round's draw from here says.
+/// The range from which each round draws the number of acknowledged legs before the kill.
 const ACKNOWLEDGED: std::ops::Range<u64> = 5..120;
 
-/// The next of a sequence of pseudo-random numbers (xorshift64*).
+/// Returns the next pseudo-random number (xorshift64*).
 fn draw(state: &mut u64) -> u64 {
     *state ^= *state >> 12;
     *state ^= *state << 25;
@@ -25,7 +25,7 @@ fn draw(state: &mut u64) -> u64 {
     state.wrapping_mul(0x2545_F491_4F6C_DD1D)
 }
 
-/// What a client was told.
+/// The ids of a client's acknowledged and rejected legs.
 #[derive(Default)]
 struct Told {
     acknowledged: Vec<u128>,
@@ -41,7 +41,8 @@ fn rotation_id(client: usize) -> String {
     format!("00000000-0000-4000-8000-{client:012}")
 }
 
-/// Adds legs to a client's own rotation until the server is gone; each third one overlaps and is refused.
+/// Adds legs to the client's own rotation until the connection breaks. Every third leg is followed by an overlapping
+/// one, which must be refused.
 async fn add_legs(client: Client, round: usize, own: usize, count: Arc<AtomicUsize>) -> Told {
     let mut told = Told::default();
     for number in 0.. {
@@ -69,7 +70,7 @@ async fn add_legs(client: Client, round: usize, own: usize, count: Arc<AtomicUsi
                     Some(code) if code.code() == "23P01" && refused => {
                         told.refused.push(id.as_u128());
                     }
-                    // The connection broke: nobody knows.
+                    // The connection broke, so the outcome is unknown.
                     None => return told,
                     Some(_) => panic!("{error:?}"),
                 },
@@ -100,7 +101,7 @@ fn maintain(command: &str, data: &Path) {
     tool::run(program.arg(command).arg("--data").arg(data), "").expect_success();
 }
 
-/// One round: load, kill after so many acknowledgements, and what the clients were told.
+/// Runs the clients, kills the server after `after` acknowledgements, and returns the recorded outcomes.
 fn load_and_kill(runtime: &Runtime, server: &mut Server, round: usize, after: usize) -> Told {
     let count = Arc::new(AtomicUsize::new(0));
     let tasks: Vec<_> = (0..CLIENTS)
@@ -125,7 +126,7 @@ fn load_and_kill(runtime: &Runtime, server: &mut Server, round: usize, after: us
 }
 
 #[test]
-fn what_was_acknowledged_outlives_a_kill_and_what_was_refused_never_was() {
+fn acknowledged_writes_survive_a_kill_and_refused_ones_never_appear() {
     let runtime = Runtime::new().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
@@ -154,7 +155,7 @@ fn what_was_acknowledged_outlives_a_kill_and_what_was_refused_never_was() {
             told.refused.iter().all(|id| !found.contains(id)),
             "round {round}: a refused leg is there"
         );
-        // At most one leg of each client was under way.
+        // Each client had at most one leg in flight.
         assert!(found.len() <= known.len() + CLIENTS, "round {round}: legs that nobody added");
         known = found;
     }

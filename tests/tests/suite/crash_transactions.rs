@@ -1,5 +1,5 @@
-//! kill -9 in the middle of what touches many aggregates: all of a COPY is there or nothing, a leg that moves is in
-//! one rotation, and nobody has to end anything by hand.
+//! Kills the server during writes to many aggregates. A COPY must be atomic, a moved leg must exist exactly once, and
+//! recovery must need no manual step.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -13,12 +13,12 @@ use rotabase_tests::tool;
 use tokio::runtime::Runtime;
 use tokio_postgres::Client;
 
-/// Legs of one COPY; they go into this many rotations, in all shards. It is several entries wherever it is.
+/// The number of legs per COPY. They are spread over `ROTATIONS` rotations in all shards and fill several log entries.
 const LEGS: usize = 30_000;
 const ROTATIONS: usize = 300;
 const ROUNDS: usize = 5;
 
-/// Bytes of COPY data that are sent at a time.
+/// The size of each chunk of COPY data.
 const CHUNK: usize = 64 << 10;
 
 fn rotation(number: usize) -> String {
@@ -33,7 +33,7 @@ fn create_rotations(server: &Server) {
         .expect_success();
 }
 
-/// The rows of a round: each rotation gets a run of legs that do not overlap, in a month of its own.
+/// Returns the CSV rows of a round. Each round uses its own month, so legs never overlap.
 fn rows(round: usize) -> Bytes {
     let mut text = String::new();
     for leg in 0..LEGS {
@@ -56,7 +56,7 @@ fn rows(round: usize) -> Bytes {
     Bytes::from(text)
 }
 
-/// Whether the COPY was acknowledged.
+/// Runs a COPY and returns whether it was acknowledged.
 async fn copy(client: Client, rows: Bytes) -> bool {
     let sql = "COPY legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                departure_time, arrival_time) FROM STDIN (FORMAT csv)";
@@ -82,13 +82,13 @@ fn verify(data: &Path) {
 }
 
 #[test]
-fn a_copy_that_is_cut_short_left_all_or_nothing() {
+fn interrupted_copy_is_atomic() {
     let directory = tempfile::tempdir().unwrap();
     cut_copies_short(&directory.path().join("data"));
 }
 
 #[test]
-fn a_copy_into_several_shards_that_is_cut_short_left_all_or_nothing() {
+fn interrupted_cross_shard_copy_is_atomic() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     server::make_sharded(&data);
@@ -107,7 +107,7 @@ fn cut_copies_short(data: &Path) {
     for round in 1..=ROUNDS {
         let client = runtime.block_on(server.connect());
         let copying = runtime.spawn(copy(client, rows(round)));
-        // Spread over all that a COPY does: reading, deciding, preparing, concluding.
+        // Spread the kills over the phases of a COPY: reading, deciding, preparing and committing.
         let share = u32::try_from(round).unwrap() * 19;
         std::thread::sleep(whole * share / 100);
         server.kill();
@@ -117,7 +117,7 @@ fn cut_copies_short(data: &Path) {
         let found = legs_of(&server, round);
         assert!(found == 0 || found == LEGS, "round {round}: {found} of {LEGS} legs");
         assert!(!acknowledged || found == LEGS, "round {round}: acknowledged and lost");
-        // Nothing of it holds anything: the same rotations take the next.
+        // No reservation remains, so the same rotations accept new legs.
         let sql = format!(
             "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
              departure_time, arrival_time) SELECT id, 'ZZ', 1, '2027-01-01', 'FRA', 'MUC', \
@@ -130,7 +130,7 @@ fn cut_copies_short(data: &Path) {
     verify(data);
 }
 
-/// Moves legs between rotations until the server is gone.
+/// Moves legs between rotations until the connection breaks.
 async fn move_legs(client: Client, own: usize) -> usize {
     for number in 0.. {
         let leg = (own * 7 + number * 3) % 40;
@@ -142,7 +142,7 @@ async fn move_legs(client: Client, own: usize) -> usize {
         );
         match client.batch_execute(&sql).await {
             Ok(()) => {}
-            // Another client moved it at the same moment, or another leg is there at the time.
+            // Another client moved the leg concurrently, or it would overlap another leg.
             Err(error)
                 if error.code().is_some_and(|code| ["40001", "23P01"].contains(&code.code())) => {}
             Err(error) => match error.code() {
@@ -155,7 +155,7 @@ async fn move_legs(client: Client, own: usize) -> usize {
 }
 
 #[test]
-fn a_leg_that_moves_when_the_power_fails_is_in_one_place() {
+fn leg_moved_during_a_kill_exists_exactly_once() {
     let runtime = Runtime::new().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
@@ -184,7 +184,7 @@ fn a_leg_that_moves_when_the_power_fails_is_in_one_place() {
             .psql("SELECT count(*), count(DISTINCT id), min(departure_time), max(arrival_time) FROM legs;")
             .expect_success();
         assert!(found.starts_with("40|40|"), "round {round}: {found}");
-        // What the legs say and what the rotations count is the same.
+        // Each rotation's leg count matches the `legs` table.
         let differ = server
             .psql(
                 "SELECT count(*) FROM rotations r WHERE legs <> (SELECT count(*) FROM legs WHERE rotation_id = r.id);",

@@ -1,4 +1,4 @@
-//! Files of a node that are damaged while others have the same data.
+//! Tests the detection and repair of corrupt log and projection files.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,7 @@ use rotabase_tests::schedule;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 
-/// The files of tables in a directory, the largest first.
+/// Returns the SST files in a directory, largest first.
 fn tables(directory: &Path) -> Vec<PathBuf> {
     let files = std::fs::read_dir(directory).expect("it is there").map(|it| it.expect("a file"));
     let mut tables: Vec<PathBuf> = files
@@ -18,7 +18,7 @@ fn tables(directory: &Path) -> Vec<PathBuf> {
     tables
 }
 
-/// Changes a byte in each kilobyte of a file's first half, where its rows are.
+/// Corrupts one byte per kilobyte in the first half of a file, which holds data blocks.
 fn damage(path: &Path) {
     let mut bytes = std::fs::read(path).expect("a file");
     let half = bytes.len() / 2;
@@ -26,7 +26,7 @@ fn damage(path: &Path) {
     std::fs::write(path, bytes).expect("a file");
 }
 
-/// Changes a byte in the middle of a file: what a start reads is at both ends.
+/// Corrupts one byte in the middle of a file. Startup reads only both ends, so it does not notice.
 fn damage_middle(path: &Path) {
     let mut bytes = std::fs::read(path).expect("a file");
     let middle = bytes.len() / 2;
@@ -34,7 +34,7 @@ fn damage_middle(path: &Path) {
     std::fs::write(path, bytes).expect("a file");
 }
 
-/// An entry of the log that fills a block by itself.
+/// A statement whose log entry fills a whole SST block.
 const INSERT_MUCH: &str = "INSERT INTO rotations (id, name) \
     SELECT gen_random_uuid(), 'R' || n FROM generate_series(1, 1000) AS n;";
 
@@ -46,7 +46,7 @@ fn is_healthy(server: &Server) -> Result<(), String> {
 }
 
 #[test]
-fn a_damaged_log_is_made_whole_with_what_other_members_have() {
+fn corrupt_log_is_repaired_from_other_members() {
     let mut cluster = Cluster::start(3);
     cluster.node(1).psql(&schedule::insert_script(20, 20, 4)).expect_success();
     let events = cluster.node(1).psql(EVENTS).expect_success();
@@ -69,7 +69,7 @@ fn a_damaged_log_is_made_whole_with_what_other_members_have() {
 }
 
 #[test]
-fn damage_that_is_met_while_a_member_serves_is_mended_as_well() {
+fn corruption_found_while_serving_is_repaired() {
     let mut cluster = Cluster::start_of_shards(3, 1);
     cluster.node(1).psql(&INSERT_MUCH.repeat(8)).expect_success();
     let events = cluster.node(1).psql(EVENTS).expect_success();
@@ -87,7 +87,7 @@ fn damage_that_is_met_while_a_member_serves_is_mended_as_well() {
 }
 
 #[test]
-fn damaged_projections_are_folded_anew() {
+fn corrupt_projections_are_rebuilt() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
@@ -113,7 +113,7 @@ fn damaged_projections_are_folded_anew() {
 }
 
 #[test]
-fn a_node_alone_says_that_its_log_is_damaged_and_serves_the_rest() {
+fn single_node_reports_log_corruption_and_serves_projections() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);

@@ -1,4 +1,4 @@
-//! A disk that is full: writes are refused, reading goes on, and writes come back once there is room.
+//! Tests with a full disk: writes are rejected, reads continue, and writes resume once space is freed.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -10,11 +10,12 @@ use rotabase_tests::server::{self, Server};
 use rotabase_tests::small_disk::SmallDisk;
 use rotabase_tests::tool;
 
-/// The disk, of which a twentieth is the reserve; what is left of it to be filled; and what is left in the end.
+/// The disk size, of which a twentieth is the reserve. `LEFT` is the free space at the start, and `LEFT_FULL` the free
+/// space of a full disk.
 const MEGABYTES: u32 = 300;
 const LEFT: usize = 35;
 const LEFT_FULL: usize = 8;
-/// The rotations that one COPY brings.
+/// The number of rotations per COPY.
 const ROWS: usize = 5000;
 
 fn launch(disk: &SmallDisk) -> Server {
@@ -22,7 +23,7 @@ fn launch(disk: &SmallDisk) -> Server {
     Server::try_launch(program, "127.0.0.1", 0, &disk.path().join("data"), &[]).unwrap()
 }
 
-/// Rotations as CSV, none of which was there before.
+/// Returns the `number`th batch of new rotations as CSV.
 fn rotations(number: usize) -> String {
     let mut rows = String::new();
     for row in 0..ROWS {
@@ -36,15 +37,15 @@ fn count(server: &Server) -> usize {
     server.psql("SELECT count(*) FROM rotations;").expect_success().trim().parse().unwrap()
 }
 
-/// Stores one more rotation, or says why not.
+/// Inserts one rotation, or returns the error output.
 fn write(server: &Server) -> Result<(), String> {
     let arguments = ["-v", "VERBOSITY=verbose", "-v", "ON_ERROR_STOP=1"];
     let printed = server.psql_with(&arguments, "INSERT INTO rotations (name) VALUES ('one more');");
     if printed.success { Ok(()) } else { Err(printed.err) }
 }
 
-/// Takes what is left of the disk until writes are refused for good, and says how many were not. The server gives some of
-/// it back meanwhile: what is in files needs no log any more.
+/// Fills the disk until writes are rejected consistently, and returns the number that succeeded. It refills repeatedly,
+/// because the server frees write-ahead logs after flushes.
 fn fill_up(disk: &SmallDisk, server: &Server) -> usize {
     let (mut stored, mut refused) = (0, 0);
     while refused < 4 {
@@ -63,7 +64,7 @@ fn fill_up(disk: &SmallDisk, server: &Server) -> usize {
 }
 
 #[test]
-fn writes_end_before_the_disk_is_full_and_come_back_with_room() {
+fn writes_stop_before_the_disk_is_full_and_resume_with_space() {
     let disk = match SmallDisk::new(MEGABYTES) {
         Ok(disk) => disk,
         Err(error) => {
@@ -97,7 +98,7 @@ fn writes_end_before_the_disk_is_full_and_come_back_with_room() {
     assert_eq!(count(&server), stored, "reading goes on");
     let events = server.psql("SELECT count(*) FROM events;").expect_success();
     assert_eq!(events.trim(), stored.to_string());
-    // What is left is enough to start with.
+    // The remaining space suffices for a restart.
     server.kill();
     server = launch(&disk);
     assert_eq!(count(&server), stored);
@@ -114,8 +115,8 @@ fn writes_end_before_the_disk_is_full_and_come_back_with_room() {
 }
 
 #[test]
-fn what_a_statement_puts_on_the_disk_fails_alone() {
-    // Its reserve is all that there is, so that it is full from the beginning.
+fn spooling_to_a_full_disk_fails_only_the_statement() {
+    // The reserve exceeds any disk, so the disk counts as full from the start.
     let server = Server::start_with(&["--set", "disk_reserve=4611686018427387904"]);
     let mut copy = "COPY rotations (id, name) FROM STDIN WITH (FORMAT csv);\n".to_owned();
     (0..40).for_each(|number| copy += &rotations(number));
@@ -127,7 +128,7 @@ fn what_a_statement_puts_on_the_disk_fails_alone() {
     assert_eq!(count(&server), 0);
 }
 
-/// A node of a cluster, whose disk is full if there is a reserve that goes beyond it.
+/// Starts a cluster node. A `reserve` above the free space makes its disk count as full.
 fn launch_node(
     directory: &Path,
     peers: &[String],
@@ -144,13 +145,13 @@ fn launch_node(
 }
 
 #[test]
-fn a_full_node_leads_nothing_while_others_have_room() {
+fn node_with_full_disk_gives_up_leadership() {
     let directory = tempfile::tempdir().unwrap();
     let mut df = Command::new("df");
     df.args(["--output=avail", "--block-size=1"]).arg(directory.path());
     let free = tool::run(&mut df, "").expect_success();
     let free: usize = free.split_whitespace().last().unwrap().parse().unwrap();
-    // Less than half of the reserve is used up, so that it goes on following.
+    // Less than half of the reserve is used, so the node still replicates.
     let full = Some(free / 2 * 3);
     let peers: Vec<String> = (0..3).map(|_| format!("127.0.0.1:{}", free_port())).collect();
     let launch = |number, reserve| launch_node(directory.path(), &peers, number, reserve);

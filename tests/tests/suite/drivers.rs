@@ -1,4 +1,4 @@
-//! Drivers and tools of users, each as its users run it.
+//! Runs real drivers and tools against the server.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,17 +19,17 @@ fn script(name: &str) -> PathBuf {
     root().join("drivers").join(name)
 }
 
-/// A server with two rotations of four legs.
+/// Starts a server with two rotations of four legs.
 fn filled() -> Server {
     let server = Server::start();
     server.psql(&schedule::insert_script(2, 4, 2)).expect_success();
-    // From here on every session sees them.
+    // After this strong read, every session sees the legs.
     assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "8\n");
     server
 }
 
 #[test]
-fn a_directory_takes_the_place_of_a_host() {
+fn clients_connect_through_a_unix_socket() {
     let mut server = Server::start_with(&SOCKET_IN_DATA);
     let told = "SELECT client_addr, client_port FROM pg_stat_activity WHERE pid = pg_backend_pid()";
     let psql = |server: &Server| {
@@ -38,7 +38,7 @@ fn a_directory_takes_the_place_of_a_host() {
         tool::run(&mut psql, "").expect_success()
     };
     assert_eq!(psql(&server), "|-1\n");
-    // What a killed server leaves is replaced.
+    // The stale socket file of a killed server is replaced.
     server.kill();
     let server = Server::try_start_at(server.port, server.data(), &SOCKET_IN_DATA).unwrap();
     assert_eq!(psql(&server), "|-1\n");
@@ -173,7 +173,7 @@ async fn tokio_postgres_prepares_copies_and_pipelines() {
         .prepare("SELECT id, flight_number, departure_airport, version FROM legs WHERE flight_number = $1")
         .await
         .unwrap();
-    // Many at once on one connection.
+    // Pipeline several queries on one connection.
     let numbers: Vec<i32> = (1..=8).collect();
     let queries = numbers.iter().map(|number| {
         let (client, statement) = (&client, &statement);
@@ -231,7 +231,7 @@ async fn a_cancel_request_ends_a_statement_and_not_the_session() {
     let sql = "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 1000000) b";
     let running = client.batch_execute(sql);
     futures::pin_mut!(running);
-    // A cancel that comes before its statement is lost, as in PostgreSQL: ask again until it hits.
+    // As in PostgreSQL, a cancel request that arrives before the statement is lost, so retry it.
     let outcome = loop {
         cancel.cancel_query(NoTls).await.unwrap();
         if let Ok(outcome) = tokio::time::timeout(Duration::from_millis(50), &mut running).await {

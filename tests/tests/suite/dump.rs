@@ -1,4 +1,4 @@
-//! What `pg_dump` writes of a schedule, PostgreSQL 15 restores.
+//! Checks that PostgreSQL 15 can restore the output of `pg_dump` on Rotabase.
 
 use std::process::Command;
 

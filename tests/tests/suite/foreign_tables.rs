@@ -1,4 +1,4 @@
-//! The schedule as foreign tables of a PostgreSQL 15: the statements of `docs/guide/foreign-tables.md`, as they stand there.
+//! Runs the statements of `docs/guide/foreign-tables.md`, which expose the schedule as foreign tables in PostgreSQL 15.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
     SELECT 'LH', 399 + n, '2026-03-29', 'FRA', 'JFK', timestamptz '2026-03-29 08:00Z' + n * interval '1 minute', '2026-03-29 17:05Z'
     FROM generate_series(1, 300) n;";
 
-/// The SQL of the page, one block after the other.
+/// Returns the SQL code blocks of the page, in order.
 fn blocks(server: &Server) -> Vec<String> {
     let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
     let page =
@@ -37,7 +37,7 @@ fn postgresql_reads_and_writes_the_schedule() {
     let changed = "SELECT count(*) FROM legs WHERE aircraft_type = '388';";
     assert_eq!(server.psql(changed).expect_success(), "1\n");
 
-    // More rows than one FETCH has, aggregates, sorting and limits that Rotabase carries out.
+    // A result that needs several fetches, then aggregates, sorting and limits that are pushed down to Rotabase.
     let last = |sql: &str| run(sql).lines().last().unwrap_or_default().to_owned();
     assert_eq!(
         last(
@@ -56,7 +56,7 @@ fn postgresql_reads_and_writes_the_schedule() {
     assert_eq!(last(insert), "INSERT 0 1");
     let added = "SELECT minimum_ground_time FROM airports WHERE code = 'MUC';";
     assert_eq!(server.psql(added).expect_success(), "00:35:00\n");
-    // A transaction that is rolled back leaves nothing.
+    // A rolled-back transaction changes nothing.
     assert_eq!(
         last(
             "BEGIN; DELETE FROM schedule.legs WHERE carrier = 'LH'; ROLLBACK; SELECT count(*) FROM schedule.legs;"

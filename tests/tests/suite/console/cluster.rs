@@ -1,4 +1,4 @@
-//! Planners at different nodes, one of which ends while they work.
+//! Tests of the console on a cluster, with planners on different nodes while a node is killed.
 
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
@@ -16,7 +16,7 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
       CROSS JOIN (VALUES (200, 'FRA', 'MUC', interval '6 hours'), (201, 'MUC', 'FRA', '8 hours')) AS leg (number, origin, destination, departs);";
 
 #[test]
-fn planners_go_on_while_a_node_ends() {
+fn planners_continue_when_a_node_is_killed() {
     let mut cluster = Cluster::start(3);
     cluster.node(1).psql(SCHEDULE).expect_success();
     let find = "SELECT id FROM legs WHERE flight_number = 201 AND day_of_origin = '2026-11-03'";
@@ -41,7 +41,7 @@ fn planners_go_on_while_a_node_ends() {
     };
     drag(30.0);
     cluster.kill(3);
-    // Whoever led the leg's shard, the next leader stores it.
+    // The change is stored even if the killed node led the leg's shard.
     anna.run(&format!("{BOARD}.say('')"));
     drag(30.0);
     assert_eq!(asked(cluster.node(2), &departure), "09:00");
@@ -50,7 +50,7 @@ fn planners_go_on_while_a_node_ends() {
     ben.wait(&format!("Math.abs({place} - {wanted}) < 1"));
 }
 
-/// Three nodes with the demo's schedule and its history.
+/// Starts three nodes with the demo's schedule and history.
 fn demo_cluster() -> Cluster {
     // A demo that is killed leaves its directory behind.
     let mut demo = Server::demo(DAY, &[]);
@@ -75,7 +75,7 @@ fn two_planners_do_their_jobs_while_a_leader_is_killed() {
     let anna = enter_as(cluster.node(hers), "anna", "");
     let ben = enter_as(cluster.node(his), "ben", "");
     jobs::undo_from_history(cluster.node(hers), &anna);
-    // The next job mends the same violation in another way.
+    // Restore the violation, because the next task fixes it in another way.
     let undo = asked(cluster.node(hers), "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1");
     asked(cluster.node(hers), &format!("CALL undo('{undo}')"));
     cluster.kill(leader);

@@ -1,4 +1,4 @@
-//! Who comes in, and from where.
+//! Tests of the console's authentication, origin checks and limits.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -15,7 +15,7 @@ use serde_json::json;
 use super::{CLOSE, Client, FORM, enter, key, log_in, post};
 
 #[test]
-fn whoever_has_the_key_goes_on_and_others_prove_who_they_are() {
+fn login_requires_the_key_or_a_password() {
     let server = Server::start();
     server.psql("CREATE ROLE anna LOGIN PASSWORD 'legs and rotations'").expect_success();
     let browser = enter(&server);
@@ -25,7 +25,7 @@ fn whoever_has_the_key_goes_on_and_others_prove_who_they_are() {
         "the key stays out of links: {}",
         browser.address()
     );
-    // It is as the page says: it is a cookie that no script reads, and of this port alone.
+    // The login cookie is hidden from scripts, and its name is specific to this port.
     let cookies = browser.cookies();
     assert_eq!(cookies.len(), 1, "{cookies:?}");
     assert_eq!(cookies[0]["name"], format!("rotabase_{}", server.http));
@@ -48,7 +48,7 @@ fn whoever_has_the_key_goes_on_and_others_prove_who_they_are() {
 }
 
 #[test]
-fn the_sixth_wrong_password_in_a_minute_has_to_wait() {
+fn login_is_rate_limited_after_five_wrong_passwords() {
     let server = Server::start();
     server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret'").expect_success();
     for user in ["anna", "anna", "nobody", "rotabase", "anna"] {
@@ -60,12 +60,12 @@ fn the_sixth_wrong_password_in_a_minute_has_to_wait() {
     let refused = Client::log_in(&server, "anna", "secret").err().expect("a refusal");
     assert_eq!(refused.status, 429);
     assert!(refused.body.contains("too many wrong passwords"), "{}", refused.body);
-    // Who needs no password goes on.
+    // Login by key is not rate-limited.
     assert_eq!(Client::with_key(&server, "rotabase").value("SELECT current_user"), "rotabase");
 }
 
 #[test]
-fn wrong_passwords_that_come_at_once_are_counted() {
+fn concurrent_wrong_passwords_count_toward_the_rate_limit() {
     let server = Server::start();
     server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret'").expect_success();
     let logins = |password: &str| -> Vec<u16> {
@@ -75,7 +75,7 @@ fn wrong_passwords_that_come_at_once_are_counted() {
             attempts.map(|it| it.join().unwrap()).to_vec()
         })
     };
-    // Colleagues behind one proxy have one address.
+    // Users behind one proxy share an address, so concurrent correct logins must succeed.
     assert_eq!(logins("secret"), [200; 16]);
     let statuses = logins("wrong");
     let count = |status| statuses.iter().filter(|it| **it == status).count();
@@ -83,7 +83,7 @@ fn wrong_passwords_that_come_at_once_are_counted() {
 }
 
 #[test]
-fn a_login_ends_with_what_it_has_proved() {
+fn login_ends_when_its_credentials_become_invalid() {
     let server = Server::start();
     for change in [
         "ALTER ROLE anna NOLOGIN",
@@ -105,7 +105,7 @@ fn a_login_ends_with_what_it_has_proved() {
 }
 
 #[test]
-fn only_pages_of_the_console_are_answered() {
+fn foreign_hosts_and_origins_are_rejected() {
     let server = Server::start();
     let port = server.http;
     let get = |path, host| http::ask(port, "GET", path, &[("Host", host), CLOSE], b"").status;
@@ -114,7 +114,7 @@ fn only_pages_of_the_console_are_answered() {
         assert_eq!(get("/login", host), 403);
         assert_eq!(get("/metrics", host), 200);
         assert_eq!(get("/healthz", host), 200);
-        // A server that has just started may still be getting ready.
+        // A server that has just started may not be ready yet.
         assert_ne!(get("/readyz", host), 403);
     }
     assert_eq!(get("/login", &format!("localhost:{port}")), 200);
@@ -152,13 +152,13 @@ fn only_pages_of_the_console_are_answered() {
         ];
         assert_eq!(http::ask(port, "GET", "/api/live", &headers, b"").status, status, "{origin}");
     }
-    // Nobody's cookie is nobody.
+    // An unknown cookie is not authenticated.
     let headers = [("Cookie", "rotabase_1=1"), ("Content-Type", "application/json")];
     assert_eq!(post(port, "/api/sql", &headers, &body).status, 401);
 }
 
 #[test]
-fn a_page_may_do_nothing_but_ask_its_own_server() {
+fn pages_have_a_strict_content_security_policy() {
     let server = Server::start();
     let page = http::ask(server.http, "GET", "/login", &[CLOSE], b"");
     let policy = page.header("content-security-policy").expect("a policy");
@@ -167,13 +167,13 @@ fn a_page_may_do_nothing_but_ask_its_own_server() {
     assert_eq!(page.header("x-content-type-options"), Some("nosniff"));
     assert_eq!(page.header("cache-control"), Some("no-store"));
     let browser = enter(&server);
-    // A violation of the policy would be told here.
+    // The browser would log a Content Security Policy violation.
     let log = browser.log();
     assert!(!log.contains("Content Security Policy"), "{log}");
 }
 
 #[test]
-fn files_never_expire_and_have_their_checksum_in_their_name() {
+fn assets_have_checksummed_urls_and_are_cached_as_immutable() {
     let server = Server::start();
     let browser = enter(&server);
     let script = "return [...document.querySelectorAll('link[href], script[src]')].map(it => it.href || it.src)";
@@ -193,7 +193,7 @@ fn files_never_expire_and_have_their_checksum_in_their_name() {
 }
 
 #[test]
-fn a_login_has_its_limits() {
+fn time_size_row_and_login_limits_are_enforced() {
     let server = Server::start();
     let client = Client::with_key(&server, "rotabase");
     assert_eq!(client.value("SHOW statement_timeout"), "30s");
@@ -207,7 +207,7 @@ fn a_login_has_its_limits() {
         "{}",
         slow.body
     );
-    // What one request has set is not there for the next.
+    // A request's settings do not carry over to the next request.
     assert_eq!(client.value("SHOW statement_timeout"), "30s");
     let long = format!("{{\"sql\":\"SELECT 1 -- {}\"}}", "x".repeat(65 << 20));
     let headers = [("Cookie", client.cookie.as_str()), ("Content-Type", "application/json")];
@@ -218,18 +218,18 @@ fn a_login_has_its_limits() {
         (Some(10_000), Some(true))
     );
 
-    // The 65th browser takes the place of the one that was not used for longest.
+    // The 65th login evicts the least recently used one.
     let others: Vec<Client> = (0..64).map(|_| Client::with_key(&server, "rotabase")).collect();
     assert_eq!(client.sql("SELECT 1").status, 401);
     assert_eq!(others[0].sql("SELECT 1").status, 200);
-    // Who has logged out is out.
+    // Logging out invalidates the cookie.
     let headers = [("Cookie", others[0].cookie.as_str()), ("Sec-Fetch-Site", "same-origin"), CLOSE];
     assert_eq!(http::ask(server.http, "DELETE", "/api/login", &headers, b"").status, 204);
     assert_eq!(others[0].sql("SELECT 1").status, 401);
 }
 
 #[test]
-fn a_request_that_is_given_up_ends_its_statement() {
+fn abandoned_request_cancels_its_statement() {
     let server = Server::start();
     let client = Client::with_key(&server, "rotabase");
     let body = json!({ "sql": "SELECT pg_sleep(25)" }).to_string();
@@ -250,7 +250,7 @@ fn a_request_that_is_given_up_ends_its_statement() {
 }
 
 #[test]
-fn a_role_may_do_what_it_was_granted() {
+fn console_enforces_role_privileges() {
     let server = Server::start();
     let grants = "CREATE ROLE guest LOGIN PASSWORD 'look'; GRANT SELECT ON ALL TABLES IN SCHEMA public TO guest;
         CREATE ROLE nobody LOGIN PASSWORD 'none'; CREATE ROLE planners PASSWORD 'plan';
@@ -277,7 +277,7 @@ fn a_role_may_do_what_it_was_granted() {
 }
 
 #[test]
-fn a_replica_shows_everything_and_changes_nothing() {
+fn console_on_a_replica_is_read_only() {
     let primary = Server::start();
     primary.psql("INSERT INTO airports (code) VALUES ('FRA')").expect_success();
     let replica = Server::start_with(&["--replica-of", &primary.address()]);
@@ -296,7 +296,7 @@ fn a_replica_shows_everything_and_changes_nothing() {
 }
 
 #[test]
-fn without_a_console_the_port_has_metrics_alone() {
+fn disabled_console_leaves_only_monitoring_routes() {
     let server = Server::start_with(&["--set", "console=false"]);
     let status = |path| http::ask(server.http, "GET", path, &[CLOSE], b"").status;
     assert_eq!(
@@ -306,7 +306,7 @@ fn without_a_console_the_port_has_metrics_alone() {
 }
 
 #[test]
-fn one_port_takes_both_plain_text_and_tls() {
+fn one_port_serves_both_http_and_https() {
     let directory = tempfile::tempdir().unwrap();
     certificates::make(directory.path(), "authority", "node");
     let file = |name: &str, kind| format!("{name}={}", directory.path().join(kind).display());
@@ -317,7 +317,7 @@ fn one_port_takes_both_plain_text_and_tls() {
     let browser = enter(&server);
     assert!(browser.address().starts_with("https://"));
     assert_eq!(browser.cookies()[0]["secure"], true);
-    // Those who gather metrics ask as before.
+    // Metrics remain available over plain HTTP.
     assert_eq!(http::ask(server.http, "GET", "/metrics", &[CLOSE], b"").status, 200);
     let port = server.http.to_string();
     let mut client = Command::new("openssl");
@@ -327,9 +327,9 @@ fn one_port_takes_both_plain_text_and_tls() {
     assert!(printed.out.contains("200 OK"), "{printed:?}");
 }
 
-/// A proxy on this machine passes on what strangers ask, and they come from loopback, too.
+/// A local proxy forwards remote requests from a loopback address, so that address must not be trusted.
 #[test]
-fn loopback_alone_lets_nobody_in() {
+fn loopback_address_does_not_authenticate() {
     let server = Server::start();
     let answer = post(server.http, "/api/login", &[FORM], "user=rotabase");
     assert_eq!(answer.status, 401, "{}", answer.body);

@@ -1,11 +1,11 @@
-//! The everyday jobs of planners, each done as a planner does it. `docs/guide/console.md` lists them.
+//! Performs the everyday planning tasks from `docs/guide/console.md` in a browser.
 
 use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;
 
 use super::{BOARD, Bar, asked, bar, demo_as, line, look, minute, said};
 
-/// RB145 from Delhi on the day after the demo's, which stands too short since its gate closes earlier.
+/// Selects RB145 from Delhi on the day after the demo date, which has a ground time violation.
 const SHORT: &str =
     "flight_number = 145 AND departure_airport = 'DEL' AND day_of_origin = '2026-11-03'";
 
@@ -14,7 +14,7 @@ fn leg(server: &Server, condition: &str) -> String {
 }
 
 #[test]
-fn what_is_broken_and_what_has_happened_since_last_night() {
+fn planner_reviews_violations_and_recent_changes() {
     let (server, browser) = demo_as("anna");
     let violations = asked(&server, "SELECT count(*) FROM schedule_violations");
     browser.wait(&format!("document.querySelector('nav .count').innerText === '{violations}'"));
@@ -35,7 +35,7 @@ fn what_is_broken_and_what_has_happened_since_last_night() {
     browser.wait_for_text("Stands 105 min at DEL, needs 120");
     browser.press("Changes");
     browser.wait_for_text("gate at DEL closes earlier");
-    // Ben works at night.
+    // Another planner makes a change.
     let change = "SET ROLE ben; SET rotabase.note = 'fog';
         UPDATE legs SET service_type = 'G' WHERE flight_number = 870 AND day_of_origin = '2026-11-05'";
     server.psql(change).expect_success();
@@ -52,7 +52,7 @@ fn what_is_broken_and_what_has_happened_since_last_night() {
 }
 
 #[test]
-fn an_airplane_stands_too_short() {
+fn planner_fixes_a_ground_time_violation() {
     let (server, browser) = demo_as("anna");
     mend_short_turn(&server, &browser);
 }
@@ -78,7 +78,7 @@ pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
     assert_eq!(asked(server, &moved), "00:20:00");
     let left = format!("SELECT count(*) FROM ground_time_violations WHERE next_leg_id = '{next}'");
     assert_eq!(asked(server, &left), "0");
-    // The change is hers, and one of one leg.
+    // The change is attributed to anna and affects one leg.
     let change = "SELECT changed_by, legs, note FROM changes ORDER BY changed_at DESC LIMIT 1";
     assert_eq!(asked(server, change), "anna|1|time for the gate");
 
@@ -88,7 +88,7 @@ pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
     browser.chord(&[key::CONTROL, key::SHIFT], 'Z');
     said(browser, "made again");
     assert_eq!(asked(server, &moved), "00:20:00");
-    // It is known after a reload, too.
+    // The undo history survives a reload.
     browser.open(&browser.address());
     bar(browser, &next);
     browser.chord(&[key::CONTROL], 'z');
@@ -97,7 +97,7 @@ pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn a_slot_is_ten_minutes_later_on_weekdays_until_the_season_ends() {
+fn planner_retimes_a_flight_on_weekdays() {
     let (server, browser) = demo_as("anna");
     follow_slot(&server, &browser);
 }
@@ -137,7 +137,7 @@ pub(super) fn follow_slot(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn two_airplanes_change_places_from_tuesday_noon_on() {
+fn planner_swaps_two_airplanes() {
     let (server, browser) = demo_as("anna");
     swap_airplanes(&server, &browser);
 }
@@ -165,7 +165,7 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
     browser.chord(&[], key::ENTER);
     said(browser, "saved");
     let after = asked(server, flown);
-    // What one airplane flew is now what the other flies. Legs between noon and the first ones of both stay.
+    // The airplanes have swapped their legs, starting with the two selected ones.
     let legs = |text: &str, place: usize, from: &str| {
         let row = text.lines().nth(place).unwrap().split('|').nth(1).unwrap().to_owned();
         row[row.find(from).unwrap_or_else(|| panic!("{from} is not in {text}"))..].to_owned()
@@ -175,7 +175,7 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn open_legs_find_airplanes() {
+fn planner_assigns_open_legs() {
     let (server, browser) = demo_as("anna");
     place_open_legs(&server, &browser);
 }
@@ -189,7 +189,7 @@ pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
     browser.resize(1600, 2000);
     for row in open.lines() {
         let (leg, day) = row.split_once('|').unwrap();
-        // One airplane a day stands by.
+        // Each day has one standby airplane.
         let free = asked(
             server,
             &format!(
@@ -211,7 +211,7 @@ pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn who_moved_this_leg_and_why() {
+fn planner_undoes_a_change_from_leg_history() {
     let (server, browser) = demo_as("anna");
     undo_from_history(&server, &browser);
 }
@@ -232,7 +232,7 @@ pub(super) fn undo_from_history(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn all_can_be_done_by_keys() {
+fn legs_can_be_edited_by_keyboard() {
     let (server, browser) = demo_as("anna");
     let leg = leg(&server, "flight_number = 870 AND day_of_origin = '2026-11-03'");
     let moved = format!("SELECT to_char(departure_time, 'HH24:MI') FROM legs WHERE id = '{leg}'");
@@ -244,7 +244,7 @@ fn all_can_be_done_by_keys() {
     browser.chord(&[], key::ENTER);
     said(&browser, "saved");
     assert_eq!(asked(&server, &moved), "10:10");
-    // What is given up is not stored.
+    // A move that is cancelled with Escape is not stored.
     browser.keys(",");
     browser.chord(&[], key::ESCAPE);
     browser.keys("o");
@@ -261,7 +261,7 @@ fn all_can_be_done_by_keys() {
 }
 
 #[test]
-fn what_overlaps_is_refused_and_goes_back() {
+fn overlapping_drop_is_refused_and_reverted() {
     let (server, browser) = demo_as("anna");
     let legs = "SELECT id FROM airplane_legs WHERE registration = 'D-RBCA' AND departure_time >= '2026-11-03' ORDER BY departure_time LIMIT 2";
     let legs = asked(&server, legs);
@@ -273,7 +273,7 @@ fn what_overlaps_is_refused_and_goes_back() {
     browser.drop();
     said(&browser, "overlap");
     assert_eq!(bar(&browser, one), from);
-    // So it does with Escape, before it is dropped.
+    // Escape during a drag also returns the leg.
     browser.grab(&[from.middle(), (from.middle().0 + 12.0, from.middle().1)]);
     browser.chord(&[], key::ESCAPE);
     browser.drop();
@@ -282,7 +282,7 @@ fn what_overlaps_is_refused_and_goes_back() {
 }
 
 #[test]
-fn rotations_at_once_can_be_read() {
+fn overlapping_rotations_are_drawn_apart() {
     let (server, browser) = demo_as("anna");
     let legs = "SELECT id FROM airplane_legs WHERE registration = 'D-RBBC' AND departure_time::date = '2026-11-02' ORDER BY departure_time";
     let legs = asked(&server, legs);
@@ -299,7 +299,7 @@ fn rotations_at_once_can_be_read() {
             assert!(is_free(*one, *other), "{one:?} is in the way of {other:?}");
         }
     }
-    // Each is picked where it is seen.
+    // Clicking a bar selects its own leg.
     for (leg, place) in bars.iter().take(4) {
         browser.click_at(place.middle());
         browser.wait(&format!("{BOARD}.picked.size === 1 && {BOARD}.picked.has('{leg}')"));
@@ -307,9 +307,9 @@ fn rotations_at_once_can_be_read() {
 }
 
 #[test]
-fn each_line_in_view_says_whether_a_lifted_leg_fits() {
+fn each_visible_line_shows_whether_a_dragged_leg_fits() {
     let (server, browser) = demo_as("anna");
-    // The neighbours of a Friday's leg reach into a week that is not in view.
+    // The neighbours of a Friday leg extend into the next week, which is not in view.
     let leg = leg(&server, "flight_number = 870 AND day_of_origin = '2026-11-06'");
     look(&server, &browser, "from=2026-11-06T00:00&hour=50");
     let (x, y) = bar(&browser, &leg).middle();

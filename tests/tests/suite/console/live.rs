@@ -1,4 +1,4 @@
-//! A board that stays open shows what the database has, whenever and wherever that is changed.
+//! Tests that an open board follows changes to the database.
 
 use rotabase_tests::browser::Browser;
 use rotabase_tests::server::Server;
@@ -76,7 +76,7 @@ fn lines_follow_their_rotations() {
 }
 
 #[test]
-fn an_answer_that_a_change_has_overtaken_does_not_count() {
+fn stale_response_does_not_hide_a_newer_change() {
     let (server, browser) = board();
     browser.run(&format!(
         "const send = window.fetch, board = {BOARD}, refresh = board.refresh.bind(board);
@@ -94,7 +94,7 @@ fn an_answer_that_a_change_has_overtaken_does_not_count() {
 }
 
 #[test]
-fn what_changes_before_the_board_listens_is_shown() {
+fn changes_before_the_websocket_connects_are_shown() {
     let (server, browser) = board();
     let source = "const Socket = WebSocket;
         window.WebSocket = class {
@@ -112,7 +112,7 @@ fn what_changes_before_the_board_listens_is_shown() {
     let other = enter(&server);
     look(&server, &other, VIEW);
     asked(&server, "UPDATE legs SET flight_number = 4 WHERE flight_number = 3");
-    // The note has gone to those who listened.
+    // Once the other board shows the change, this board has missed its notification.
     wait_for_flight(&other, 4);
     browser.run("connect()");
     wait_for_flight(&browser, 4);

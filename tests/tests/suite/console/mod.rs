@@ -1,4 +1,4 @@
-//! The console as browsers meet it: real mouse, real keys, and psql asked afterwards what is stored.
+//! Tests of the console in a real browser, with mouse and keyboard input. psql then checks what was stored.
 
 mod cluster;
 mod doors;
@@ -17,19 +17,19 @@ use rotabase_tests::http::{self, Answer};
 use rotabase_tests::server::Server;
 use serde_json::{Value, json};
 
-/// Somebody who talks to the console as its pages do, but without a browser.
+/// A logged-in HTTP client that calls the console's API without a browser.
 struct Client {
     port: u16,
     cookie: String,
 }
 
 impl Client {
-    /// Logs a role in by its password.
+    /// Logs in with a password.
     fn log_in(server: &Server, user: &str, password: &str) -> Result<Self, Answer> {
         Self::claim(server, &format!("user={user}&password={password}"))
     }
 
-    /// Logs a role in by the key of the address that the server printed.
+    /// Logs in with the key from the URL that the server printed.
     fn with_key(server: &Server, user: &str) -> Self {
         let key = key(server);
         Self::claim(server, &format!("user={user}&key={key}")).unwrap_or_else(|it| panic!("{it:?}"))
@@ -61,7 +61,7 @@ impl Client {
         self.post("/api/sql", &json!({ "sql": sql }))
     }
 
-    /// The first value of the first row that a statement gives.
+    /// Runs SQL and returns the first value of the first row.
     fn value(&self, sql: &str) -> String {
         let answer = self.sql(sql);
         assert_eq!(answer.status, 200, "{}", answer.body);
@@ -72,19 +72,19 @@ impl Client {
 const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-urlencoded");
 const CLOSE: (&str, &str) = ("Connection", "close");
 
-/// Sends what a page of the console would send.
+/// Sends a same-origin POST request, as the console's pages do.
 fn post(port: u16, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
     let own = [("Sec-Fetch-Site", "same-origin"), CLOSE];
     http::ask(port, "POST", path, &[headers, &own].concat(), body.as_bytes())
 }
 
-/// The key in the address that the server printed.
+/// Returns the key from the URL that the server printed.
 fn key(server: &Server) -> String {
     let (address, _) = server.console();
     address.split_once("key=").expect("a key").1.to_owned()
 }
 
-/// A browser that has come in by the address that the server printed.
+/// Starts a browser and logs in through the URL that the server printed.
 fn enter(server: &Server) -> Browser {
     let browser = Browser::start();
     browser.open(&server.console().0);
@@ -93,7 +93,7 @@ fn enter(server: &Server) -> Browser {
     browser
 }
 
-/// A browser in which a role has logged in. It may do without a password if the server trusts it on this machine.
+/// Starts a browser and logs in as `user`. The password may be empty if the server trusts the role locally.
 fn enter_as(server: &Server, user: &str, password: &str) -> Browser {
     let browser = Browser::start();
     browser.open(&server.console().0);
@@ -102,7 +102,7 @@ fn enter_as(server: &Server, user: &str, password: &str) -> Browser {
     browser
 }
 
-/// Fills in the form of the page that logs in.
+/// Fills in and submits the login form.
 fn log_in(browser: &Browser, user: &str, password: &str) {
     browser.fill("input[name=user]:not([type=hidden])", user);
     if !password.is_empty() {
@@ -111,25 +111,25 @@ fn log_in(browser: &Browser, user: &str, password: &str) {
     browser.press("Log in");
 }
 
-/// The day of the demo in tests, a Monday.
+/// The demo date used in tests, a Monday.
 const DAY: &str = "2026-11-02";
 
-/// The demo with a browser in which a role looks at the board.
+/// Starts the demo and a browser that is logged in as `user`.
 fn demo_as(user: &str) -> (Server, Browser) {
     let server = Server::demo(DAY, &[]);
     let browser = enter_as(&server, user, "");
     (server, browser)
 }
 
-/// The first value that a statement gives in psql.
+/// Runs SQL in psql and returns its trimmed output.
 fn asked(server: &Server, sql: &str) -> String {
     server.psql(sql).expect_success().trim_end().to_owned()
 }
 
-/// The board in the page.
+/// A JavaScript expression for the page's board object.
 const BOARD: &str = "document.querySelector('#board').board";
 
-/// Shows a part of the board, as an address says it, and waits until its legs are there.
+/// Opens the board with the query string `view`, and waits until legs are drawn.
 fn look(server: &Server, browser: &Browser, view: &str) {
     let (address, _) = server.console();
     let base = address.split("/?").next().unwrap_or_default();
@@ -137,7 +137,7 @@ fn look(server: &Server, browser: &Browser, view: &str) {
     browser.wait(&format!("{BOARD}.drawn().legs.length"));
 }
 
-/// Where a leg is drawn.
+/// The rectangle of a leg on the board.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Bar {
     x: f64,
@@ -152,7 +152,7 @@ impl Bar {
     }
 }
 
-/// Where a leg is drawn, once nothing has to be drawn any more.
+/// Waits until drawing has settled and returns the rectangle of a leg.
 fn bar(browser: &Browser, leg: &str) -> Bar {
     browser.run(&format!("return {BOARD}.settled()"));
     let bar = browser.wait(&format!("{BOARD}.drawn().legs.find(it => it.id === '{leg}')"));
@@ -160,7 +160,7 @@ fn bar(browser: &Browser, leg: &str) -> Bar {
     Bar { x, y, width, height }
 }
 
-/// The middle of a line's height, by what its airplane is called.
+/// Returns the vertical centre of an airplane's line.
 fn line(browser: &Browser, registration: &str) -> f64 {
     let script = format!(
         "{BOARD}.drawn().lines.find(it => {BOARD}.lines.some(line => line.id === it.id && line.registration === '{registration}'))"
@@ -169,12 +169,12 @@ fn line(browser: &Browser, registration: &str) -> f64 {
     top + browser.run(&format!("return {BOARD}.lineHeight")).as_f64().unwrap() / 2.0
 }
 
-/// How many pixels a minute has.
+/// Returns the width of one minute in pixels.
 fn minute(browser: &Browser) -> f64 {
     browser.run(&format!("return {BOARD}.x(6e7) - {BOARD}.x(0)")).as_f64().unwrap()
 }
 
-/// Waits until what is below the board says something.
+/// Waits until the status line below the board contains `text`.
 fn said(browser: &Browser, text: &str) {
     browser.wait(&format!("{BOARD}.parts.said.textContent.includes('{text}')"));
 }

@@ -1,5 +1,5 @@
-//! Modules of the browser that have tests of their own, in `tests/console/`: they run in a page of the console, so that
-//! they can hold what the browser knows against what the database says.
+//! Runs the JavaScript tests in `tests/console/`. They run inside a console page, so that they can compare the
+//! browser's results with the database's.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -10,7 +10,7 @@ use rotabase_tests::server::Server;
 use super::enter;
 
 #[test]
-fn the_browser_knows_what_the_database_knows() {
+fn javascript_module_tests_pass() {
     let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
     let tests = Path::new(&tests);
     let assets = tests.with_file_name("console/assets");

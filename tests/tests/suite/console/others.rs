@@ -1,4 +1,4 @@
-//! Several planners at work, guests, and servers that are gone.
+//! Tests of the console with concurrent planners, read-only users and unavailable servers.
 
 use rotabase_tests::browser::Browser;
 use rotabase_tests::cluster::eventually;
@@ -19,7 +19,7 @@ fn departure(server: &Server, leg: &str) -> String {
     )
 }
 
-/// Takes a leg to another time, and holds it there.
+/// Drags a leg by `minutes` without dropping it.
 fn lift(browser: &Browser, Bar { x, y, width, height }: Bar, minutes: f64) {
     let (x, y) = (x + width / 2.0, y + height / 2.0);
     let by = minutes * minute(browser);
@@ -40,21 +40,21 @@ fn two_planners_drag_the_same_leg() {
     ben.drop();
     said(&ben, "saved");
     assert_eq!(departure(&server, &leg), "10:30");
-    // Hers stays in her hand, and is not stored over his.
+    // Anna's drop conflicts with Ben's change instead of overwriting it.
     anna.drop();
     anna.wait_for_text("ben moved RB870 to 10:30");
     assert_eq!(departure(&server, &leg), "10:30");
     anna.press("Take yours");
     said(&anna, "saved");
     assert_eq!(departure(&server, &leg), "11:00");
-    // He sees it without asking.
+    // Ben's board updates without a reload.
     let place = format!("{BOARD}.drawn().legs.find(it => it.id === '{leg}').x");
     let wanted = before.x + 60.0 * minute(&ben);
     ben.wait(&format!("Math.abs({place} - {wanted}) < 1"));
 }
 
 #[test]
-fn guests_look_and_move_nothing() {
+fn guests_cannot_move_legs() {
     let (server, browser) = demo_as("guest");
     look(&server, &browser, VIEW);
     let leg = leg(&server);
@@ -77,7 +77,7 @@ fn a_change_waits_for_a_server_that_does_not_answer() {
     server.hold(false);
     said(&browser, "saved");
     assert_eq!(departure(&server, &leg), "10:30");
-    // One that is gone is said to be so, and the board stays to be looked at.
+    // If the server is down, the page reports it and the board stays visible.
     server.kill();
     browser.wait_for_text("no connection");
     let before = bar(&browser, &leg);
@@ -87,7 +87,7 @@ fn a_change_waits_for_a_server_that_does_not_answer() {
 }
 
 #[test]
-fn a_replica_shows_the_board_and_names_who_takes_changes() {
+fn replica_shows_the_board_and_names_its_primary() {
     let primary = Server::demo(super::DAY, &[]);
     let replica = Server::start_with(&["--replica-of", &primary.address()]);
     eventually("the schedule has come over", || {
@@ -101,7 +101,7 @@ fn a_replica_shows_the_board_and_names_who_takes_changes() {
     said(&browser, "read replica");
     said(&browser, &primary.port.to_string());
     assert_eq!(departure(&primary, &leg(&primary)), "10:00");
-    // What the other stores is seen here.
+    // Changes on the primary appear on the replica's board.
     let id = leg(&primary);
     let before = bar(&browser, &id);
     let change = format!(
@@ -113,7 +113,7 @@ fn a_replica_shows_the_board_and_names_who_takes_changes() {
 }
 
 #[test]
-fn an_empty_schedule_says_how_to_fill_it() {
+fn empty_schedule_suggests_an_import() {
     let server = Server::start();
     let browser = enter(&server);
     browser.wait_for_text("SSIM");
@@ -128,7 +128,7 @@ fn a_schedule_that_was_just_loaded_is_seen_at_once() {
     let browser = enter(&server);
     browser.wait_for_text("No leg has a rotation yet");
     browser.wait(&format!("{BOARD}.drawn().legs.length === 1"));
-    // Whoever has gone too far is told where it is.
+    // A view beyond the schedule links back to the nearest day with legs.
     let (address, _) = server.console();
     let base = address.split("/?").next().unwrap_or_default();
     browser.open(&format!("{base}/?from=2031-01-01T00:00"));

@@ -1,4 +1,4 @@
-//! Files, paper, statements, and the cluster.
+//! Tests of the console's file import, printing, search, SQL and cluster pages.
 
 use std::fs;
 use std::path::Path;
@@ -10,13 +10,13 @@ use serde_json::json;
 
 use super::{BOARD, Client, asked, bar, demo_as, enter, enter_as, look};
 
-/// Who is logged in.
+/// Returns the logged-in role.
 fn role(browser: &Browser) -> String {
     browser.wait("document.querySelector('.role').textContent").as_str().unwrap().to_owned()
 }
 
 #[test]
-fn a_partner_sends_a_new_schedule() {
+fn planner_previews_loads_and_undoes_an_ssim_file() {
     let (server, browser) = demo_as("anna");
     load_schedule(&server, &browser);
 }
@@ -34,7 +34,7 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     browser.wait_for_text("The file is loaded");
     assert_eq!(asked(server, times), "17|03:00:00");
 
-    // The next issue has a flight a quarter of an hour later, and lacks one leg.
+    // The next version of the file delays one flight by 15 minutes and omits one leg.
     let first = fs::read_to_string(&file).unwrap();
     let next = first.replace("EVN07000700+0400  HRG08400840", "EVN07150715+0400  HRG08550855");
     let next: Vec<&str> =
@@ -67,7 +67,7 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn files_that_are_something_else_change_nothing() {
+fn import_rejects_invalid_files_and_accepts_spreadsheet_csv() {
     let server = Server::start();
     let browser = enter(&server);
     browser.press("Data");
@@ -83,7 +83,7 @@ fn files_that_are_something_else_change_nothing() {
     browser.wait_for_text("no text at all");
     choose("cut.ssim", b"1AIRLINE STANDARD SCHEDULE DATA SET     1\n");
     browser.wait_for_text("there is no carrier record");
-    // As a spreadsheet of a German planner writes it.
+    // A single-byte encoding and semicolons, as a German spreadsheet program writes them.
     choose("rotations.csv", b"Name\r\n\xC4thiopien 1\r\n");
     browser.wait_for_text("1 new");
     browser.press("Load it");
@@ -97,7 +97,7 @@ fn files_that_are_something_else_change_nothing() {
 }
 
 #[test]
-fn what_goes_wrong_is_said_on_pages() {
+fn pages_report_errors() {
     let mut server = Server::start();
     server.psql("CREATE ROLE crew LOGIN").expect_success();
     let browser = enter_as(&server, "crew", "");
@@ -109,7 +109,7 @@ fn what_goes_wrong_is_said_on_pages() {
     browser.press("Cluster");
     browser.wait_for_text("All is well");
     server.kill();
-    // A person holds a button down for longer than a program.
+    // Hold the mouse button for a moment, as a person does.
     let link = browser.run(
         "const place = document.querySelector('nav a[href=\"/sql\"]').getBoundingClientRect();
         return [place.x + place.width / 2, place.y + place.height / 2]",
@@ -122,14 +122,14 @@ fn what_goes_wrong_is_said_on_pages() {
 }
 
 #[test]
-fn next_week_of_the_long_haul_fleet_is_on_paper() {
+fn planner_prints_a_week_of_one_fleet() {
     let (server, browser) = demo_as("anna");
     print_week(&server, &browser);
 }
 
 pub(super) fn print_week(server: &Server, browser: &Browser) {
     look(server, browser, "from=2026-11-09T00:00&hour=7&filter=type:359");
-    // A person would see the browser's own dialog here.
+    // Suppress the browser's print dialog.
     browser.run("window.print = () => {}");
     browser.press("View");
     browser.press("Print");
@@ -151,7 +151,7 @@ pub(super) fn print_week(server: &Server, browser: &Browser) {
 }
 
 #[test]
-fn whatever_has_a_name_is_found_by_it() {
+fn search_selects_a_leg_and_updates_the_url() {
     let (server, browser) = demo_as("anna");
     look(&server, &browser, "from=2026-10-20T00:00");
     let leg = asked(
@@ -164,7 +164,7 @@ fn whatever_has_a_name_is_found_by_it() {
     browser.chord(&[], key::ENTER);
     bar(&browser, &leg);
     browser.wait(&format!("{BOARD}.picked.has('{leg}')"));
-    // The address is the view, for whoever gets it.
+    // The URL encodes the view, so it can be shared.
     browser.wait(&format!("location.search.includes('{leg}')"));
     let address = browser.address();
     browser.open("about:blank");
@@ -174,7 +174,7 @@ fn whatever_has_a_name_is_found_by_it() {
 }
 
 #[test]
-fn statements_change_nothing_until_they_may() {
+fn sql_page_is_read_only_by_default() {
     let server = Server::start();
     let browser = enter(&server);
     browser.press("SQL");
@@ -194,13 +194,13 @@ fn statements_change_nothing_until_they_may() {
 }
 
 #[test]
-fn a_node_is_down_and_a_statement_is_slow() {
+fn cluster_page_shows_a_down_node_and_cancels_a_statement() {
     let mut cluster = Cluster::start(3);
     let browser = enter(cluster.node(1));
     browser.press("Cluster");
     browser.wait_for_text("All is well: 3 nodes");
     cluster.kill(3);
-    // The page follows by itself.
+    // The page updates without a reload.
     browser.wait_for_text("Node 3 at");
     browser.wait_for_text("is not reached");
     browser.wait_for_text("rotabase cluster remove 3");
@@ -218,7 +218,7 @@ fn a_node_is_down_and_a_statement_is_slow() {
 }
 
 #[test]
-fn lines_are_asked_for_once() {
+fn lines_are_requested_once() {
     let (server, browser) = demo_as("anna");
     for view in ["from=2026-11-03T00:00", "from=2026-11-03T00:00&filter=type:359&sort=hours"] {
         look(&server, &browser, view);
@@ -228,7 +228,7 @@ fn lines_are_asked_for_once() {
 }
 
 #[test]
-fn names_are_text_on_every_page() {
+fn names_are_html_escaped_on_every_page() {
     const NAME: &str = "<img id=markup>";
     let (server, browser) = demo_as("anna");
     let leg = asked(

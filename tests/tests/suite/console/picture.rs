@@ -1,4 +1,4 @@
-//! The README's picture of the board, of the demo as it is on a fixed day.
+//! Produces the README's screenshot of the board, from the demo on a fixed date.
 
 use std::path::Path;
 
@@ -11,22 +11,22 @@ use super::{BOARD, DAY, asked, log_in, look};
 /// Two days of the long-haul fleet.
 const VIEW: &str = "from=2026-11-02T18:00&hour=28&filter=type:359";
 
-/// The leg that leaves Delhi too early.
+/// Selects the leg with a ground time violation in Delhi.
 const LEG: &str = "SELECT id FROM legs WHERE flight_number = 145 AND departure_airport = 'DEL'
     AND day_of_origin = '2026-11-03'";
 
 const SIZE: (u32, u32) = (1280, 620);
 
-/// What a page may weigh that is read on a telephone.
+/// The maximum file size, so that the README loads quickly on a phone.
 const BYTES_MAX: usize = 200_000;
 
-/// The size that a PNG says in its first chunk.
+/// Returns the width and height from a PNG header.
 fn size(picture: &[u8]) -> (u32, u32) {
     let number = |at: usize| u32::from_be_bytes(picture[at..at + 4].try_into().expect("4 bytes"));
     (number(16), number(20))
 }
 
-/// With `ROTABASE_PICTURES=docs` the picture is written there.
+/// Set `ROTABASE_PICTURES=docs` to write the screenshot to that directory.
 #[test]
 fn the_readme_shows_the_board() {
     let server = Server::demo(DAY, &[]);
@@ -40,7 +40,7 @@ fn the_readme_shows_the_board() {
     look(&server, &browser, &format!("{VIEW}&leg={leg}"));
     browser.wait(&format!("{BOARD}.picked.has('{leg}')"));
     browser.wait(&format!("{BOARD}.drawn().marks.some(it => it.kind === 'ground_time')"));
-    // The card has said who brought the violation.
+    // Wait until the leg's card shows the change that caused the violation.
     browser.wait_for_text("gate at DEL closes earlier");
     browser.run(&format!("return {BOARD}.settled()"));
     let picture = browser.picture();

@@ -1,4 +1,4 @@
-//! Changes whose answers are lost: they are sent again, and stored once.
+//! Tests that a change is stored only once when the console resends it after a lost response.
 
 use rotabase_tests::browser::key;
 use rotabase_tests::server::Server;
@@ -38,7 +38,7 @@ fn a_season_is_retimed_once_though_the_answer_is_lost() {
 }
 
 #[test]
-fn a_change_that_comes_several_times_at_once_is_stored_once() {
+fn concurrent_duplicates_of_a_change_are_stored_once() {
     let server = Server::demo(DAY, &[]);
     let anna = Client::with_key(&server, "anna");
     let sql = format!(

@@ -1,11 +1,11 @@
-//! What the board shows is held against psql.
+//! Compares the board's contents with query results from psql.
 
 use rotabase_tests::server::Server;
 
 use super::{BOARD, Client, DAY, asked, demo_as, enter, enter_as, look};
 
 #[test]
-fn days_are_those_of_utc_whatever_a_role_is_used_to() {
+fn board_uses_utc_days_regardless_of_role_settings() {
     let server = Server::demo(DAY, &[]);
     asked(
         &server,
@@ -44,7 +44,7 @@ fn times_with_seconds_are_kept() {
 }
 
 #[test]
-fn words_of_one_kind_find_the_lines_of_any() {
+fn filters_of_one_kind_are_combined_with_or() {
     let (server, browser) = demo_as("anna");
     let shown = |filter: &str| {
         look(&server, &browser, &format!("from=2026-11-03T00:00&{filter}"));
