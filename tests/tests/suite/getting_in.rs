@@ -1,4 +1,4 @@
-//! The first seconds of a client: its encoding, the names that it calls the database by, and what it finds of its role.
+//! Tests of connection startup: client encodings, database names, role defaults and limits, and TLS.
 
 use std::ffi::OsStr;
 use std::net::TcpStream;
@@ -9,7 +9,7 @@ use rotabase_tests::pooler::Pooler;
 use rotabase_tests::server::Server;
 use rotabase_tests::{certificates, tool};
 
-/// Runs psql over one statement, as a terminal with this encoding does.
+/// Runs one statement in psql with the given client encoding.
 fn psql_in(server: &Server, encoding: &str, statement: &[u8]) -> Output {
     let mut psql = Command::new("psql");
     psql.arg("-XAt").arg(server.conninfo()).env("PGCLIENTENCODING", encoding);
@@ -46,7 +46,7 @@ fn text_is_in_the_encoding_of_the_client() {
 }
 
 #[test]
-fn copy_reads_what_the_client_writes() {
+fn copy_reads_the_client_encoding() {
     let server = Server::start();
     let mut psql = Command::new("psql");
     psql.arg("-XAt").arg(server.conninfo()).env("PGCLIENTENCODING", "LATIN1");
@@ -63,7 +63,7 @@ fn copy_reads_what_the_client_writes() {
 }
 
 #[test]
-fn names_that_tools_try_first_lead_to_the_database() {
+fn default_database_names_connect_to_rotabase() {
     let server = Server::start();
     for name in ["postgres", "template1", "rotabase"] {
         let conninfo = server.conninfo().replace("dbname=rotabase", &format!("dbname={name}"));
@@ -116,7 +116,7 @@ fn roles_have_limits_and_defaults() {
         expired.err
     );
     server.psql("ALTER ROLE ben VALID UNTIL 'infinity'").expect_success();
-    // He may say what his sessions begin with, and is not locked out by what they cannot have.
+    // A role may set its own session defaults, and an invalid default does not prevent login.
     psql("ben", "ALTER ROLE ben SET role = 'rotabase'").expect_success();
     let let_in = psql("ben", "SELECT current_user");
     assert_eq!(let_in.out, "ben\n");
@@ -133,7 +133,7 @@ fn with_tls(more: &[&str]) -> Server {
 }
 
 #[test]
-fn a_full_server_says_so_to_clients_with_tls_too() {
+fn too_many_clients_error_reaches_tls_clients() {
     let server = with_tls(&["--set", "connections_max=2", "--set", "connections_reserved=1"]);
     let silent: Vec<TcpStream> = (0..70)
         .map(|_| TcpStream::connect(("127.0.0.1", server.port)).expect("it listens"))
@@ -146,7 +146,7 @@ fn a_full_server_says_so_to_clients_with_tls_too() {
     drop(silent);
 }
 
-/// Asks for TLS, sends a cancel request that is for nobody, and waits for a proper end.
+/// Negotiates TLS, sends a cancel request for an unknown session, and expects a clean TLS shutdown.
 const CANCEL: &str = r"
 import socket, ssl, struct, sys
 plain = socket.create_connection(('127.0.0.1', int(sys.argv[1])))
@@ -168,7 +168,7 @@ fn a_cancel_request_through_tls_is_ended_properly() {
 }
 
 #[test]
-fn a_pooler_finds_what_proves_a_password() {
+fn pooler_can_query_password_verifiers() {
     let server = Server::start();
     server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret'").expect_success();
     let pooler = Pooler::start_asking(&server);

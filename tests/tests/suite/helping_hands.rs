@@ -1,4 +1,4 @@
-//! Procedures that do what planners would else do leg by leg.
+//! Tests of the planning procedures `delay_leg`, `chain_open_legs` and `assign_open_rotations`.
 
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
@@ -51,7 +51,7 @@ async fn flown() -> (Server, Talk) {
     (server, talk)
 }
 
-/// By how many minutes legs depart later than they were planned to.
+/// Returns each leg's delay in minutes, relative to `LEGS`.
 async fn delays(talk: &Talk) -> Vec<i64> {
     let rows = talk.rows("SELECT flight_number, (extract(epoch FROM departure_time - '2026-11-02 00:00Z') / 60)::int FROM legs ORDER BY 1").await;
     let minutes = rows.iter().map(|row| row.split_once('|').unwrap().1.parse::<i64>().unwrap());
@@ -59,9 +59,9 @@ async fn delays(talk: &Talk) -> Vec<i64> {
 }
 
 #[tokio::test]
-async fn a_delay_pushes_only_what_ground_times_need() {
+async fn delay_propagates_only_as_ground_times_require() {
     let (server, talk) = flown().await;
-    // 60 minutes in MUC, where the airplane needs 25, then 60 in FRA, which needs 30, then 50 to the next rotation.
+    // The ground times are 60 minutes in MUC (25 required), 60 in FRA (30 required), and 50 before the next rotation.
     for (by, expected) in [
         ("35 minutes", [35, 0, 0, 0, 0]),
         ("40 minutes", [40, 5, 0, 0, 0]),
@@ -84,14 +84,14 @@ async fn a_delay_pushes_only_what_ground_times_need() {
     assert!(told.contains(expected), "{told}");
     let change = "SELECT count(*), count(DISTINCT transaction_id) FROM leg_history WHERE event_type = 'LegRescheduled'";
     assert_eq!(talk.rows(change).await, ["4|1"], "it is one change");
-    // Clocks at FRA are followed.
+    // The UTC offset follows FRA's time zone.
     let offsets =
         format!("SELECT departure_utc_offset, arrival_utc_offset FROM legs WHERE id = '{}'", id(1));
     assert_eq!(talk.rows(&offsets).await, ["60|0"]);
 }
 
 #[tokio::test]
-async fn a_delay_is_refused_where_its_statements_would_be() {
+async fn planning_procedures_enforce_rules_and_privileges() {
     let (_server, talk) = flown().await;
     let overlap =
         talk.refused(&format!("CALL delay_leg('{}', '-90 minutes')", id(2)), "23P01").await;
@@ -118,7 +118,7 @@ const CHAINED: &str = "SELECT r.name, string_agg(flight_number::text, ' ' ORDER 
     FROM legs JOIN rotations r ON r.id = rotation_id GROUP BY r.id, r.name ORDER BY 1";
 
 #[tokio::test]
-async fn open_legs_are_chained_by_who_is_ready_first() {
+async fn open_legs_are_chained_first_in_first_out() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     talk.run("INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '30 minutes')").await;
@@ -140,7 +140,7 @@ async fn open_legs_are_chained_by_who_is_ready_first() {
     assert_eq!(talk.rows(CHAINED).await, expected);
     assert_eq!(talk.one("SELECT count(*) FROM schedule_violations").await, "0");
     talk.run("ROLLBACK").await;
-    // Another aircraft type is another airplane, and other carriers and days are left as they are.
+    // Legs of different aircraft types are not chained, and legs of other carriers and days stay open.
     talk.run("UPDATE legs SET aircraft_type = '744' WHERE flight_number = 3").await;
     talk.run("UPDATE legs SET carrier = 'EN' WHERE flight_number = 5").await;
     talk.run("UPDATE legs SET day_of_origin = '2026-11-03' WHERE flight_number = 7").await;
@@ -152,7 +152,7 @@ async fn open_legs_are_chained_by_who_is_ready_first() {
         talk.one("SELECT string_agg(flight_number::text, ' ' ORDER BY 1) FROM open_legs").await,
         "5"
     );
-    // A name that is there already is told from the new one.
+    // A new rotation gets a suffix if its name already exists.
     talk.run("UPDATE legs SET rotation_id = NULL WHERE flight_number = 3").await;
     let told = server.psql("CALL chain_open_legs(); CALL chain_open_legs();").err;
     assert!(told.contains("NOTICE:  2 legs chained into 2 rotations\n"), "{told}");
@@ -180,7 +180,7 @@ async fn onward_flights_of_a_file_are_linked_first() {
         record(3, ("MUC", "FRA"), (800, 860)),
     ];
     let file = ssim::file("LH", &day, &day, &records);
-    // Flight 1 says that its airplane flies flight 3 next.
+    // Flight 1 names flight 3 as its onward flight.
     let onward = |line: &str| {
         if line.starts_with("3 LH    1") {
             format!("{}LH    3{}", &line[..137], &line[144..])
@@ -203,7 +203,7 @@ async fn onward_flights_of_a_file_are_linked_first() {
 }
 
 #[tokio::test]
-async fn rotations_go_to_airplanes_that_are_free_and_there() {
+async fn open_rotations_are_assigned_to_available_airplanes() {
     let (server, talk) = flown().await;
     talk.run("DELETE FROM airplane_rotations WHERE rotation = 'R2'").await;
     talk.run("INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-AIZB', '744')").await;

@@ -1,7 +1,7 @@
-//! Random transactions of several sessions, and a checker that looks for an order which explains what they saw.
+//! Runs random concurrent transactions and checks their histories for isolation anomalies.
 //!
-//! A list is the name of a rotation, which grows by updates; a set is legs that all have the same carrier, airport, day
-//! and rotation, so that it can be read by any of these conditions.
+//! A list is the name of a rotation, which updates append to. A set is a group of legs with the same carrier, airport,
+//! day and rotation, so that it can be read through any of these predicates.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use super::transactions::Talk;
 const LISTS: usize = 4;
 const SETS: usize = 4;
 const SESSIONS: usize = 6;
-/// How many transactions are tried, as far as there is time.
+/// The maximum number of transactions. `LASTS_MAX` may end the run earlier.
 const TRANSACTIONS_MAX: usize = 300;
 const LASTS_MAX: Duration = Duration::from_secs(40);
-/// Fewer that commit say nothing.
+/// The minimum number of commits for the check to be meaningful.
 const COMMITTED_MIN: usize = 30;
 
 fn list_id(list: usize) -> String {
@@ -38,7 +38,7 @@ fn append(list: usize, value: Value) -> String {
     format!("UPDATE rotations SET name = name || '{value},' WHERE id = '{}'", list_id(list))
 }
 
-/// Legs of a set depart one after the other, two minutes apart.
+/// Returns SQL that adds a leg to a set. Legs depart two minutes apart, so they never overlap.
 fn add(set: usize, value: Value) -> String {
     format!(
         "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
@@ -54,7 +54,7 @@ fn letter(set: usize) -> char {
     char::from(b'A' + u8::try_from(set).unwrap())
 }
 
-/// One of the ways to ask for a set.
+/// Returns one of several equivalent queries for a set.
 fn read_set(set: usize, way: usize) -> String {
     let condition = match way {
         0 => format!("carrier = 'S{set}'"),
@@ -72,7 +72,7 @@ fn values(rows: &[String]) -> Vec<Value> {
     parts.filter(|part| !part.is_empty()).map(|part| part.parse().unwrap()).collect()
 }
 
-/// The values that a query gives.
+/// Runs a query and parses the values in its result.
 async fn read(talk: &Talk, sql: &str) -> Result<Vec<Value>, tokio_postgres::Error> {
     let messages = talk.0.simple_query(sql).await?;
     let rows = messages.iter().filter_map(|message| match message {
@@ -82,17 +82,17 @@ async fn read(talk: &Talk, sql: &str) -> Result<Vec<Value>, tokio_postgres::Erro
     Ok(values(&rows.collect::<Vec<_>>()))
 }
 
-/// How a transaction has ended that was told an error.
+/// Classifies a transaction's error as a definite rejection or an unknown outcome.
 fn end_of(error: &tokio_postgres::Error) -> End {
     match error.code().map_or("", |code| code.code()) {
-        // Others were faster, or leaderships move: nothing was stored.
+        // A conflict or a leader change, so nothing was stored.
         "40001" | "40P01" | "57P03" => End::Refused,
         "08007" => End::Unknown,
         _ => panic!("{error:?}"),
     }
 }
 
-/// Runs a random transaction; whatever it was told before it failed has happened to it.
+/// Runs a random transaction. The operations before a failure are recorded too.
 async fn transact(talk: &Talk, begin: &str, dice: &SplitMix, next: &AtomicU32) -> Transaction {
     let mut operations = Vec::new();
     let ended = async {
@@ -125,7 +125,7 @@ async fn transact(talk: &Talk, begin: &str, dice: &SplitMix, next: &AtomicU32) -
     let end = match ended.await {
         Ok(()) => End::Committed,
         Err(error) => {
-            // In a block that has failed; after COMMIT there is none.
+            // End the failed transaction. After a failed COMMIT this does nothing.
             talk.run("ROLLBACK").await;
             end_of(&error)
         }
@@ -181,7 +181,7 @@ const LEVELS: [(&str, Forbids); 3] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn histories_of_one_node_are_what_their_level_promises() {
+async fn single_node_histories_satisfy_their_isolation_level() {
     for (begin, forbids) in LEVELS {
         let server = Server::start_sharded();
         let history = history_of(&[&server], begin).await;
@@ -192,7 +192,7 @@ async fn histories_of_one_node_are_what_their_level_promises() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn histories_of_three_nodes_are_what_their_level_promises() {
+async fn cluster_histories_satisfy_their_isolation_level() {
     for (begin, forbids) in LEVELS {
         let cluster = Cluster::start(3);
         let servers = [cluster.node(1), cluster.node(2), cluster.node(3)];

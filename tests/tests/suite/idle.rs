@@ -1,17 +1,18 @@
-//! What a cluster costs that nobody asks anything.
+//! Measures the network and CPU cost of an idle cluster.
 
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::server::Server;
 
-/// How long it is looked at.
+/// The duration of the measurement.
 const WINDOW: Duration = Duration::from_secs(5);
 
-/// What one heartbeat for each shard would cost: 64 shards to 2 followers each, with answers, 7 times a second.
+/// The frames per second without shared heartbeats: 64 shards, 2 followers each, request and response, 7 times per
+/// second.
 const STORM_FRAMES: f64 = 64.0 * 2.0 * 2.0 * 7.0;
 
-/// Messages, frames and bytes sent so far, and CPU seconds used.
+/// Returns the messages, frames and bytes sent so far, and the CPU seconds used.
 fn spent(server: &Server) -> [f64; 4] {
     let (_, metrics) = server.http("/metrics");
     let number = |name: &str| -> f64 {
@@ -19,7 +20,8 @@ fn spent(server: &Server) -> [f64; 4] {
         lines.next().and_then(|it| it.trim().parse().ok()).unwrap_or_else(|| panic!("no {name}"))
     };
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.pid())).expect("it runs");
-    // After the name, which may hold anything: state, then 10 more, then user and system time in ticks.
+    // The process name may contain any character. After it come the state, 10 more fields, and user and system time in
+    // ticks.
     let after = stat.rsplit(')').next().expect("a name");
     let ticks: f64 = after.split_whitespace().skip(11).take(2).flat_map(str::parse::<f64>).sum();
     [
@@ -55,7 +57,7 @@ fn idle_shards_share_their_heartbeats() {
         bytes / 1000.0,
         cpu * 100.0
     );
-    // However slow the machine is, messages travel together.
+    // Messages share frames regardless of the host's speed.
     assert!(frames < STORM_FRAMES / 2.0, "{frames} frames/s");
     assert!(frames < messages / 2.0, "{frames} frames/s for {messages} messages/s");
 }

@@ -1,4 +1,4 @@
-//! What each isolation level promises: rows that were read, keys that were looked for in vain, and conditions.
+//! Tests the guarantees of each isolation level for rows that were read, keys that were not found, and predicates.
 
 use rotabase_tests::cluster::Cluster;
 
@@ -8,7 +8,7 @@ const SERIALIZABLE: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
 const REPEATABLE: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 const WRITE: &str = "INSERT INTO rotations (name) VALUES ('beside')";
 
-/// Looks whether two rotations are empty.
+/// Returns equivalent queries that count the legs of two rotations.
 fn looks(a: &str, b: &str) -> Vec<String> {
     vec![
         format!("SELECT count(*) FROM legs WHERE rotation_id = '{a}' OR rotation_id = '{b}'"),
@@ -30,7 +30,7 @@ fn looks(a: &str, b: &str) -> Vec<String> {
     ]
 }
 
-/// Has two sessions look whether both rotations are empty, and each fill one of them.
+/// Attempts write skew: two sessions each see both rotations empty, and each fills one. The second commit must fail.
 async fn skew(one: &Talk, other: &Talk) {
     for begin in ["BEGIN", REPEATABLE, SERIALIZABLE] {
         for (number, look) in looks(R1, R2).into_iter().enumerate() {
@@ -50,14 +50,14 @@ async fn skew(one: &Talk, other: &Talk) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn looking_and_finding_nothing_is_reading() {
+async fn empty_reads_prevent_write_skew() {
     let (_server, one, other) = two().await;
     one.run("DELETE FROM legs").await;
     skew(&one, &other).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_same_through_different_nodes() {
+async fn empty_reads_prevent_write_skew_across_nodes() {
     let cluster = Cluster::start(3);
     let (one, other) = (Talk::to(cluster.node(1)).await, Talk::to(cluster.node(2)).await);
     for talk in [&one, &other] {
@@ -69,7 +69,7 @@ async fn the_same_through_different_nodes() {
     ])
     .await;
     skew(&one, &other).await;
-    // What is looked for by an id that nobody has is held against other nodes, too.
+    // A lookup of a missing id also conflicts with an insert on another node.
     let id = |number: usize| format!("00000000-0000-4000-8000-00000000{number:04}");
     let add = |number| {
         leg(None, number, 3, "FRA", "MUC")
@@ -90,7 +90,7 @@ async fn the_same_through_different_nodes() {
     }
 }
 
-/// What is asked, what comes that makes a difference to it, and what does not.
+/// Returns triples of a query, a write that affects its result, and a write that does not.
 fn conditions() -> Vec<(&'static str, String, String)> {
     let add = |carrier: &str, from: &str, hour: usize| {
         leg(None, 7, hour, from, "MUC").replace("'LH'", &format!("'{carrier}'"))
@@ -160,7 +160,7 @@ fn conditions() -> Vec<(&'static str, String, String)> {
 async fn serializable_holds_for_every_condition() {
     for (look, touches, does_not) in conditions() {
         let (_server, one, other) = two().await;
-        // Below it, what comes into a range is no clash.
+        // Below SERIALIZABLE, a phantom is not a conflict.
         one.run_all(&[REPEATABLE, look, WRITE]).await;
         let before = one.one(look).await;
         if look.contains("FROM legs") && !look.contains("max") {
@@ -180,14 +180,14 @@ async fn serializable_holds_for_every_condition() {
         one.run_all(&[SERIALIZABLE, look, WRITE]).await;
         other.run(&touches).await;
         assert!(one.0.batch_execute("COMMIT").await.is_err(), "{look} missed {touches}");
-        // Who only reads is told what was there at one instant, and nothing else.
+        // A read-only transaction reads one snapshot and never conflicts.
         one.run_all(&[SERIALIZABLE, look]).await;
         other.run("INSERT INTO airports (code) VALUES ('ZRH')").await;
         one.run("COMMIT").await;
     }
 }
 
-/// Moves a leg by some minutes.
+/// Returns SQL that shifts a leg by `minutes`.
 fn retime(number: usize, minutes: i32) -> String {
     format!(
         "UPDATE legs SET departure_time = departure_time + interval '{minutes} minutes', \
@@ -196,7 +196,7 @@ fn retime(number: usize, minutes: i32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn planners_of_different_legs_of_a_rotation_are_not_in_each_others_way() {
+async fn changes_to_different_legs_of_a_rotation_do_not_conflict() {
     let (_server, one, other) = two().await;
     one.run_all(&[&leg(Some(R1), 2, 12, "MUC", "FRA"), &leg(Some(R1), 3, 16, "FRA", "MUC")]).await;
     for begin in ["BEGIN", REPEATABLE, SERIALIZABLE] {
@@ -204,25 +204,25 @@ async fn planners_of_different_legs_of_a_rotation_are_not_in_each_others_way() {
         one.run_all(&[begin, &read(1), &format!("{} RETURNING *", retime(1, 5))]).await;
         other.run_all(&[begin, &read(2), &retime(2, 5)]).await;
         other.run("COMMIT").await;
-        // Another one comes, and one goes.
+        // Inserting and deleting other legs does not conflict either.
         other.run(&leg(Some(R1), 4, 20, "MUC", "FRA")).await;
         other.run("DELETE FROM legs WHERE flight_number = 4").await;
         one.run("COMMIT").await;
     }
     let times = "SELECT string_agg(to_char(departure_time AT TIME ZONE 'UTC', 'HH24:MI'), ' ' ORDER BY flight_number) FROM legs";
     assert_eq!(one.one(times).await, "08:15 12:15 16:00");
-    // Each of them is right alone, and both are not.
+    // Each change is valid alone, but together they make the legs overlap.
     one.run_all(&["BEGIN", &retime(1, 110)]).await;
     other.run_all(&["BEGIN", &retime(2, -110), "COMMIT"]).await;
     let error = one.refused("COMMIT", "40001").await;
     assert!(error.detail().unwrap_or_default().contains("overlap in time"), "{error:?}");
-    // The same leg is one row.
+    // Two changes to the same leg conflict.
     one.run_all(&["BEGIN", &retime(1, 1)]).await;
     other.run_all(&["BEGIN", &retime(1, 1), "COMMIT"]).await;
     let error = one.refused("COMMIT", "40001").await;
     let detail = error.detail().unwrap_or_default();
     assert!(detail.starts_with("Leg LH1 FRA of 2026-03-01 ("), "{detail}");
-    // Whoever names the version wants the whole rotation as it was.
+    // A condition on `version` conflicts with any change to the rotation.
     let version = one.one("SELECT version FROM legs WHERE flight_number = 3").await;
     one.run_all(&["BEGIN", &format!("{} AND version = {version}", retime(3, 1))]).await;
     other.run(&retime(1, 1)).await;
@@ -230,14 +230,14 @@ async fn planners_of_different_legs_of_a_rotation_are_not_in_each_others_way() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_read_committed_block_sees_what_others_do_beside_it() {
+async fn read_committed_sees_concurrent_commits() {
     let (_server, one, other) = two().await;
     one.run(&leg(Some(R1), 2, 12, "MUC", "FRA")).await;
     one.run_all(&["BEGIN", &retime(1, 5)]).await;
     other.run(&retime(2, 7)).await;
     let seen = "SELECT to_char(departure_time AT TIME ZONE 'UTC', 'HH24:MI') FROM legs ORDER BY 1";
     assert_eq!(one.rows(seen).await, ["08:05", "12:07"]);
-    // It goes on from there.
+    // Later statements build on the other session's change.
     one.run_all(&[&retime(2, 1), "SAVEPOINT s", &retime(1, 1), "ROLLBACK TO s"]).await;
     other.run("INSERT INTO airports (code) VALUES ('HAM')").await;
     one.run("COMMIT").await;
@@ -245,7 +245,7 @@ async fn a_read_committed_block_sees_what_others_do_beside_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rows_that_were_read_count_and_their_neighbours_do_not() {
+async fn only_rows_that_were_read_cause_conflicts() {
     let (_server, one, other) = two().await;
     one.run(&leg(Some(R1), 2, 12, "MUC", "FRA")).await;
     let read = "SELECT * FROM legs WHERE flight_number = 1";
@@ -255,7 +255,7 @@ async fn rows_that_were_read_count_and_their_neighbours_do_not() {
     one.run_all(&["BEGIN", read, WRITE]).await;
     other.run(&retime(1, 5)).await;
     one.refused("COMMIT", "40001").await;
-    // A leg that has left its rotation is another row.
+    // Moving a leg into or out of a rotation changes its row.
     one.run_all(&["BEGIN", read, WRITE]).await;
     other.run("UPDATE legs SET rotation_id = NULL WHERE flight_number = 1").await;
     one.refused("COMMIT", "40001").await;
@@ -265,7 +265,7 @@ async fn rows_that_were_read_count_and_their_neighbours_do_not() {
     one.run_all(&["BEGIN", read, WRITE]).await;
     other.run(&retime(2, 5)).await;
     one.run("COMMIT").await;
-    // The rotation is a row as well, and its legs are others.
+    // Reading a rotation's row does not conflict with retiming its legs.
     one.run_all(&["BEGIN", "SELECT * FROM rotations WHERE name = 'R1'", WRITE]).await;
     other.run(&retime(2, 5)).await;
     one.run("COMMIT").await;

@@ -1,5 +1,5 @@
-//! Every key word of PostgreSQL at every place where a name can stand: what PostgreSQL 15 takes is taken, with the same
-//! names of columns, and what it refuses is refused with the same SQLSTATE.
+//! Tries every PostgreSQL keyword in every position where an identifier can appear. The column names or the SQLSTATE
+//! must match PostgreSQL 15.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use tokio_postgres::{Client, NoTls};
 
 const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
 
-/// Statements with `?` for the word.
+/// Statement templates, with `?` in place of the keyword.
 const PLACES: &[&str] = &[
     "SELECT 1 AS ?",
     "SELECT 1 ?",
@@ -70,12 +70,13 @@ const PLACES: &[&str] = &[
     "SELECT public.?(1)",
 ];
 
-/// Words that are taken though PostgreSQL refuses them: `leading` is a column here, and `SELECT INTO` is refused later.
+/// Whether Rotabase accepts a word that PostgreSQL rejects: `leading` is a valid column name, and `SELECT INTO` is
+/// rejected later.
 fn is_taken(place: &str, word: &str) -> bool {
     word == "leading" || word == "into" && place.starts_with("SELECT ?")
 }
 
-/// What PostgreSQL makes of these is not offered: a type written as `int ARRAY`, and `FROM current_date`.
+/// Whether the word forms unsupported syntax: a type written as `int ARRAY`, or `FROM current_date` and similar.
 fn is_not_offered(place: &str, word: &str) -> bool {
     place == "SELECT 1::int ?" && word == "array"
         || place == "SELECT * FROM ?"
@@ -90,7 +91,7 @@ async fn connect(conninfo: &str) -> Client {
     client
 }
 
-/// The names of a statement's columns, or its SQLSTATE.
+/// Prepares a statement and returns its column names or its SQLSTATE.
 async fn outcome(client: &Client, sql: &str) -> String {
     match client.prepare(sql).await {
         Ok(statement) => statement
@@ -107,7 +108,7 @@ async fn outcome(client: &Client, sql: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn key_words_are_names_where_postgresql_takes_them() {
+async fn keywords_are_identifiers_where_postgresql_allows_them() {
     let (server, postgres) = (Server::start(), Postgres::start());
     postgres.psql(SCHEMA).expect_success();
     let (ours, theirs) = (connect(&server.conninfo()).await, connect(&postgres.conninfo()).await);

@@ -1,11 +1,10 @@
-//! A table of so many rows that it is read in parts, by other threads than the statement's: whoever asks, and however
-//! much at a time, gets each row once.
+//! Tests parallel scans of a large table. Queries, cursors and limits must return each row exactly once.
 
 use std::collections::BTreeSet;
 
 use rotabase_tests::server::Server;
 
-/// More legs than a statement reads by itself (65,536), of flights that are flown daily.
+/// The number of legs, above the threshold of 65,536 for a parallel scan.
 const LEGS: usize = 70_000;
 
 fn load() -> Server {
@@ -26,7 +25,7 @@ fn ids(server: &Server, script: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_large_table_is_read_once_and_whole_by_whatever_asks() {
+fn large_table_scans_return_each_row_once() {
     let server = load();
     let all: BTreeSet<String> = ids(&server, "SELECT id FROM legs").into_iter().collect();
     assert_eq!(all.len(), LEGS);
@@ -49,7 +48,7 @@ fn a_large_table_is_read_once_and_whole_by_whatever_asks() {
 }
 
 #[test]
-fn what_a_block_has_changed_is_seen_in_a_large_table() {
+fn large_table_scans_see_own_uncommitted_writes() {
     let server = load();
     let script = "BEGIN;
         DELETE FROM legs WHERE flight_number = 1 AND day_of_origin < '2026-02-01';

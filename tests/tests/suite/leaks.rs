@@ -1,4 +1,4 @@
-//! What a session leaves to whoever uses its connection next, and what a transaction leaves that was rolled back.
+//! Tests that no state leaks to the next user of a connection or out of a rolled-back transaction.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ async fn connect(conninfo: &str) -> Client {
     client
 }
 
-/// The last value that a text gives, or the SQLSTATE of its error.
+/// Runs SQL and returns the first value of its last row, or the SQLSTATE of its error.
 async fn last(client: &Client, sql: &str) -> String {
     let messages = match client.simple_query(sql).await {
         Ok(messages) => messages,
@@ -27,7 +27,7 @@ async fn last(client: &Client, sql: &str) -> String {
     messages.iter().rev().find_map(value).unwrap_or_default()
 }
 
-/// Texts that are run one after the other on one connection, each with what it gives last.
+/// Runs each SQL string in order on one connection and asserts its last value.
 async fn check(client: &Client, steps: &[(&str, &str)]) {
     for (sql, expected) in steps {
         assert_eq!(last(client, sql).await, *expected, "{sql}");
@@ -35,7 +35,7 @@ async fn check(client: &Client, steps: &[(&str, &str)]) {
 }
 
 #[tokio::test]
-async fn settings_end_with_what_they_were_set_for() {
+async fn settings_revert_at_the_end_of_their_scope() {
     let server = Server::start();
     let client = server.connect().await;
     let name = "SHOW application_name";
@@ -47,7 +47,7 @@ async fn settings_end_with_what_they_were_set_for() {
             ("SELECT set_config('application_name', 'failed', false), 1 / 0", "22012"),
             ("SELECT 1", "1"),
             (name, ""),
-            // An error among rows that are made after the first have been sent.
+            // The error occurs after the first rows have been sent.
             (
                 "SELECT CASE g WHEN 1 THEN set_config('application_name', 'late', false) END, 1 / (5000 - g) FROM generate_series(1, 9000) g",
                 "22012",
@@ -70,7 +70,7 @@ async fn settings_end_with_what_they_were_set_for() {
 }
 
 #[tokio::test]
-async fn a_text_of_several_statements_is_one_transaction() {
+async fn multi_statement_query_is_one_transaction() {
     let server = Server::start();
     let client = server.connect().await;
     let timeout = "SHOW statement_timeout";
@@ -129,7 +129,7 @@ async fn discard_all_leaves_nothing() {
 
 /// Two clients of a pooler take turns on one connection.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pooled_connection_says_nothing_of_who_had_it_before() {
+async fn pooled_connection_leaks_no_settings() {
     let server = Server::start();
     let pooler = Pooler::start(&server, 1);
     let (one, other) = (connect(&pooler.conninfo()).await, connect(&pooler.conninfo()).await);
@@ -151,7 +151,7 @@ async fn a_pooled_connection_says_nothing_of_who_had_it_before() {
 }
 
 #[tokio::test]
-async fn definitions_belong_to_their_transaction() {
+async fn ddl_is_transactional() {
     let server = Server::start();
     let (client, other) = (server.connect().await, server.connect().await);
     let views = "SELECT count(*) FROM pg_class WHERE relname IN ('v1', 'v2', 'v3', 'v4')";
@@ -175,7 +175,7 @@ async fn definitions_belong_to_their_transaction() {
     .await;
     check(&other, &[(views, "0"), (role, "0"), ("SELECT x FROM v1", "42P01")]).await;
     check(&client, &[("ROLLBACK", ""), (views, "0"), (role, "0"), (granted, "0")]).await;
-    // What is refused takes the definitions with it, and what is stored brings them.
+    // A failed commit discards the DDL, and a successful one publishes it.
     let block = "BEGIN; CREATE VIEW v1 AS SELECT 7 AS x; CREATE ROLE planner; INSERT INTO airports (code) VALUES ('AAA')";
     client.batch_execute(block).await.unwrap();
     other.batch_execute("INSERT INTO airports (code) VALUES ('AAA')").await.unwrap();
@@ -187,16 +187,16 @@ async fn definitions_belong_to_their_transaction() {
         &[("SELECT x FROM v1", "7"), (role, "1"), ("SELECT count(*) FROM airports", "1")],
     )
     .await;
-    // Others' definitions of the meantime stand.
+    // Concurrent DDL of other sessions is preserved.
     client.batch_execute("BEGIN; CREATE VIEW v3 AS SELECT 3").await.unwrap();
     other.batch_execute("CREATE VIEW v4 AS SELECT 4; DROP VIEW v1").await.unwrap();
     check(&client, &[("COMMIT", ""), ("SELECT * FROM v4", "4"), ("SELECT * FROM v1", "42P01")])
         .await;
 }
 
-/// A view and the rotation that is created with it are both there after a crash, or none of them.
+/// After a crash, a view and the rotation created in the same transaction either both exist or neither does.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn definitions_survive_a_crash_with_their_transaction_or_not_at_all() {
+async fn ddl_and_data_commit_atomically_across_a_crash() {
     const CRASHES: u64 = 4;
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");

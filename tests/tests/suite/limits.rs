@@ -1,4 +1,4 @@
-//! Clients in numbers that a system does not expect at first: descriptors, connections, and who is turned away.
+//! Tests of file descriptor and connection limits under many clients.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -9,7 +9,7 @@ use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 use tempfile::TempDir;
 
-/// A server that a shell starts with these limits on descriptors, in a directory that outlives it.
+/// Starts a server under the given `ulimit` options, and returns it with its directory.
 fn limited(ulimit: &str, arguments: &[&str]) -> (TempDir, Server) {
     let directory = tempfile::tempdir().expect("a directory");
     let mut shell = Command::new("sh");
@@ -20,7 +20,7 @@ fn limited(ulimit: &str, arguments: &[&str]) -> (TempDir, Server) {
     (directory, started.unwrap_or_else(|printed| panic!("it did not start: {printed}")))
 }
 
-/// Logs in many times over, or only connects, says so, and stays until its input ends.
+/// Opens many connections, optionally logs in on each, prints a line, and keeps them open until its input ends.
 const MANY: &str = r"
 import resource, socket, struct, sys
 port, count, logs_in = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3] == 'in'
@@ -42,7 +42,7 @@ print('there', flush=True)
 sys.stdin.read()
 ";
 
-/// Runs `look` while so many clients are there.
+/// Runs `look` while `count` connections are open.
 fn among(port: u16, count: usize, how: &str, look: impl FnOnce()) {
     let mut many = Command::new(tool::python())
         .args(["-c", MANY, &port.to_string(), &count.to_string(), how])
@@ -59,7 +59,7 @@ fn among(port: u16, count: usize, how: &str, look: impl FnOnce()) {
 }
 
 #[test]
-fn there_are_more_clients_than_a_process_may_have_files_at_first() {
+fn server_raises_its_soft_descriptor_limit() {
     let (_directory, server) = limited("-Sn 1024", &["--set", "connections_max=1500"]);
     among(server.port, 1200, "in", || {
         let sessions = "SELECT count(*) >= 1200 FROM pg_stat_activity";
@@ -68,7 +68,7 @@ fn there_are_more_clients_than_a_process_may_have_files_at_first() {
 }
 
 #[test]
-fn connections_are_as_many_as_there_are_files() {
+fn connections_max_is_lowered_to_the_descriptor_limit() {
     let (_directory, server) = limited("-n 1024", &["--set", "connections_max=1000"]);
     let most: usize = server.psql("SHOW max_connections").expect_success().trim().parse().unwrap();
     assert!((200..1000).contains(&most), "{most}");
@@ -83,7 +83,7 @@ fn connections_are_as_many_as_there_are_files() {
 }
 
 #[test]
-fn silent_connections_to_the_metrics_keep_nobody_out() {
+fn idle_http_connections_do_not_block_other_clients() {
     let (_directory, server) = limited("-n 1024", &[]);
     among(server.http, 1100, "silent", || {
         let begun = Instant::now();
@@ -94,11 +94,11 @@ fn silent_connections_to_the_metrics_keep_nobody_out() {
 }
 
 #[test]
-fn a_slow_client_of_the_metrics_is_not_waited_for() {
+fn slow_http_client_is_disconnected() {
     let server = Server::start();
     let mut slow = TcpStream::connect(("127.0.0.1", server.http)).expect("it listens");
     let begun = Instant::now();
-    // A letter a second would take for ever.
+    // Send one byte per second until the server closes the connection.
     for letter in b"GET /metrics HTTP/1.1\r\nX-Long: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa" {
         if slow.write_all(&[*letter]).is_err() {
             break;

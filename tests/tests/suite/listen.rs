@@ -1,4 +1,4 @@
-//! `LISTEN` and `NOTIFY`: between sessions as in PostgreSQL, and of violations as they appear.
+//! Tests of `LISTEN` and `NOTIFY` between sessions, and of notifications for new violations.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ use tokio_postgres::{AsyncMessage, Client, NoTls, Notification};
 
 const ROTATION: &str = "00000000-0000-4000-8000-000000000001";
 
-/// A session and what it is notified of.
+/// A connection and the notifications that it receives.
 struct Session {
     client: Client,
     notifications: UnboundedReceiver<Notification>,
@@ -48,7 +48,8 @@ impl Session {
         (next.channel().to_owned(), next.payload().to_owned())
     }
 
-    /// What has come by now: an own notification is told in order with the others.
+    /// Returns the payloads received so far. Notifications arrive in order, so it sends itself a marker and reads up to
+    /// that.
     async fn so_far(&mut self) -> Vec<String> {
         self.run("LISTEN mark; NOTIFY mark; UNLISTEN mark").await;
         let mut payloads = Vec::new();
@@ -76,7 +77,7 @@ fn leg(number: i32, from: &str, to: &str, departure: &str, arrival: &str) -> Str
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_listener_is_told_each_violation_that_appears_and_no_other() {
+async fn listener_is_notified_of_new_violations_only() {
     let server = Server::start();
     let (mut listener, planner) = (Session::of(&server).await, Session::of(&server).await);
     listener.run("LISTEN schedule_violations").await;
@@ -98,7 +99,7 @@ async fn a_listener_is_told_each_violation_that_appears_and_no_other() {
     }
     assert_eq!((&told["kind"], &told["rotation_id"]), (&"ground_time".into(), &ROTATION.into()));
 
-    // The same violation in a row of its own: the leg departs at another time, and the ground time is still short.
+    // Changing an existing violation sends no notification: the ground time differs but is still too short.
     planner
         .run(
             "UPDATE legs SET departure_time = departure_time - interval '5 minutes', \
@@ -106,7 +107,7 @@ async fn a_listener_is_told_each_violation_that_appears_and_no_other() {
         )
         .await;
     planner.run("UPDATE airports SET minimum_ground_time = '50 minutes' WHERE code = 'MUC'").await;
-    // One that is new: nothing departs from JFK in this rotation.
+    // A new violation: the previous leg does not arrive in JFK.
     planner.run(&leg(402, "JFK", "MUC", "12:00", "13:00")).await;
     let told = listener.violation().await;
     assert_eq!(told["kind"], "continuity", "{told}");
@@ -123,12 +124,12 @@ async fn a_listener_is_told_each_violation_that_appears_and_no_other() {
     rotations.sort();
     assert_eq!(rotations, [format!("\"{ROTATION}\""), "null".to_owned()]);
     assert!(listener.so_far().await.is_empty());
-    // One rotation for two airplanes: the second has it beside the first.
+    // Assigning one rotation to two airplanes is a violation of the second airplane.
     planner.run("INSERT INTO airplanes (registration) VALUES ('D-AIZA'), ('D-AIZB')").await;
     let both =
         format!("INSERT INTO airplane_rotations SELECT registration, '{ROTATION}' FROM airplanes");
     planner.run(&both).await;
-    // What its ground times are short of comes before it.
+    // Skip the ground time violations that arrive first.
     let of_airplane = loop {
         let told = listener.violation().await;
         if told["kind"] == "airplane" {
@@ -170,7 +171,7 @@ async fn notifications_are_sent_when_their_transaction_commits() {
     for payload in expected {
         assert_eq!(listener.next().await, ("b".to_owned(), payload));
     }
-    // A session in a block is told when the block has ended.
+    // A session in a transaction receives notifications only after it ends.
     listener.run("BEGIN").await;
     sender.run("NOTIFY b, '6'").await;
     listener.run("SELECT 1").await;

@@ -1,10 +1,10 @@
-//! Time zones of airports, and the UTC offsets of legs that follow from them.
+//! Tests of airport time zones and the UTC offsets of legs that are derived from them.
 
 use rotabase_tests::server::Server;
 
 const AIRPORTS: &str = "INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin'), ('JFK', 'America/New_York'), ('MUC', NULL);";
 
-/// A leg from FRA to JFK on a day, by its flight number; `more` are further columns, and `values` what they are.
+/// Returns SQL that inserts a leg from FRA to JFK. `more` and `values` list additional columns and their values.
 fn leg(number: u32, day: &str, more: &str, values: &str) -> String {
     format!(
         "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time{more})
@@ -15,12 +15,12 @@ fn leg(number: u32, day: &str, more: &str, values: &str) -> String {
 const OFFSETS: &str = "SELECT flight_number, departure_utc_offset, arrival_utc_offset, revision FROM legs ORDER BY 1;";
 
 #[test]
-fn a_time_zone_is_a_column_like_others() {
+fn time_zone_changes_have_revisions_and_history() {
     let server = Server::start();
     let ask = "SELECT code, time_zone, version, revision FROM airports ORDER BY code;";
     let shown = server.psql(&format!("{AIRPORTS}{ask}")).expect_success();
     assert!(shown.contains("FRA|Europe/Berlin|3|1\nJFK|America/New_York|3|1\nMUC||1|1"), "{shown}");
-    // A statement is one change, whatever it changes.
+    // An UPDATE increments the revision once, however many columns it changes.
     let shown = server.psql(
         "UPDATE airports SET time_zone = 'europe/berlin', minimum_ground_time = '00:40' WHERE code = 'MUC' RETURNING time_zone, revision;
          UPDATE airports SET time_zone = 'Europe/Berlin' WHERE code = 'MUC' RETURNING revision;
@@ -45,7 +45,7 @@ fn a_time_zone_is_a_column_like_others() {
 }
 
 #[test]
-fn a_time_zone_that_there_is_not_is_refused() {
+fn unknown_time_zone_is_rejected() {
     let server = Server::start();
     for statement in [
         "INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Frankfurt');",
@@ -62,7 +62,7 @@ fn a_time_zone_that_there_is_not_is_refused() {
 }
 
 #[test]
-fn exports_load_with_the_column_and_without() {
+fn airport_exports_load_with_and_without_time_zone() {
     let server = Server::start();
     for (rows, shown) in [
         ("FRA,00:45:00,1,7,Europe/Berlin", "FRA|00:45:00|7|Europe/Berlin"),
@@ -100,7 +100,8 @@ fn offsets_follow_from_the_time_zone() {
     let shown = server.psql(&format!("{}{OFFSETS}", script.concat())).expect_success();
     let expected = "1|0|0|1\n2|60|-300|1\n3|60|-240|1\n4|120|-240|1\n5|120|-300|1\n6|120|7|1";
     assert!(shown.contains(expected), "{shown}");
-    // What is written back gives nothing; another value counts, and what does not move stays.
+    // Writing an offset's old value does not pin it, a different value overrides the zone, and unmoved times keep their
+    // offsets.
     let shown = server.psql(&format!(
         "UPDATE legs SET departure_time = departure_time + interval '31 days', arrival_time = arrival_time + interval '31 days',
              departure_utc_offset = departure_utc_offset, arrival_utc_offset = -300 WHERE flight_number = 2;
@@ -121,7 +122,7 @@ fn offsets_follow_from_the_time_zone() {
 }
 
 #[test]
-fn rows_of_one_statement_say_it_or_leave_it_out() {
+fn one_insert_can_mix_explicit_and_default_offsets() {
     let server = Server::start();
     let shown = server.psql(&format!(
         "{AIRPORTS}
@@ -136,7 +137,7 @@ fn rows_of_one_statement_say_it_or_leave_it_out() {
 }
 
 #[test]
-fn a_copy_of_legs_follows_it_unless_it_says_offsets_and_ssim_says_its_own() {
+fn copy_derives_omitted_offsets_and_ssim_keeps_its_own() {
     let server = Server::start();
     let file = server.data().join("out.ssim");
     let shown = server.psql(&format!(
@@ -162,7 +163,7 @@ TRUNCATE legs;
 }
 
 #[test]
-fn a_copy_over_what_is_there_re_times_no_clock_by_itself() {
+fn copy_upsert_keeps_offsets_of_unmoved_legs() {
     let server = Server::start();
     let (one, two) = (leg(1, "2026-07-01", "", ""), leg(2, "2026-07-01", "", ""));
     let file = server.data().join("legs.csv");
@@ -186,7 +187,7 @@ fn a_copy_over_what_is_there_re_times_no_clock_by_itself() {
 }
 
 #[test]
-fn a_block_sees_its_own_time_zones_and_others_do_not() {
+fn uncommitted_time_zones_apply_only_in_their_transaction() {
     let server = Server::start();
     let (one, two) = (leg(1, "2026-07-01", "", ""), leg(2, "2026-07-01", "", ""));
     let shown = server
@@ -198,9 +199,9 @@ fn a_block_sees_its_own_time_zones_and_others_do_not() {
     assert!(shown.contains("1|120|-240|1\n") && shown.contains("1|0|0|1\n"), "{shown}");
 }
 
-/// An INSERT waits for nothing that is to be read, but for this.
+/// An INSERT normally does not wait for the projections, but it must see acknowledged time zone changes.
 #[tokio::test]
-async fn whoever_inserts_sees_the_zones_that_anybody_was_told_of() {
+async fn insert_sees_time_zones_acknowledged_to_other_sessions() {
     let server = Server::start();
     let (planner, other) = (server.connect().await, server.connect().await);
     planner.batch_execute(AIRPORTS).await.unwrap();
@@ -216,7 +217,7 @@ async fn whoever_inserts_sees_the_zones_that_anybody_was_told_of() {
 }
 
 #[test]
-fn legs_are_timed_by_the_clocks_of_their_airports() {
+fn legs_can_be_retimed_in_airport_local_time() {
     let server = Server::start();
     let shown = server.psql(&format!(
         "{AIRPORTS}{}{}

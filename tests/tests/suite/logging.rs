@@ -1,4 +1,4 @@
-//! What the server's log says of its clients: who comes, what they run where that is asked for, and who changes roles.
+//! Tests the logging of connections, statements and role changes.
 
 use std::process::Command;
 
@@ -12,13 +12,13 @@ fn as_user(server: &Server, user: &str, more: &str, script: &str) -> Printed {
     tool::run(psql.env("PGPASSWORD", "secret"), script)
 }
 
-/// The lines of the log with this text.
+/// Returns the log lines that contain `text`.
 fn lines(log: &str, text: &str) -> Vec<String> {
     log.lines().filter(|line| line.contains(text)).map(str::to_owned).collect()
 }
 
 #[test]
-fn statements_are_logged_as_asked() {
+fn log_statement_selects_the_logged_statements() {
     let server = Server::start();
     for (level, expected) in [("none", 0), ("ddl", 1), ("mod", 3), ("all", 4)] {
         let script = format!(
@@ -68,7 +68,7 @@ async fn prepared_statements_are_logged_with_their_parameters_and_durations() {
 }
 
 #[test]
-fn only_what_is_slow_is_logged() {
+fn only_slow_statements_are_logged() {
     let server = Server::start();
     let script = "SET log_min_duration_statement = '50ms';
         SELECT 'quick one'; SELECT 'slow one', pg_sleep(0.06);
@@ -81,7 +81,7 @@ fn only_what_is_slow_is_logged() {
 }
 
 #[test]
-fn those_who_come_and_go_are_logged() {
+fn connections_and_disconnections_are_logged() {
     let server = Server::start();
     server
         .psql(
@@ -121,7 +121,7 @@ fn changes_of_roles_are_always_logged_and_no_password_is() {
 }
 
 #[test]
-fn only_administrators_say_what_is_logged() {
+fn only_administrators_change_logging_settings() {
     let server = Server::start();
     server.psql("CREATE ROLE anna LOGIN PASSWORD 'secret';").expect_success();
     let denied = "permission denied to set parameter \"log_statement\"";
@@ -136,7 +136,7 @@ fn only_administrators_say_what_is_logged() {
     }
     let refused = as_user(&server, "anna", "options='-c log_statement=none'", "SELECT 1");
     assert!(refused.err.contains(denied), "{refused:?}");
-    // What an administrator has set for her counts, and stays.
+    // A logging default set by an administrator applies, and survives the role's RESET ALL.
     server
         .psql("ALTER ROLE anna SET log_statement = 'all'; ALTER ROLE anna SET work_mem = '1MB'")
         .expect_success();

@@ -1,4 +1,4 @@
-//! Nodes that are started on an empty directory in the place of a member, since its disk is lost or not mounted.
+//! Tests nodes that start on an empty directory at a member's address, because its disk is lost or not mounted.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use rotabase_tests::server::Server;
 
 const VERBOSE: [&str; 5] = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
 
-/// Members that run call each other at least that often.
+/// The maximum interval at which running members contact each other.
 const CALLED_WITHIN: Duration = Duration::from_secs(2);
 
 fn lose_disk(cluster: &mut Cluster, node: usize) {
@@ -16,11 +16,11 @@ fn lose_disk(cluster: &mut Cluster, node: usize) {
 }
 
 #[test]
-fn a_member_without_its_disk_takes_nothing_and_is_replaced_by_what_it_is_told() {
+fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     let mut cluster = Cluster::start(3);
     cluster.node(1).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
     lose_disk(&mut cluster, 3);
-    // As the first node of a cluster is started.
+    // Start it without `--join`, like the first node of a cluster.
     let (data, peer) = (cluster.data(3), cluster.peer(3).to_owned());
     let misplaced = Server::start_on(&data, &["--peer", &peer]);
     let started = Instant::now();
@@ -64,7 +64,7 @@ fn a_member_is_started_again_with_the_arguments_it_has_joined_with() {
 }
 
 #[test]
-fn a_database_with_data_of_its_own_goes_on_whoever_calls_it() {
+fn database_with_its_own_data_keeps_serving_at_a_members_address() {
     let mut cluster = Cluster::start(3);
     lose_disk(&mut cluster, 3);
     let data = cluster.data(3);

@@ -1,4 +1,4 @@
-//! The main job as a user does it: a file in, violations out, one mended, and nothing lost.
+//! Tests the main workflow end to end: import a schedule, list its violations, fix one, export and restart.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ fn root() -> PathBuf {
     Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).to_owned()
 }
 
-/// `\copy` of a file of the tests, which must do.
+/// Loads a test file with `\copy` and asserts success.
 fn copy_in(server: &Server, target: &str, file: &str, options: &str) -> String {
     let file = root().join(file);
     server.psql(&format!("\\copy {target} from '{}' {options}\n", file.display())).expect_success()
@@ -51,7 +51,7 @@ fn everything(server: &Server) -> String {
 }
 
 #[test]
-fn violations_appear_are_mended_and_outlive_a_kill() {
+fn violations_appear_are_fixed_and_survive_a_kill() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
@@ -95,7 +95,7 @@ fn an_exported_schedule_loads_into_an_empty_database_as_equal_legs() {
 }
 
 #[test]
-fn a_condition_chooses_the_legs_of_a_file() {
+fn where_clause_filters_an_ssim_export() {
     let server = Server::start();
     load_tour(&server);
     let directory = tempfile::tempdir().unwrap();
@@ -135,7 +135,7 @@ fn both_time_modes_give_the_legs_that_the_example_lists() {
 }
 
 #[test]
-fn sample_files_load_and_are_refused_where_they_have_to_be_strict() {
+fn sample_files_load_and_strict_mode_rejects_invalid_ones() {
     let samples = root().join("../../shared/data/ssim");
     let Ok(readme) = std::fs::read_to_string(samples.join("README.md")) else { return };
     let server = Server::start();
@@ -154,7 +154,7 @@ fn sample_files_load_and_are_refused_where_they_have_to_be_strict() {
             assert!(!strictly.success, "{file}: {}", strictly.out);
             assert!(strictly.err.contains("record"), "{file}: {}", strictly.err);
         }
-        // One of them is open to the end, and the last number counts up to this day.
+        // One file has an open-ended period, so its leg count depends on the horizon.
         let legs = if file.starts_with("oag") { "1273" } else { legs };
         let loosely = copy("with (horizon '2009-03-28')");
         assert_eq!(loosely.expect_success(), format!("COPY {legs}\n"), "{file}");

@@ -1,4 +1,4 @@
-//! Leaders that are moved on purpose while long statements are under way: nobody is refused for it.
+//! Tests that leadership transfers do not fail long statements that are in flight.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use rotabase_tests::cluster::Cluster;
 use rotabase_tests::server::Server;
 use tokio::task::JoinHandle;
 
-/// The rotations of one COPY: they are in all shards.
+/// The number of rotations per COPY, enough to reach all shards.
 const ROWS: usize = 400;
 
-/// What clients that copy were told.
+/// The shared counters of the COPY clients.
 #[derive(Default)]
 struct Copied {
     next: AtomicUsize,
@@ -21,7 +21,7 @@ struct Copied {
 }
 
 impl Copied {
-    /// Copies again and again through a node; what was refused.
+    /// Spawns a client that runs COPY in a loop on a node. The task returns its errors.
     fn client(self: &Arc<Self>, server: &Server) -> JoinHandle<Vec<String>> {
         let (copied, conninfo) = (Arc::clone(self), server.conninfo());
         tokio::spawn(async move {

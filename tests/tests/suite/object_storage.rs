@@ -1,4 +1,4 @@
-//! Backups in an object storage: a server that speaks S3, of Python's package `moto`, which is installed beside the tests.
+//! Tests backups against an S3 mock server from the Python package `moto`, installed in the target directory.
 
 use std::net::TcpStream;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use rotabase_tests::cluster::free_port;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool::{self, Printed};
 
-/// The storage, which ends with the test.
+/// A running S3 mock server, which is killed when dropped.
 struct Storage {
     child: Child,
     port: u16,
@@ -22,7 +22,7 @@ impl Drop for Storage {
     }
 }
 
-/// The server's program, installed the first time.
+/// Returns the path of `moto_server`, installing it on first use.
 fn program() -> PathBuf {
     let home = binary().parent().expect("a directory").join("object-storage");
     let program = home.join("bin/moto_server");
@@ -70,7 +70,7 @@ impl Storage {
 }
 
 #[test]
-fn a_backup_lies_in_an_object_storage() {
+fn backup_and_restore_work_with_s3() {
     let storage = Storage::start();
     let server = Server::start();
     let from = server.conninfo();

@@ -1,5 +1,5 @@
-//! What is shipped around the program, in `packaging/`: the Debian package as an administrator installs it, the
-//! scripts of the container, and what monitoring asks for.
+//! Tests of `packaging/`: installing the Debian package, the container's scripts, and the metrics that alerts and the
+//! dashboard use.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -19,9 +19,9 @@ fn text_of(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// `cargo deb` takes both files as they are, and cannot run the program.
+/// Both files are checked in, because `cargo deb` cannot run the program to generate them.
 #[test]
-fn the_manual_and_the_explained_settings_are_those_of_the_program() {
+fn packaged_man_page_and_config_file_are_up_to_date() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     tool::run(Command::new(binary()).arg("init").arg("--data").arg(&data), "").expect_success();
@@ -34,7 +34,8 @@ fn the_manual_and_the_explained_settings_are_those_of_the_program() {
     }
 }
 
-/// Runs in namespaces of its own: all that is written goes to a layer above this machine's files, in memory.
+/// The installation test script. It runs in its own namespaces and writes only to an in-memory overlay of the root file
+/// system.
 const INSTALLATION: &str = r#"
 mount -t tmpfs none "$1"
 mkdir "$1/written" "$1/work" "$1/machine"
@@ -109,7 +110,7 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
     assert!(!told.lines().any(|it| it == "/etc/rotabase"), "{told}");
 }
 
-/// A server that is started as in a container.
+/// A server started through the container's entrypoint, which is killed when dropped.
 struct Contained(Child);
 
 impl Drop for Contained {
@@ -119,7 +120,7 @@ impl Drop for Contained {
     }
 }
 
-/// The scripts of the image, with what the image and its platform set.
+/// Returns a command for one of the image's scripts, with the container's environment variables.
 fn script(name: &str, directory: &Path, ports: (u16, u16)) -> Command {
     let binaries = binary().parent().expect("a directory").to_owned();
     let paths = std::env::var_os("PATH").unwrap_or_default();
@@ -135,7 +136,7 @@ fn script(name: &str, directory: &Path, ports: (u16, u16)) -> Command {
 }
 
 #[test]
-fn a_container_has_its_password_and_tells_when_it_is_ready() {
+fn container_sets_its_password_and_reports_readiness() {
     let directory = tempfile::tempdir().unwrap();
     let password = "it's a \\ secret";
     std::fs::write(directory.path().join("password"), format!("{password}\n")).unwrap();
@@ -151,7 +152,7 @@ fn a_container_has_its_password_and_tells_when_it_is_ready() {
         psql.args(["-X", "-w", "-Atc", "SELECT count(*) FROM legs"]).arg(conninfo);
         tool::run(psql.env("PGPASSWORD", password), "")
     };
-    // The second finds the database that the first has made.
+    // The second start reuses the database that the first created.
     for _ in 0..2 {
         let mut start = script("entrypoint", directory.path(), ports);
         start.arg("start").stdout(Stdio::null()).stderr(Stdio::null());
@@ -170,12 +171,12 @@ fn a_container_has_its_password_and_tells_when_it_is_ready() {
     assert!(version.stdout.starts_with(b"rotabase "), "other commands are passed on");
 }
 
-/// A gauge that a server has only once it has served a backup.
+/// The metrics that appear only after the server has served a backup.
 const SOMETIMES: [&str; 1] = ["rotabase_backup_age_seconds"];
 
 #[test]
-fn monitoring_asks_for_metrics_that_there_are() {
-    // The node of a cluster has those of connections between nodes, too.
+fn alerts_and_dashboard_use_only_existing_metrics() {
+    // A cluster node also exports the metrics of peer connections.
     let server = Server::start_with(&["--peer", &format!("127.0.0.1:{}", free_port())]);
     let refused = server.psql("SELECT 1/0;");
     assert!(!refused.success, "an error is counted");

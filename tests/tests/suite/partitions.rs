@@ -1,5 +1,5 @@
-//! Three nodes and two replicas as processes, on a network that is cut while clients write and read. Needs root, for
-//! network namespaces; without, the test says that it was skipped.
+//! Runs three nodes and two replicas under network partitions and kills while clients write and read. Network
+//! namespaces need root, so the test is skipped without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -21,9 +21,9 @@ const PORT: u16 = 7432;
 const PASSWORD: &str = "namespaces";
 const REGISTERS: usize = 4;
 
-/// Nodes 1, 2, … and replicas 11, 12, …, each on a host of its own.
+/// Nodes 1, 2, … and replicas 11, 12, …, each in its own network namespace.
 struct Lab {
-    // In this order: processes end before their hosts do.
+    // Field order matters: processes must be dropped before their namespaces.
     servers: BTreeMap<u8, Server>,
     net: Net,
     directory: TempDir,
@@ -39,7 +39,7 @@ impl Lab {
         for node in 1..=3 {
             lab.launch(node);
             if node == 1 {
-                // Who comes from elsewhere has to show who it is.
+                // Remote clients need a password.
                 let script = format!("ALTER ROLE rotabase PASSWORD '{PASSWORD}';");
                 psql_at_home(&lab.net, 1, PORT, &script);
             }
@@ -51,7 +51,7 @@ impl Lab {
         Ok(lab)
     }
 
-    /// Starts a host's process, the first time or again.
+    /// Starts or restarts the server of a host.
     fn launch(&mut self, host: u8) {
         let peer = |host: u8, port: u16| format!("{}:{port}", self.net.peer_address(host));
         let (own, nodes) = (peer(host, 7433), [1, 2, 3].map(|node| peer(node, PORT)).join(","));
@@ -93,11 +93,11 @@ fn register_id(register: usize) -> String {
     format!("00000000-0000-4000-8000-{register:012}")
 }
 
-/// What clients did and saw.
+/// The recorded operations of all clients.
 #[derive(Default)]
 struct Record {
     histories: [Mutex<History>; REGISTERS],
-    /// What each session saw, in order.
+    /// The values that each session read or wrote, in order.
     sessions: Mutex<Vec<Vec<(usize, Value)>>>,
     next_value: AtomicU64,
     writes: AtomicU64,
@@ -113,14 +113,14 @@ impl Clock {
     }
 }
 
-/// What a client does again and again.
+/// The workload of a client.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Role {
-    /// Writes, and reads with its session's consistency.
+    /// Writes, and reads with session consistency.
     Writer,
-    /// Reads what was acknowledged to anybody.
+    /// Reads with strong consistency.
     Strong,
-    /// Reads with its session's consistency.
+    /// Reads with session consistency.
     Reader,
 }
 
@@ -147,7 +147,7 @@ impl Record {
                 self.read(client, &clock, register, role, &mut seen).await
             };
             if !goes_on {
-                // Another connection is another session.
+                // A new connection starts a new session.
                 connection = None;
                 self.keep(std::mem::take(&mut seen));
             }
@@ -163,7 +163,7 @@ impl Record {
         self.histories[register].lock().expect("nobody panics")
     }
 
-    /// Writes a value that is like no other; whether the connection still works.
+    /// Writes a unique value. Returns whether the connection is still usable.
     async fn write(
         &self,
         client: &Client,
@@ -222,7 +222,7 @@ impl Record {
         true
     }
 
-    /// Waits until clients have written and read so many times more.
+    /// Waits for `more` additional writes and as many reads.
     async fn wait_for_more(&self, more: u64) {
         let until = Instant::now() + DEADLINE;
         for counter in [&self.writes, &self.reads] {
@@ -235,7 +235,7 @@ impl Record {
     }
 }
 
-/// The versions of the values of all registers, as a server's log has them.
+/// Maps each register and value to its version in a server's log.
 fn versions(server: &Server) -> BTreeMap<(usize, Value), u64> {
     let sql = "SELECT aggregate_id, version, payload->>'name' FROM events WHERE aggregate_type = 'Rotation';";
     let mut versions = BTreeMap::new();
@@ -264,7 +264,7 @@ fn check_cut_off(server: &Server) {
     assert_eq!(server.psql(eventual).expect_success(), format!("SET\n{REGISTERS}\n"));
 }
 
-/// Cuts off, heals, kills and starts again, while clients go on.
+/// Partitions and heals the network, and kills and restarts servers, while the clients run.
 async fn disturb(lab: &mut Lab, record: &Record) {
     record.wait_for_more(100).await;
     for (alone, others) in [(1, [2, 3, 11, 12]), (3, [1, 2, 11, 12])] {
@@ -279,7 +279,7 @@ async fn disturb(lab: &mut Lab, record: &Record) {
         lab.launch(victim);
         record.wait_for_more(100).await;
     }
-    // Replicas without anybody to follow serve what they have, and follow again.
+    // Isolated replicas keep serving reads, and resume following afterwards.
     lab.net.partition(&[&[1, 2, 3]]);
     record.wait_for_more(50).await;
     lab.kill(11);
@@ -288,7 +288,7 @@ async fn disturb(lab: &mut Lab, record: &Record) {
     record.wait_for_more(100).await;
 }
 
-/// What was acknowledged is everywhere, what was refused nowhere, and all that was seen agrees.
+/// Asserts that all servers have every acknowledged write and no rejected one, and that the reads were consistent.
 fn check(lab: &Lab, record: &Record) {
     let known = versions(lab.server(1));
     for host in [2, 3, 11, 12] {
@@ -311,7 +311,7 @@ fn check(lab: &Lab, record: &Record) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_is_lost_and_all_reads_agree_whatever_is_cut_and_killed() {
+async fn writes_and_reads_stay_consistent_under_partitions_and_kills() {
     let mut lab = match Lab::start() {
         Ok(lab) => lab,
         Err(error) => {
@@ -325,7 +325,7 @@ async fn nothing_is_lost_and_all_reads_agree_whatever_is_cut_and_killed() {
         lab.server(1).psql(&sql).expect_success();
     }
     for replica in [11, 12] {
-        // Whoever reads there from now on finds them.
+        // After this strong read, every session on the replica sees the registers.
         lab.server(replica).psql("SELECT count(*) FROM rotations;").expect_success();
     }
     let (record, clock) = (Arc::new(Record::default()), Arc::new(Clock(Instant::now())));

@@ -1,4 +1,4 @@
-//! Statements that a client sends without waiting for the answer to the one before, each a transaction of its own.
+//! Tests of pipelined statements, each of which is its own transaction.
 
 use futures::StreamExt as _;
 use futures::future::join_all;
@@ -14,14 +14,14 @@ const ADD_LEG: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, da
     timestamptz '2026-01-01 00:00Z' + interval '1 minute' * $2::bigint, \
     timestamptz '2026-01-01 00:00:59Z' + interval '1 minute' * $2::bigint)";
 
-/// A run: whether it is for the other rotation or for none that is there, its minute, and a divisor.
+/// The parameters of one execution of `ADD_LEG`. A divisor of 0 makes it fail.
 struct Run {
     rotation: usize,
     minute: i64,
     divisor: i32,
 }
 
-/// Runs of which some are refused by the rotation, some have no rotation, and some cannot be evaluated.
+/// Returns a mix of valid executions, overlapping legs, missing rotations and divisions by zero.
 fn runs() -> Vec<Run> {
     (0..400)
         .map(|number: i64| Run {
@@ -30,7 +30,7 @@ fn runs() -> Vec<Run> {
                 25 => 2,
                 _ => 0,
             },
-            // Some come twice, and the later one is refused.
+            // Some minutes repeat, so the later leg overlaps and is refused.
             minute: if number % 7 == 3 { number - 1 } else { number },
             divisor: i32::from(number % 23 != 11),
         })
@@ -45,7 +45,7 @@ async fn run(client: &Client, add: &Statement, rotations: &[String], run: &Run) 
     }
 }
 
-/// Two rotations, and a third that is not there.
+/// Creates two rotations and returns their ids, plus a third id that does not exist.
 async fn rotations(talk: &Talk, kind: u8) -> Vec<String> {
     let ids: Vec<String> =
         (0..3).map(|number| format!("{kind:08x}-0000-4000-8000-{number:012x}")).collect();
@@ -60,7 +60,7 @@ async fn legs(talk: &Talk, rotation: &str) -> Vec<String> {
     talk.rows(&format!("{legs} = '{rotation}' ORDER BY departure_time")).await
 }
 
-/// What was added and when, in the order in which the rotation decided it.
+/// Returns the departure times of a rotation's legs in the order of their events.
 async fn history(talk: &Talk, rotation: &str) -> Vec<String> {
     talk.rows(&format!(
         "SELECT l.departure_time FROM legs l JOIN leg_history h ON h.leg_id = l.id \
@@ -70,7 +70,7 @@ async fn history(talk: &Talk, rotation: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn statements_that_did_not_wait_end_as_if_they_had() {
+async fn pipelined_statements_match_sequential_execution() {
     for server in [Server::start(), Server::start_sharded()] {
         end_as_if_they_had_waited(&server).await;
     }
@@ -93,13 +93,13 @@ async fn end_as_if_they_had_waited(server: &Server) {
     for (together, alone) in together.iter().zip(&alone) {
         let (legs, others) = (legs(&talk, together).await, legs(&talk, alone).await);
         assert_eq!(legs, others);
-        // They were decided in the order in which they were sent.
+        // The statements were decided in the order in which they were sent.
         assert_eq!(history(&talk, together).await, history(&talk, alone).await);
     }
 }
 
 #[tokio::test]
-async fn a_read_that_did_not_wait_sees_what_was_sent_before_it() {
+async fn pipelined_read_sees_earlier_writes() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     let rotations = rotations(&talk, 1).await;
@@ -116,11 +116,11 @@ async fn a_read_that_did_not_wait_sees_what_was_sent_before_it() {
     }
 }
 
-/// The runs that a client has under way before a kill.
+/// The number of statements that the client keeps in flight.
 const UNDER_WAY: usize = 64;
 
 #[test]
-fn a_kill_leaves_of_what_did_not_wait_nothing_without_what_was_sent_before_it() {
+fn kill_leaves_a_prefix_of_pipelined_statements() {
     let runtime = Runtime::new().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
@@ -132,10 +132,10 @@ fn a_kill_leaves_of_what_did_not_wait_nothing_without_what_was_sent_before_it() 
         let kill_after = 100 + 37 * round;
         let client = runtime.block_on(server.connect());
         let acknowledged = runtime.block_on(async {
-            // As by many who share a connection, each with a statement of its own.
+            // Use two prepared statements, like tasks that share one connection.
             let add =
                 [client.prepare(ADD_LEG).await.unwrap(), client.prepare(ADD_LEG).await.unwrap()];
-            // Rotations live in shards of their own; there are stretches for one of them.
+            // The rotations are in different shards. Mix alternation with longer runs on one rotation.
             let runs = (stored..).map(|minute| {
                 let rotation = usize::from(minute % 3 == 0 || minute % 40 > 30);
                 Run { rotation, minute, divisor: 1 }

@@ -1,11 +1,11 @@
-//! Where a cluster's shards are: nodes that come, are drained and are removed, and single shards, under load.
+//! Tests of shard placement: adding, draining and removing nodes under load, and moving single shards.
 
 use std::sync::Arc;
 
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::load::Told;
 
-/// How many shards each node votes in, by `rotabase.replicas`, asked at a node.
+/// Returns the number of shards that each node votes in, according to node `asked`.
 fn votes(cluster: &Cluster, asked: usize) -> String {
     let sql = "SELECT string_agg(node || ':' || n, ' ' ORDER BY node) FROM \
         (SELECT node, count(*) AS n FROM rotabase.replicas WHERE role <> 'learner' GROUP BY node) AS votes;";
@@ -33,7 +33,7 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
         "SELECT node, role, shards_led, shards_voted, draining FROM rotabase.nodes WHERE node = 1;";
     assert_eq!(cluster.node(4).psql(drained).expect_success(), "1|learner|0|0|t\n");
     told.wait_for_more(100).await;
-    // The drained node still takes statements, until it is gone.
+    // A drained node accepts statements until it is removed.
     cluster.command(2, &["remove", "1"]).expect_success();
     let hint = "-v VERBOSITY=verbose".split(' ').chain(["-v", "ON_ERROR_STOP=1", "-At"]);
     let arguments: Vec<&str> = hint.collect();
@@ -87,7 +87,7 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     assert_eq!(votes(&cluster, 4), "1:12 2:12 3:12 4:12");
     let placed = "SELECT bool_and(placed = (role <> 'learner')), count(*) FROM rotabase.replicas;";
     assert_eq!(cluster.node(2).psql(placed).expect_success(), "t|64\n");
-    // One voter for each shard, and its node leaves: the others get it.
+    // With one voter per shard, draining a node moves its shards to the others.
     cluster.command(2, &["voters", "1"]).expect_success();
     cluster.command(2, &["drain", "2"]).expect_success();
     eventually("three nodes have the votes", || {

@@ -1,10 +1,10 @@
-//! The views that every database has: what planners ask for often.
+//! Tests of the built-in planning views.
 
 use rotabase_tests::server::Server;
 
 use super::transactions::Talk;
 
-/// An airplane with two rotations and one with none, an open leg and one that another carrier flies.
+/// An airplane with two rotations, an airplane with none, an open leg, and a leg operated by another carrier.
 const SCHEDULE: &str = "
     INSERT INTO airports (code, minimum_ground_time, time_zone) VALUES ('FRA', '45 minutes', 'Europe/Berlin'), ('JFK', '90 minutes', 'America/New_York');
     INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time) VALUES ('D-AIZA', '744', '1 hour'), ('D-AIZB', '320', '0');
@@ -30,7 +30,7 @@ async fn columns(talk: &Talk, relation: &str) -> String {
 }
 
 #[tokio::test]
-async fn their_columns_are_those_of_the_contract() {
+async fn planning_views_have_the_expected_columns() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     let legs = columns(&talk, "legs").await;
@@ -84,7 +84,7 @@ async fn rotations_with_the_same_first_departure_are_ordered_by_id() {
 }
 
 #[tokio::test]
-async fn they_show_airplanes_over_all_their_rotations() {
+async fn planning_views_span_all_rotations_of_an_airplane() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
     let talk = Talk::to(&server).await;
@@ -98,7 +98,7 @@ async fn they_show_airplanes_over_all_their_rotations() {
     let hours = "SELECT * FROM block_hours ORDER BY day";
     let expected = ["D-AIZA|2026-11-02|2|17:00:00", "D-AIZA|2026-11-03|1|09:00:00"];
     assert_eq!(talk.rows(hours).await, expected);
-    // The airport's minimum counts in JFK, the airplane's in FRA.
+    // The airport's minimum applies in JFK, and the airplane's in FRA.
     let ground = "SELECT right(g.rotation_id::text, 1), g.registration, l.flight_number, n.flight_number, airport, ground_time, required, spare
         FROM ground_times g JOIN legs l ON l.id = leg_id JOIN legs n ON n.id = next_leg_id ORDER BY l.departure_time";
     let expected = [
@@ -118,7 +118,7 @@ async fn they_show_airplanes_over_all_their_rotations() {
 }
 
 #[tokio::test]
-async fn they_are_read_as_of_an_instant() {
+async fn planning_views_support_time_travel() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
     let talk = Talk::to(&server).await;
@@ -132,7 +132,7 @@ async fn they_are_read_as_of_an_instant() {
 }
 
 #[tokio::test]
-async fn whoever_reads_legs_reads_them() {
+async fn select_on_legs_grants_access_to_planning_views() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
     let talk = Talk::to(&server).await;
@@ -153,7 +153,7 @@ async fn whoever_reads_legs_reads_them() {
 }
 
 #[tokio::test]
-async fn a_view_of_ones_own_stands_before_them() {
+async fn user_view_shadows_a_planning_view() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
     let talk = Talk::to(&server).await;
@@ -170,9 +170,9 @@ async fn a_view_of_ones_own_stands_before_them() {
     talk.refused("INSERT INTO open_legs (carrier) VALUES ('LH')", "55000").await;
 }
 
-/// What is asked for decides what is read: an airplane, a rotation, a leg.
+/// A filter on an airplane or a rotation is pushed into the view and avoids a full scan.
 #[tokio::test]
-async fn conditions_reach_the_indexes() {
+async fn filters_on_planning_views_use_indexes() {
     let server = Server::start();
     server.psql(
         "INSERT INTO rotations (id, name) SELECT ('00000000-0000-4000-8000-' || lpad(n::text, 12, '0'))::uuid, 'R' || n FROM generate_series(1, 200) n;
@@ -184,7 +184,7 @@ async fn conditions_reach_the_indexes() {
          FROM generate_series(1, 200) r, generate_series(1, 100) d;",
     ).expect_success();
     let talk = Talk::to(&server).await;
-    // Plans go by the numbers of rows that can be read.
+    // Wait until the rows are visible, because the planner uses their count.
     assert_eq!(talk.one("SELECT count(*) FROM legs").await, "20000");
     let rotation = "rotation_id = '00000000-0000-4000-8000-000000000007'";
     for view in ["airplane_legs", "ground_times", "type_mismatches"] {

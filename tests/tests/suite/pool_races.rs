@@ -1,7 +1,8 @@
-//! Races between the connections of a pool: what one of them was told, all of them find.
+//! Tests that every connection of a pool sees the writes acknowledged on any other.
 //!
-//! Each is run on a node, on one of three, over three whose sessions are `strong`, as behind a load balancer, and through
-//! PgBouncer in transaction mode. Statements go as text, which is what such a pooler passes on.
+//! Each race runs on a single node, on one node of three, across three nodes with `strong` sessions as behind a load
+//! balancer, and through PgBouncer in transaction mode. Statements use the simple query protocol, which such a pooler
+//! supports.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
@@ -10,13 +11,13 @@ use rotabase_tests::pooler::Pooler;
 use rotabase_tests::server::Server;
 use tokio_postgres::{Client, Error, NoTls, SimpleQueryMessage};
 
-/// The connections that read what another one has written.
+/// The number of reading connections.
 const READERS: usize = 4;
 
-/// How often each kind of change is made and looked for: on a node, and on three, where each takes longer.
+/// The number of rounds on a single node, and on a cluster, where each takes longer.
 const ROUNDS: (usize, usize) = (60, 8);
 
-/// Where connections lead, in turn.
+/// A deployment under test. Connections use its connection strings round-robin.
 struct Place {
     name: &'static str,
     conninfos: Vec<String>,
@@ -45,7 +46,7 @@ impl Place {
         pool
     }
 
-    /// Runs all races here.
+    /// Runs all races.
     async fn run(&self) {
         self.what_was_stored_is_found().await;
         self.the_same_while_others_write().await;
@@ -53,7 +54,7 @@ impl Place {
         self.who_was_too_late_sees_who_was_faster().await;
     }
 
-    /// Each kind of change, acknowledged on one connection and looked for on the next.
+    /// Checks that each kind of write is visible on another connection right after its acknowledgement.
     async fn what_was_stored_is_found(&self) {
         let (writer, readers) = (self.connect().await, self.pool(READERS).await);
         let mut missed = Vec::new();
@@ -88,7 +89,7 @@ impl Place {
         assert!(missed.is_empty(), "{}: {} not found: {missed:?}", self.name, missed.len());
     }
 
-    /// New rows only, while three others write as fast as they can.
+    /// Checks that inserts are visible while three other clients write at full speed.
     async fn the_same_while_others_write(&self) {
         let (writer, reader) = (self.connect().await, self.connect().await);
         let (noise, stop) = (self.pool(3).await, AtomicBool::new(false));
@@ -118,7 +119,7 @@ impl Place {
         assert_eq!(missed, 0, "{}: not found while others write", self.name);
     }
 
-    /// Of those who insert the same key at once, one is told that it is done, and the others that it is there.
+    /// Checks that after concurrent inserts of one key, every client sees the row, including those that got a conflict.
     async fn what_is_said_to_be_there_is_found(&self) {
         let (inserting, reader) = (self.pool(READERS).await, self.connect().await);
         for round in 0..self.rounds {
@@ -142,7 +143,7 @@ impl Place {
         }
     }
 
-    /// Whoever is told that a version is another one by now finds that one.
+    /// Checks that a client whose version condition failed then reads a newer version.
     async fn who_was_too_late_sees_who_was_faster(&self) {
         let pool = self.pool(READERS).await;
         let insert = "INSERT INTO rotations (name) VALUES ('0') RETURNING id";
@@ -177,7 +178,7 @@ fn state(error: &Error) -> String {
     error.code().map_or_else(|| error.to_string(), |code| code.code().to_owned())
 }
 
-/// The first value of the first row, if there is one.
+/// Returns the first value of the first row, if any.
 async fn value(client: &Client, sql: &str) -> Option<String> {
     let answer = client.simple_query(sql).await.unwrap();
     answer.iter().find_map(|message| match message {
@@ -187,13 +188,13 @@ async fn value(client: &Client, sql: &str) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn connections_of_a_pool_find_what_any_of_them_was_told() {
+async fn pool_sees_acknowledged_writes_on_a_single_node() {
     let server = Server::start();
     Place::new("one", vec![server.conninfo()], ROUNDS.0).run().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn so_do_those_to_one_of_three_nodes_and_strong_ones_to_all() {
+async fn pool_sees_acknowledged_writes_in_a_cluster() {
     let cluster = Cluster::start(3);
     Place::new("of three", vec![cluster.node(2).conninfo()], ROUNDS.1).run().await;
     let strong = |node| {
@@ -203,7 +204,7 @@ async fn so_do_those_to_one_of_three_nodes_and_strong_ones_to_all() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn so_do_those_that_share_a_pooler() {
+async fn pool_sees_acknowledged_writes_through_pgbouncer() {
     let server = Server::start();
     let pooler = Pooler::start(&server, 4);
     Place::new("pooled", vec![pooler.conninfo()], ROUNDS.0).run().await;

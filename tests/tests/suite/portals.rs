@@ -1,5 +1,4 @@
-//! Portals of the protocol and cursors of SQL have one set of names, as in PostgreSQL 15: what one has made, the other
-//! finds.
+//! Checks that protocol portals and SQL cursors share one namespace, as in PostgreSQL 15.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -10,10 +9,10 @@ use postgres_protocol::message::frontend;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
-/// Messages in short: `parse NAME SQL`, `bind PORTAL STATEMENT [binary]`, `execute PORTAL ROWS`, `describe PORTAL`,
-/// `close PORTAL`, `sync`, and `query SQL`.
+/// Protocol messages in shorthand: `parse NAME SQL`, `bind PORTAL STATEMENT [binary]`, `execute PORTAL ROWS`,
+/// `describe PORTAL`, `close PORTAL`, `sync`, and `query SQL`.
 const CONVERSATIONS: &[&[&str]] = &[
-    // Made by Bind, and fetched from before it is executed.
+    // FETCH from a portal that is bound but not yet executed.
     &["query BEGIN", "parse s VALUES (1), (2), (3), (4)", "bind p s", "sync"],
     &[
         "query FETCH 1 FROM p",
@@ -25,14 +24,14 @@ const CONVERSATIONS: &[&[&str]] = &[
     ],
     &["query FETCH p", "query MOVE 0 FROM p", "query CLOSE p", "execute p 0", "sync"],
     &["query ROLLBACK"],
-    // While its rows are read.
+    // FETCH from a partly executed portal.
     &["query BEGIN", "bind p s", "execute p 2", "sync"],
     &["query FETCH 1 FROM p", "describe p", "execute p 5", "sync"],
     &["query FETCH PRIOR FROM p", "query ROLLBACK"],
     &["query BEGIN", "bind p s", "execute p 0", "sync", "query FETCH p", "query ROLLBACK"],
     &["query BEGIN", "bind p s binary", "describe p", "execute p 1", "sync"],
     &["query FETCH 1 FROM p", "describe p", "execute p 1", "sync", "query ROLLBACK"],
-    // Made by DECLARE.
+    // Execute on a cursor created by DECLARE.
     &[
         "query BEGIN; DECLARE c CURSOR FOR VALUES (1), (2), (3), (4)",
         "describe c",
@@ -55,17 +54,17 @@ const CONVERSATIONS: &[&[&str]] = &[
         "sync",
     ],
     &["query CLOSE h"],
-    // A name can be taken once.
+    // Portal and cursor names conflict.
     &["query BEGIN", "bind p s", "sync", "query DECLARE p CURSOR FOR SELECT 1", "query ROLLBACK"],
     &["query BEGIN; DECLARE p CURSOR FOR SELECT 1", "bind p s", "sync", "query ROLLBACK"],
-    // What gives no rows, and what changes data.
+    // Statements that return no rows or that change data.
     &["parse b SET application_name = 'x'", "sync"],
     &["query BEGIN", "bind p b", "execute p 0", "execute p 0", "sync", "query ROLLBACK"],
     &["parse i INSERT INTO airports (code) VALUES ('AAA'), ('BBB') RETURNING code || ''", "sync"],
     &["query BEGIN", "bind p i", "execute p 1", "sync", "query FETCH ALL FROM p", "query ROLLBACK"],
     &["query BEGIN", "bind p i", "sync", "query FETCH 1 FROM p", "execute p 0", "sync"],
     &["query SELECT count(*) FROM airports", "query ROLLBACK"],
-    // They end with their transaction or savepoint.
+    // Portals end with their transaction or savepoint.
     &["bind p s", "sync", "query FETCH p", "execute p 0", "sync"],
     &[
         "query BEGIN",
@@ -112,7 +111,7 @@ impl Talk {
         talk
     }
 
-    /// What comes back up to the last of so many `ReadyForQuery`.
+    /// Reads responses until `ready` `ReadyForQuery` messages have arrived.
     fn answers(&mut self, ready: usize) -> Vec<String> {
         let (mut answers, mut left) = (Vec::new(), ready);
         while left > 0 {
@@ -168,7 +167,7 @@ fn put(message: &str, out: &mut BytesMut) {
 }
 
 #[test]
-fn the_protocol_and_sql_find_each_others_cursors() {
+fn portals_and_cursors_share_one_namespace() {
     let (server, postgres) = (Server::start(), Postgres::start());
     postgres.psql(include_str!("../../slt/postgres/schema.sql")).expect_success();
     let (mut ours, mut theirs) = (Talk::connect(server.port), Talk::connect(postgres.port));

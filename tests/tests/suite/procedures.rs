@@ -1,4 +1,4 @@
-//! `CALL`, and procedures as tools see them.
+//! Tests of `CALL` and of procedures in the system catalogs.
 
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, postgres_program};
@@ -44,7 +44,7 @@ async fn procedures_are_called_by_both_protocols() {
 }
 
 #[tokio::test]
-async fn procedures_want_to_write() {
+async fn procedures_fail_in_read_only_transactions() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     let call = format!("CALL undo('{NOBODYS}')");

@@ -1,4 +1,5 @@
-//! Scripts of `tests/psql/`, of which psql has to print the same on PostgreSQL 15: rows, command tags, notices and errors.
+//! Runs the scripts in `tests/psql/` on Rotabase and PostgreSQL 15, and compares rows, command tags, notices and
+//! errors.
 
 use std::path::Path;
 
@@ -8,10 +9,10 @@ use rotabase_tests::tool::Printed;
 
 const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
 
-/// Goes on after errors, and shows all there is of them but where PostgreSQL's sources raise them.
+/// psql settings that continue after errors and print them verbosely.
 const SETTINGS: &str = "SET timezone = 'UTC';\n\\set ON_ERROR_STOP off\n\\set VERBOSITY verbose\n\\pset tuples_only off\n";
 
-/// What was printed, without what only one of the two says: where an error was raised, and which relations there are.
+/// Returns the output and error lines, without PostgreSQL's source locations and Rotabase's hints that list relations.
 fn said(printed: &Printed) -> (Vec<&str>, Vec<&str>) {
     let is_both =
         |line: &&str| !line.starts_with("LOCATION:") && !line.starts_with("HINT:  There are ");
@@ -19,7 +20,7 @@ fn said(printed: &Printed) -> (Vec<&str>, Vec<&str>) {
     (printed.out.lines().collect(), errors.collect())
 }
 
-/// Fails at the first line that differs, with those before it.
+/// Panics at the first differing line, showing the lines before it.
 fn assert_same(ours: &[&str], theirs: &[&str], script: &str) {
     let same = ours.iter().zip(theirs).take_while(|(ours, theirs)| ours == theirs).count();
     if same < ours.len().max(theirs.len()) {
@@ -31,7 +32,7 @@ fn assert_same(ours: &[&str], theirs: &[&str], script: &str) {
 }
 
 #[test]
-fn psql_prints_the_same() {
+fn psql_output_matches_postgresql() {
     let postgres = Postgres::start();
     let directory =
         Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).join("psql");

@@ -1,4 +1,4 @@
-//! Sessions that change the same rows at once: what each was told is what is found at the end.
+//! Tests concurrent changes to the same rows. The final state must match the row counts that clients received.
 
 use futures::future::{join_all, try_join_all};
 use rotabase_tests::cluster::Cluster;
@@ -8,15 +8,16 @@ use tokio_postgres::types::ToSql;
 
 use super::transactions::{R1, R2, leg};
 
-/// How often each client runs a statement.
+/// The number of times that each client runs a statement.
 const TIMES: usize = 12;
 
-/// What there is at first.
+/// The initial airports and airplanes.
 const SCHEDULE: &str = "
     INSERT INTO airports (code) VALUES ('FRA'), ('MUC'), ('HAM'), ('CGN'), ('TXL'), ('STR');
     INSERT INTO airplanes (registration) VALUES ('D-AIZA'), ('D-AIZB');";
 
-/// A statement that each client runs, and a query for how many rows all runs have changed.
+/// Pairs of a statement that all clients run, and a query that derives the total number of changed rows from the final
+/// state.
 const COUNTED: &[(&str, &str)] = &[
     (
         "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'",
@@ -52,7 +53,7 @@ const COUNTED: &[(&str, &str)] = &[
         "UPDATE legs SET leg_sequence = leg_sequence + 1 WHERE flight_number IN (2, 3)",
         "SELECT sum(leg_sequence - 1)::int8 FROM legs WHERE flight_number IN (2, 3)",
     ),
-    // What is returned is computed, so that it is decided before it is stored.
+    // A computed RETURNING value makes the statement decide before it commits.
     (
         "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'CGN'
             RETURNING extract(minutes FROM minimum_ground_time)::int8 / 1",
@@ -65,7 +66,7 @@ const COUNTED: &[(&str, &str)] = &[
         "SELECT extract(minutes FROM a.minimum_ground_time)::int8 FROM airports a JOIN airplanes p USING (minimum_ground_time)
             WHERE code = 'TXL' AND registration = 'D-AIZB'",
     ),
-    // Nobody else may do what one has done.
+    // Only one execution of each of the following statements may succeed.
     (
         "UPDATE airports SET minimum_ground_time = '7 minutes' WHERE code = 'STR' AND minimum_ground_time = '0'",
         "SELECT count(*) FROM airports WHERE code = 'STR' AND minimum_ground_time = '7 minutes'",
@@ -108,7 +109,7 @@ async fn run(client: &Client, statement: &str) -> Result<u64, tokio_postgres::Er
     Ok(changed)
 }
 
-/// Has all clients run a statement; how many rows they were told to have changed.
+/// Runs a statement on all clients concurrently and returns the sum of the reported row counts.
 async fn race(clients: &[Client], statement: &str) -> i64 {
     let changed = try_join_all(clients.iter().map(|client| run(client, statement))).await;
     let changed = changed.unwrap_or_else(|error| panic!("{statement}: {error:?}"));
@@ -125,25 +126,25 @@ async fn nothing_is_lost(clients: &[Client]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_told_is_found_on_one_node() {
+async fn no_update_is_lost_on_one_node() {
     let server = Server::start();
     nothing_is_lost(&join_all((0..4).map(|_| server.connect())).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_told_is_found_on_one_node_with_shards() {
+async fn no_update_is_lost_on_one_node_with_shards() {
     let server = Server::start_sharded();
     nothing_is_lost(&join_all((0..4).map(|_| server.connect())).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_told_is_found_on_three_nodes() {
+async fn no_update_is_lost_on_three_nodes() {
     let cluster = Cluster::start(3);
     nothing_is_lost(&join_all([1, 2, 3, 1].map(|node| cluster.node(node).connect())).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_airplane_is_taken_by_one() {
+async fn only_one_concurrent_conditional_update_succeeds() {
     let server = Server::start();
     let clients = join_all((0..2).map(|_| server.connect())).await;
     fill(&clients[0]).await;
@@ -162,7 +163,7 @@ async fn an_airplane_is_taken_by_one() {
     }
 }
 
-/// Raises a number a few times; what it was then.
+/// Increments a counter four times and returns the resulting values.
 async fn take_turns(client: &Client) -> Result<Vec<i64>, tokio_postgres::Error> {
     let raise = "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 second' WHERE code = 'FRA'
         RETURNING extract(epoch FROM minimum_ground_time)::int8";
@@ -174,12 +175,12 @@ async fn take_turns(client: &Client) -> Result<Vec<i64>, tokio_postgres::Error> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_who_want_one_row_all_get_it_in_their_turn() {
+async fn contended_row_is_updated_fairly() {
     let server = Server::start();
     let clients = join_all((0..64).map(|_| server.connect())).await;
     fill(&clients[0]).await;
     let mut seen = try_join_all(clients.iter().map(take_turns)).await.unwrap();
-    // Nobody has to let all the others go first twice.
+    // The queue is fair: a client waits for only a few turns of each other client.
     for turns in &seen {
         let gaps: Vec<i64> = turns.windows(2).map(|two| two[1] - two[0]).collect();
         assert!(gaps.iter().all(|gap| *gap <= 3 * 64), "{turns:?}");

@@ -1,4 +1,4 @@
-//! Random SELECTs over the tables give what PostgreSQL 15 gives: names, types, rows, SQLSTATE.
+//! Compares random SELECT statements with PostgreSQL 15: column names, types, rows and SQLSTATE.
 
 use std::fmt::Write as _;
 
@@ -11,7 +11,7 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 const SEEDS: std::ops::Range<u64> = 10_000..10_600;
 const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
 
-/// Whether the outermost query has an ORDER BY, so that the order of its rows counts.
+/// Whether the outermost query has an ORDER BY, so that row order matters.
 fn is_ordered(sql: &str) -> bool {
     let mut depth = 0;
     let upper = sql.to_uppercase();
@@ -26,7 +26,7 @@ fn is_ordered(sql: &str) -> bool {
     false
 }
 
-/// What a statement gives: a line for the columns and one for each row, or the SQLSTATE.
+/// Runs a statement and returns one line for the columns and one per row, or the SQLSTATE.
 async fn outcome(client: &Client, sql: &str) -> Vec<String> {
     let state = |error: tokio_postgres::Error| match error.code() {
         Some(code) => format!("ERROR {}", code.code()),
@@ -50,7 +50,7 @@ async fn outcome(client: &Client, sql: &str) -> Vec<String> {
             rows.push(fields.join(" | "));
         }
     }
-    // Rows come in any order, unless the query gives them one.
+    // Without ORDER BY, the row order is unspecified.
     if !is_ordered(sql) {
         rows.sort();
     }
@@ -78,7 +78,7 @@ fn fill(server: &Server, postgres: &Postgres) {
     );
     server.psql(&script).expect_success();
     postgres.psql(SCHEMA).expect_success();
-    // PostgreSQL gets what Rotabase shows, versions included.
+    // Copy Rotabase's rows to PostgreSQL, including their versions.
     let directory = tempfile::tempdir().unwrap();
     for table in ["airports", "rotations", "airplanes", "legs"] {
         let file = directory.path().join(table);
@@ -96,7 +96,7 @@ async fn random_queries_give_what_postgresql_gives() {
     for seed in SEEDS {
         let sql = random_select(seed);
         let (found, expected) = (outcome(&ours, &sql).await, outcome(&theirs, &sql).await);
-        // A product of tables may take either of them too long.
+        // A large join may time out on either server.
         if [&found, &expected].iter().any(|it| it[0] == "ERROR 57014") {
             cut_off += 1;
             continue;

@@ -1,4 +1,4 @@
-//! What a load balancer is told of a node of a cluster.
+//! Tests the `/readyz` endpoint of cluster nodes.
 
 use std::time::{Duration, Instant};
 
@@ -47,7 +47,7 @@ fn a_node_that_is_cut_off_is_not_ready_until_it_is_back() {
 }
 
 #[test]
-fn nodes_are_ready_while_leaders_are_handed_over() {
+fn nodes_stay_ready_during_leadership_transfers() {
     let cluster = Cluster::start(3);
     eventually("all are ready", || {
         let ready = (1..=3).all(|node| is_ready(cluster.node(node)));
@@ -65,7 +65,7 @@ fn nodes_are_ready_while_leaders_are_handed_over() {
         });
         for turn in 0..24 {
             let (shard, node) = ((turn % 16).to_string(), (1 + turn % 3).to_string());
-            // Who has not caught up yet does not take over.
+            // Ignore failures: a node that has not caught up cannot take over.
             cluster.command(1, &["transfer-leader", &shard, &node]);
         }
         stop.store(true, std::sync::atomic::Ordering::Relaxed);

@@ -1,5 +1,5 @@
-//! Directories that released versions wrote open, and show what they showed (`tests/data/released/`). They come from
-//! different versions of the storage engine's library, so whichever is linked here reads what another has written.
+//! Checks that data directories of released versions (`tests/data/released/`) open and return the same rows. They were
+//! written by different RocksDB versions, so this also tests compatibility between those.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,7 +19,7 @@ pub(super) fn unpack(archive: &str, to: &Path) {
     assert!(status.expect("tar is there").success());
 }
 
-/// How often each line is there: rows come in any order.
+/// Counts the occurrences of each line, for comparing rows in any order.
 fn lines(text: &str) -> BTreeMap<&str, u32> {
     let mut counted = BTreeMap::new();
     text.lines().for_each(|line| *counted.entry(line).or_default() += 1);
@@ -39,9 +39,9 @@ async fn shown(server: &Server, relation: &str, columns: &str) -> String {
     String::from_utf8(bytes.await.unwrap()).unwrap()
 }
 
-/// Legs that were loaded before filings were kept are those of the next file.
+/// Legs loaded by a release that kept no filings are matched to the next SSIM file.
 #[test]
-fn a_released_schedule_takes_its_own_file() {
+fn released_schedule_reloads_its_export_without_changes() {
     let directory = tempfile::tempdir().unwrap();
     unpack("alone.tar.gz", directory.path());
     let server = Server::start_on(&directory.path().join("alone"), &[]);
@@ -60,7 +60,7 @@ fn a_released_schedule_takes_its_own_file() {
 }
 
 #[tokio::test]
-async fn every_released_directory_opens_whole() {
+async fn every_released_directory_opens_with_all_rows() {
     let mut compared = 0;
     for entry in std::fs::read_dir(archives()).unwrap() {
         let file = entry.unwrap().file_name().into_string().unwrap();
@@ -68,7 +68,7 @@ async fn every_released_directory_opens_whole() {
         let directory = tempfile::tempdir().unwrap();
         unpack(&file, directory.path());
         unpack(&format!("{name}.tar.gz"), directory.path());
-        // Twice: the second start reads what the first has written.
+        // Start twice, so that the second start reads what the first wrote.
         for _ in 0..2 {
             let mut server = Server::start_on(&directory.path().join(name), &[]);
             for relation in

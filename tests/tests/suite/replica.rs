@@ -1,4 +1,4 @@
-//! Read replicas, as processes: following, refusing writes, being killed, being found by clients.
+//! Tests of read replica processes: following, rejecting writes, crashes, and discovery by clients.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use rotabase_tests::tool;
 use tempfile::TempDir;
 use tokio_postgres::Client;
 
-/// Servers with directories of their own.
+/// Starts servers in named subdirectories of one temporary directory.
 struct World {
     directory: TempDir,
 }
@@ -26,7 +26,7 @@ impl World {
         self.directory.path().join(name)
     }
 
-    /// The server that others follow, with several shards.
+    /// Starts the primary, which has several shards.
     fn primary(&self) -> Server {
         let data = self.data("primary");
         if !data.exists() {
@@ -41,7 +41,7 @@ impl World {
     }
 }
 
-/// Everything that SQL shows of a schedule.
+/// Dumps the whole schedule, including its events.
 fn shown(server: &Server) -> String {
     let script = "SELECT * FROM airports ORDER BY code; SELECT * FROM airplanes ORDER BY registration; \
         SELECT * FROM rotations ORDER BY id; SELECT * FROM legs ORDER BY id; \
@@ -72,14 +72,14 @@ async fn refused(client: &Client, sql: &str) -> (String, String, String) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_shows_what_the_primary_has_and_takes_no_writes() {
+async fn replica_mirrors_the_primary_and_rejects_writes() {
     let world = World::new();
     let primary = world.primary();
     primary.psql(&schedule::insert_script(6, 6, 2)).expect_success();
     primary
         .psql("CREATE ROLE planner LOGIN PASSWORD 'secret'; CREATE VIEW long AS SELECT id FROM rotations WHERE legs > 3;")
         .expect_success();
-    // What is there when it starts is there when it serves.
+    // A new replica catches up before it starts serving.
     let replica = world.replica("replica", &[&primary]);
     let eventual = "SET rotabase.consistency = eventual; SELECT count(*) FROM legs; SELECT count(*) FROM long;";
     assert_eq!(replica.psql(eventual).expect_success(), "SET\n36\n6\n");
@@ -121,7 +121,7 @@ async fn a_replica_shows_what_the_primary_has_and_takes_no_writes() {
     client.batch_execute(reading).await.unwrap();
     assert_eq!(refused(&client, "SET transaction_read_only = off").await.0, "0A000");
 
-    // Roles and views follow.
+    // Roles and views are replicated too.
     primary.psql("ALTER ROLE planner PASSWORD 'other'; DROP VIEW long;").expect_success();
     eventually("the dropped view's end", || !replica.psql("SELECT * FROM long;").success);
     let conninfo =
@@ -131,7 +131,7 @@ async fn a_replica_shows_what_the_primary_has_and_takes_no_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn tokens_and_strong_reads_show_on_a_replica_what_was_written() {
+async fn tokens_and_strong_reads_see_writes_on_a_replica() {
     let world = World::new();
     let primary = world.primary();
     let replica = world.replica("replica", &[&primary]);
@@ -155,7 +155,7 @@ async fn tokens_and_strong_reads_show_on_a_replica_what_was_written() {
 }
 
 #[test]
-fn clients_find_the_node_they_want() {
+fn target_session_attrs_selects_primary_or_replica() {
     let world = World::new();
     let primary = world.primary();
     let replica = world.replica("replica", &[&primary]);
@@ -206,7 +206,7 @@ async fn a_replica_outlives_kills_of_both_sides() {
         primary.kill();
         writing.await.unwrap();
 
-        // Alone, it serves what it has; nobody can say what is newest.
+        // Without its primary, the replica serves stale reads and rejects strong ones.
         let client = replica.connect().await;
         client.query("SELECT * FROM rotations", &[]).await.unwrap();
         client.batch_execute("SET rotabase.consistency = strong").await.unwrap();
@@ -224,7 +224,7 @@ async fn a_replica_outlives_kills_of_both_sides() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_can_be_followed_and_tells_its_lag() {
+async fn replicas_cascade_and_report_their_lag() {
     let world = World::new();
     let primary = world.primary();
     primary.psql(&schedule::insert_script(2, 4, 0)).expect_success();
@@ -232,7 +232,7 @@ async fn a_replica_can_be_followed_and_tells_its_lag() {
     let second = world.replica("second", &[&first]);
     assert_eq!(shown(&second), shown(&primary));
     let client = second.connect().await;
-    // Notified on the replica of a replica.
+    // A change reaches the cascading replica.
     primary.psql("UPDATE legs SET departure_time = departure_time + interval '1 minute' WHERE flight_number = 1;").expect_success();
     assert_eq!(shown(&second), shown(&primary));
     let (_, _, hint) = refused(&client, "DELETE FROM legs").await;
@@ -241,7 +241,7 @@ async fn a_replica_can_be_followed_and_tells_its_lag() {
     eventually("no lag", || second.psql(&format!("{lag};")).out == "t\n");
     let metrics = second.http("/metrics").1;
     assert!(metrics.contains("rotabase_replica_connected 1"), "{metrics}");
-    // A subscription goes on where one of the primary's ended.
+    // Events have the same positions as on the primary, so a subscription can resume on a replica.
     let rows = client.query("SELECT shard, position FROM events ORDER BY 1, 2", &[]).await.unwrap();
     let known = primary.connect().await;
     let known = known.query("SELECT shard, position FROM events ORDER BY 1, 2", &[]).await.unwrap();
@@ -250,7 +250,7 @@ async fn a_replica_can_be_followed_and_tells_its_lag() {
         rows.iter().map(place).collect::<Vec<_>>(),
         known.iter().map(place).collect::<Vec<_>>()
     );
-    // With its upstream gone, the next one that it was told of is followed.
+    // When its upstream fails, a replica follows the next one in its list.
     let third = world.replica("third", &[&second, &primary]);
     drop(client);
     drop(second);
@@ -261,7 +261,7 @@ async fn a_replica_can_be_followed_and_tells_its_lag() {
 }
 
 #[test]
-fn a_directory_is_a_replicas_or_not() {
+fn replica_and_primary_directories_are_not_interchangeable() {
     let world = World::new();
     let mut primary = world.primary();
     let mut replica = world.replica("replica", &[&primary]);
@@ -294,7 +294,7 @@ async fn only_a_superuser_may_follow_the_logs() {
     assert_eq!(error.code().unwrap().code(), "42501");
 }
 
-/// What a replica that cannot follow says of it; it is not waited for any longer.
+/// Starts a replica, and returns its log up to the first failure to follow. Then stops it.
 fn complaint(data: &Path, arguments: &[String]) -> String {
     let mut program = Command::new("timeout");
     program.arg(DEADLINE.as_secs().to_string()).arg(server::binary());
@@ -315,7 +315,7 @@ fn borrowed(arguments: &[String]) -> Vec<&str> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_and_its_upstream_show_each_other_certificates() {
+async fn replica_and_upstream_use_mutual_tls() {
     let (world, files) = (World::new(), tempfile::tempdir().unwrap());
     certificates::make(files.path(), "ours", "node");
     certificates::make(files.path(), "others", "stranger");
@@ -381,7 +381,7 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     copy("backup", "restored");
     primary = Server::try_start_at(port, &world.data("restored"), &[]).unwrap();
     eventually("that it has less", || ready("it has less"));
-    // As much as before, and something else.
+    // The restored primary's log becomes long enough again, but with different entries.
     for round in 0..3 {
         primary.psql(&many(&format!("new {round}."))).expect_success();
     }

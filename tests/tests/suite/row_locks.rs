@@ -1,4 +1,4 @@
-//! Row locks: who finds a row locked waits, and then goes on from what it finds.
+//! Tests of row locks. A statement waits for a locked row and then continues with its latest version.
 
 use std::time::{Duration, Instant};
 
@@ -9,12 +9,12 @@ use tokio_postgres::Client;
 
 use super::transactions::{R1, R2, Talk, leg, two};
 
-/// Long enough to see that somebody waits.
+/// The time that a lock is held to show that a statement waits.
 const A_WHILE: Duration = Duration::from_millis(300);
 
 const RAISE: &str = "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'";
 
-/// Runs a text beside the block that is in its way: it has to wait until the block ends.
+/// Asserts that `sql` on `other` blocks until `one` ends its transaction with `end`.
 async fn waits_for(one: &Talk, end: &str, other: &Talk, sql: &str) {
     let began = Instant::now();
     let (waited, ()) = tokio::join!(
@@ -31,12 +31,12 @@ async fn waits_for(one: &Talk, end: &str, other: &Talk, sql: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_locked_row_is_waited_for_and_others_are_free() {
+async fn row_lock_blocks_only_the_locked_row() {
     let (_server, one, other) = two().await;
     one.run(&leg(Some(R1), 2, 10, "MUC", "FRA")).await;
     for end in ["COMMIT", "ROLLBACK"] {
         one.run_all(&["BEGIN", "SELECT * FROM airports WHERE code = 'FRA' FOR UPDATE"]).await;
-        // Neither reading it nor changing another one has to wait.
+        // Plain reads and changes to other rows do not wait.
         other.run("SELECT * FROM airports").await;
         other.run("UPDATE airports SET minimum_ground_time = '1 hour' WHERE code = 'MUC'").await;
         one.run(RAISE).await;
@@ -44,18 +44,18 @@ async fn a_locked_row_is_waited_for_and_others_are_free() {
     }
     let found = "SELECT minimum_ground_time FROM airports WHERE code = 'FRA'";
     assert_eq!(one.one(found).await, "00:03:00");
-    // Other legs of the rotation are free.
+    // Other legs of the same rotation are not locked.
     one.run_all(&["BEGIN", "SELECT * FROM legs WHERE flight_number = 1 FOR UPDATE"]).await;
     other.run("UPDATE legs SET leg_sequence = 7 WHERE flight_number = 2").await;
     waits_for(&one, "ROLLBACK", &other, "DELETE FROM legs WHERE flight_number = 1").await;
-    // Who only wants a row to stay shares it.
+    // Shared locks are compatible with each other.
     one.run_all(&["BEGIN", "SELECT * FROM airplanes FOR SHARE"]).await;
     other.run_all(&["BEGIN", "SELECT * FROM airplanes FOR KEY SHARE", "COMMIT"]).await;
     waits_for(&one, "COMMIT", &other, "SELECT * FROM airplanes FOR UPDATE").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_does_not_want_to_wait_need_not() {
+async fn nowait_skip_locked_and_lock_timeout_avoid_waiting() {
     let (server, one, other) = two().await;
     one.run_all(&["BEGIN", "SELECT * FROM airports WHERE code = 'FRA' FOR UPDATE"]).await;
     let error = other.refused("SELECT * FROM airports FOR UPDATE NOWAIT", "55P03").await;
@@ -67,7 +67,7 @@ async fn who_does_not_want_to_wait_need_not() {
         let error = other.refused(sql, "55P03").await;
         assert_eq!(error.message(), "canceling statement due to lock timeout");
     }
-    // What a client that is gone has locked is free.
+    // Disconnecting releases a client's locks.
     drop(one);
     let third = Talk::to(&server).await;
     third.run("SET statement_timeout = '10s'").await;
@@ -75,7 +75,7 @@ async fn who_does_not_want_to_wait_need_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_who_wait_for_each_other_one_is_told() {
+async fn deadlock_aborts_exactly_one_transaction() {
     let (_server, one, other) = two().await;
     let lock = |code: &str| format!("SELECT * FROM airports WHERE code = '{code}' FOR UPDATE");
     one.run_all(&["BEGIN", &lock("FRA")]).await;
@@ -90,7 +90,7 @@ async fn of_two_who_wait_for_each_other_one_is_told() {
     assert_eq!(told, [Some("40P01".to_owned())]);
 }
 
-/// Takes airplanes that have no rotation, one after the other, until there are none.
+/// Assigns unassigned airplanes one by one, like a job queue worker. Returns how many it assigned.
 async fn work(client: &Client, rotation: &str) -> Result<u64, tokio_postgres::Error> {
     let next = "SELECT registration FROM airplanes WHERE rotation_id IS NULL ORDER BY registration LIMIT 1 FOR UPDATE SKIP LOCKED";
     let mut done = 0;
@@ -109,7 +109,7 @@ async fn work(client: &Client, rotation: &str) -> Result<u64, tokio_postgres::Er
     }
 }
 
-/// Raises a number as careful programs do: they lock it before they look.
+/// Increments a counter ten times with SELECT FOR UPDATE followed by UPDATE.
 async fn raise(client: &Client) -> Result<(), tokio_postgres::Error> {
     for _ in 0..10 {
         client.batch_execute("BEGIN").await?;
@@ -140,13 +140,13 @@ async fn careful_programs_never_fail(clients: &[Client]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn job_queues_and_careful_programs_never_fail_on_one_node() {
+async fn locking_clients_never_conflict_on_one_node() {
     let server = Server::start();
     careful_programs_never_fail(&join_all((0..4).map(|_| server.connect())).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn job_queues_and_careful_programs_never_fail_on_three_nodes() {
+async fn locking_clients_never_conflict_on_three_nodes() {
     let cluster = Cluster::start(3);
     let clients = join_all([1, 2, 3, 1].map(|node| cluster.node(node).connect())).await;
     careful_programs_never_fail(&clients).await;
