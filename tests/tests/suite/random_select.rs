@@ -88,7 +88,7 @@ fn fill(server: &Server, postgres: &Postgres) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn random_queries_give_what_postgresql_gives() {
+async fn random_queries_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
     fill(&server, &postgres);
     let (ours, theirs) = (connect(&server.conninfo()).await, connect(&postgres.conninfo()).await);

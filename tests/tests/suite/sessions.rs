@@ -1,4 +1,4 @@
-//! Sessions of one node beside each other: advisory locks between them, and how one stops another.
+//! Tests of concurrent sessions on one node: advisory locks, cancelling and terminating, and shared plans.
 
 use rotabase_tests::server::Server;
 use tokio_postgres::{Client, NoTls};
@@ -17,7 +17,7 @@ fn state(error: &tokio_postgres::Error) -> &str {
     error.as_db_error().map_or("connection", |error| error.code().code())
 }
 
-/// Waits until a session waits for a lock.
+/// Waits until some session is blocked on a lock.
 async fn until_blocked(client: &Client) {
     while value::<i64>(client, "SELECT count(*) FROM pg_locks WHERE NOT granted").await == 0 {
         tokio::task::yield_now().await;
@@ -46,7 +46,7 @@ async fn an_advisory_lock_is_waited_for_until_its_session_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lock_of_a_transaction_ends_with_it() {
+async fn transaction_advisory_lock_is_released_at_its_end() {
     let server = Server::start();
     let (mut first, second) = (connect(&server).await, connect(&server).await);
     for commit in [true, false] {
@@ -87,7 +87,7 @@ async fn waiting_for_a_lock_ends_with_a_timeout_a_cancel_and_a_deadlock() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_session_is_ended_by_another() {
+async fn pg_terminate_backend_ends_another_session() {
     let server = Server::start();
     let (first, second) = (connect(&server).await, connect(&server).await);
     let pid: i32 = value(&second, "SELECT pg_backend_pid()").await;
@@ -103,9 +103,9 @@ async fn a_session_is_ended_by_another() {
     }
 }
 
-/// Sessions that prepare the same text share its plan, unless it means something else to them.
+/// Sessions that prepare the same text share its plan, unless their settings change how it binds.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_prepared_text_means_what_its_session_has_set() {
+async fn shared_plans_respect_session_settings() {
     const TEXT: &str = "SELECT (date '01/02/2026' - date '2026-01-01')::bigint, \
                         extract(epoch FROM timestamptz '2026-01-01 00:00')::bigint - 1767225600, \
                         (SELECT count(*) FROM known)";

@@ -1,4 +1,5 @@
-//! Whole lines move at once: an UPDATE checks overlaps at its end, whatever the order of rows.
+//! Tests of statements that move several legs at once. Overlaps are checked at the end of the statement, regardless of
+//! row order.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use rotabase_tests::cluster::Cluster;
 
 use super::transactions::{R1, R2, Talk, leg, two};
 
-/// Has rotation R1 fly from hour to hour without a pause, and R2 so much later.
+/// Replaces all legs with `legs` consecutive hourly legs in each of R1 and R2.
 async fn fill(talk: &Talk, legs: usize) {
     talk.run("DELETE FROM legs").await;
     for hour in 0..legs {
@@ -22,7 +23,7 @@ fn later(minutes: i32, condition: &str) -> String {
     )
 }
 
-/// The flight numbers of a rotation in the order of time.
+/// Returns the flight numbers of a rotation in departure order.
 async fn flown(talk: &Talk, rotation: &str) -> String {
     let legs = format!(
         "SELECT string_agg(flight_number::text, ' ' ORDER BY departure_time) FROM legs WHERE rotation_id = '{rotation}'"
@@ -30,12 +31,12 @@ async fn flown(talk: &Talk, rotation: &str) -> String {
     talk.one(&legs).await
 }
 
-/// Two legs of R1 take each other's times.
+/// Swaps the times of two legs of R1.
 const SWAP: &str = "UPDATE legs l SET departure_time = o.departure_time, arrival_time = o.arrival_time FROM legs o \
     WHERE l.flight_number IN (1, 2) AND o.flight_number = 3 - l.flight_number AND o.day_of_origin = l.day_of_origin";
 
 #[tokio::test]
-async fn a_line_moves_whatever_the_order_of_its_rows() {
+async fn rotation_shifts_regardless_of_row_order() {
     let (_server, one, other) = two().await;
     fill(&one, 12).await;
     let of_line = format!("rotation_id = '{R1}'");
@@ -46,7 +47,7 @@ async fn a_line_moves_whatever_the_order_of_its_rows() {
     one.run_all(&["BEGIN", &later(70, &of_line), SWAP, &later(-30, &of_line)]).await;
     assert_eq!(one.one(first).await, "2026-03-01 00:20:00");
     assert_eq!(flown(&one, R1).await, "2 1 3 4 5 6 7 8 9 10 11 12");
-    // Others may change other legs of the rotation meanwhile.
+    // Another session may add a leg to the rotation concurrently.
     other.run(&leg(Some(R1), 50, 40, "FRA", "MUC")).await;
     one.run("COMMIT").await;
     one.run(&format!(
@@ -58,7 +59,7 @@ async fn a_line_moves_whatever_the_order_of_its_rows() {
 }
 
 #[tokio::test]
-async fn two_airplanes_change_places() {
+async fn one_update_swaps_legs_between_rotations() {
     let (_server, one, _other) = two().await;
     fill(&one, 6).await;
     let swap = format!(
@@ -70,7 +71,7 @@ async fn two_airplanes_change_places() {
     assert_eq!(flown(&one, R2).await, "101 102 103 4 5 6");
     one.run_all(&["BEGIN", &swap, "COMMIT"]).await;
     assert_eq!(flown(&one, R1).await, "1 2 3 4 5 6");
-    // What is returned last of a rotation is its version.
+    // The highest returned version is the rotation's final version.
     let returned = one.rows(&format!("{swap} RETURNING rotation_id, version")).await;
     assert_eq!(returned.len(), 6);
     let version = |row: &String| row.split_once('|').unwrap().1.parse::<i64>().unwrap();
@@ -107,13 +108,13 @@ async fn two_legs_swap_their_times_and_keep_one_history() {
             assert!(changes[1].starts_with("t|f|"), "{history}: {changes:?}");
         }
     }
-    // In a block the same.
+    // Swapping also works repeatedly within a transaction.
     one.run_all(&["BEGIN", SWAP, SWAP, SWAP, "COMMIT"]).await;
     assert_eq!(flown(&one, R1).await, "1 2 3");
 }
 
 #[tokio::test]
-async fn legs_that_overlap_in_the_end_are_named_as_they_are_to_be() {
+async fn overlap_error_shows_the_new_times() {
     let (_server, one, _other) = two().await;
     fill(&one, 4).await;
     let all_at_ten = "UPDATE legs SET departure_time = '2026-03-01 10:00Z', arrival_time = '2026-03-01 11:00Z' \
@@ -133,7 +134,7 @@ async fn legs_that_overlap_in_the_end_are_named_as_they_are_to_be() {
 }
 
 #[tokio::test]
-async fn a_copy_moves_lines_too() {
+async fn copy_upsert_shifts_a_whole_rotation() {
     let (_server, one, _other) = two().await;
     fill(&one, 5).await;
     let rows = one.rows("SELECT id, departure_time + interval '1 hour', arrival_time + interval '1 hour', 'LH', \
@@ -153,7 +154,7 @@ async fn a_copy_moves_lines_too() {
 }
 
 #[tokio::test]
-async fn a_rotation_that_goes_says_how_many_legs_are_open_now() {
+async fn deleting_a_rotation_reports_its_open_legs() {
     let (server, one, _other) = two().await;
     fill(&one, 3).await;
     let deleted = server.psql(&format!("DELETE FROM rotations WHERE id = '{R1}'"));
@@ -161,7 +162,7 @@ async fn a_rotation_that_goes_says_how_many_legs_are_open_now() {
     assert_eq!(server.psql("DELETE FROM rotations WHERE name = 'nobody'").err, "");
 }
 
-/// Sessions that move the same lines at once all have their way, one after the other.
+/// Checks that concurrent shifts of one rotation all succeed and add up.
 async fn move_at_once(talks: Vec<Talk>) {
     const MOVES: i32 = 12;
     fill(&talks[0], 20).await;
@@ -183,14 +184,14 @@ async fn move_at_once(talks: Vec<Talk>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_move_lines_at_once() {
+async fn concurrent_rotation_shifts_add_up() {
     let (server, one, other) = two().await;
     let third = Talk::to(&server).await;
     move_at_once(vec![one, other, third, Talk::to(&server).await]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_move_lines_at_once_through_three_nodes() {
+async fn concurrent_rotation_shifts_add_up_on_three_nodes() {
     let cluster = Cluster::start(3);
     let mut talks = vec![Talk::to(cluster.node(1)).await];
     talks[0]

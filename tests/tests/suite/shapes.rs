@@ -1,4 +1,4 @@
-//! Answers of the shape that was announced, and statements that end when and as they should.
+//! Tests of protocol details: stable result types of prepared statements, timeouts, cancel requests and error fields.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -19,12 +19,12 @@ fn told(error: &Error) -> (&str, &str, Option<&str>) {
     (error.code().code(), error.message(), error.routine())
 }
 
-/// What drivers look for before they prepare again.
+/// The error that makes drivers prepare a statement again.
 const CHANGED: (&str, &str, Option<&str>) =
     ("0A000", "cached plan must not change result type", Some("RevalidateCachedQuery"));
 
 #[tokio::test]
-async fn a_prepared_statement_keeps_the_shape_that_it_was_described_with() {
+async fn prepared_statement_keeps_its_result_type() {
     let server = Server::start();
     let (client, owner) = (server.connect().await, server.connect().await);
     owner.batch_execute("CREATE VIEW shape AS SELECT 1 AS x").await.unwrap();
@@ -33,7 +33,7 @@ async fn a_prepared_statement_keeps_the_shape_that_it_was_described_with() {
     client.batch_execute("PREPARE named AS SELECT * FROM shape").await.unwrap();
     assert_eq!(client.query_one(&all, &[]).await.unwrap().get::<_, i32>(0), 1);
 
-    // Other rows of the same shape are read.
+    // Replacing the view with one of the same row type keeps the statements valid.
     owner.batch_execute("CREATE OR REPLACE VIEW shape AS SELECT 2 AS x").await.unwrap();
     for _ in 0..2 {
         assert_eq!(client.query_one(&all, &[]).await.unwrap().get::<_, i32>(0), 2);
@@ -51,7 +51,7 @@ async fn a_prepared_statement_keeps_the_shape_that_it_was_described_with() {
         assert_eq!(told(&named), CHANGED, "{other}");
         assert!(client.prepare("SELECT * FROM shape").await.is_ok());
     }
-    // A parameter stays what it was: text is not read as a number.
+    // A parameter keeps its prepared type, so comparing it with a text column fails.
     owner.batch_execute("DROP VIEW shape; CREATE VIEW shape AS SELECT 'a' AS x").await.unwrap();
     let error = client.query(&one, &[&2]).await.unwrap_err();
     assert_eq!(
@@ -61,7 +61,7 @@ async fn a_prepared_statement_keeps_the_shape_that_it_was_described_with() {
 }
 
 #[tokio::test]
-async fn no_time_passes_for_a_cursor_while_the_client_works() {
+async fn statement_timeout_excludes_time_between_fetches() {
     const ROWS: &str = "SELECT g FROM generate_series(1, 100000) g";
     let server = Server::start();
     let mut client = server.connect().await;
@@ -73,7 +73,7 @@ async fn no_time_passes_for_a_cursor_while_the_client_works() {
     for fetched in 0..3 {
         assert_eq!(block.query("FETCH 2000 FROM c", &[]).await.unwrap().len(), 2000, "{fetched}");
         assert_eq!(block.query_portal(&portal, 2000).await.unwrap().len(), 2000, "{fetched}");
-        // Too late: both have been answered.
+        // This cancel request has no effect, because both statements have completed.
         cancel.cancel_query(tokio_postgres::NoTls).await.unwrap();
         tokio::time::sleep(Duration::from_millis(400)).await;
     }
@@ -81,9 +81,9 @@ async fn no_time_passes_for_a_cursor_while_the_client_works() {
     assert_eq!(told(&error).1, "canceling statement due to statement timeout");
 }
 
-/// A cancel request that is sent behind its statement, as fast as a client can.
+/// Sends a cancel request immediately after its statement.
 #[test]
-fn a_cancel_request_right_behind_its_statement_arrives() {
+fn immediate_cancel_request_reaches_its_statement() {
     let server = Server::start();
     let connect = || TcpStream::connect(("127.0.0.1", server.port)).unwrap();
     let mut client = connect();
@@ -119,7 +119,7 @@ fn a_cancel_request_right_behind_its_statement_arrives() {
             "round {round}: not cancelled after {:?}",
             begun.elapsed()
         );
-        // Once the server has closed the request's connection, it is over.
+        // Once the server has closed the cancel connection, the request cannot affect a later statement.
         assert_eq!(canceller.read(&mut [0]).unwrap(), 0);
         let mut next = bytes::BytesMut::new();
         frontend::query("SELECT pg_sleep(0.001)", &mut next).unwrap();
@@ -144,9 +144,9 @@ fn until_ready(client: &mut TcpStream, mut look: impl FnMut(u8, &[u8])) {
     }
 }
 
-/// 57014 means that nothing was stored; what was handed to the log has an outcome.
+/// SQLSTATE 57014 means that nothing was stored. A write that has reached the log returns its real outcome.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_timeout_of_a_write_says_that_nothing_was_stored() {
+async fn timed_out_write_stores_nothing() {
     const WRITERS: usize = 8;
     let server = Server::start();
     let write = async |writer: usize| {
@@ -178,7 +178,7 @@ async fn a_timeout_of_a_write_says_that_nothing_was_stored() {
     }
 }
 
-/// SQLSTATE, schema, table, column and constraint of the error that a statement gives.
+/// Returns the SQLSTATE, schema, table, column and constraint of a statement's error.
 async fn named(client: &Client, sql: &str) -> [Option<String>; 5] {
     let error = client.batch_execute(sql).await.unwrap_err();
     let error = error.as_db_error().expect("the server's");
@@ -188,7 +188,7 @@ async fn named(client: &Client, sql: &str) -> [Option<String>; 5] {
 }
 
 #[tokio::test]
-async fn violations_name_what_they_violate_as_postgresql_does() {
+async fn constraint_error_fields_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
     postgres.psql(include_str!("../../slt/postgres/schema.sql")).expect_success();
     let (theirs, connection) = tokio_postgres::connect(&postgres.conninfo(), NoTls).await.unwrap();

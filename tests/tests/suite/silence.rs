@@ -1,4 +1,4 @@
-//! A machine that stops answering while its connections stay: as after a power cut.
+//! Tests failover from a node that stops responding while its connections stay open, as after a power cut.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use rotabase_tests::load::Told;
 use rotabase_tests::server::DEADLINE;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn others_take_over_from_a_machine_that_stops_answering() {
+async fn cluster_fails_over_from_an_unresponsive_node() {
     let cluster = Cluster::start(3);
     let told = Arc::new(Told::default());
     for silent in 1..=3 {

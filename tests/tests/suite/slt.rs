@@ -1,8 +1,8 @@
-//! The SQL contract, statement by statement: `tests/slt/*.slt` on servers of their own, and
-//! `tests/slt/postgres/*.slt` on PostgreSQL 15 too.
+//! Runs the sqllogictest files. Each of `tests/slt/*.slt` runs on a new server, and `tests/slt/postgres/*.slt` also run
+//! on PostgreSQL 15.
 //!
-//! An error reads `SQLSTATE message`, then `DETAIL …` and `HINT …`. A file's columns are `I` (integers), `R` (numeric
-//! and floats), `B` (boolean), `D` (dates, times, intervals) and `T` (all else).
+//! An error is written as `SQLSTATE message`, then `DETAIL …` and `HINT …`. The column types are `I` (integers), `R`
+//! (numeric and floats), `B` (boolean), `D` (dates, times, intervals) and `T` (everything else).
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
-/// One letter of a query's head.
+/// A column type letter in a `query` record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Letter(char);
 
@@ -40,7 +40,7 @@ impl From<&Type> for Letter {
     }
 }
 
-/// An error with its SQLSTATE in front.
+/// An error message prefixed with its SQLSTATE.
 #[derive(Debug)]
 struct Failure(String);
 
@@ -77,7 +77,7 @@ impl Connection {
         Ok(Self { client })
     }
 
-    /// The types of the columns; none of a statement that cannot be prepared or returns no rows.
+    /// Returns the names and types of the result columns. Empty if the statement cannot be prepared or returns no rows.
     async fn types(&self, sql: &str) -> Vec<(String, Type)> {
         let Ok(statement) = self.client.prepare(sql).await else { return Vec::new() };
         statement.columns().iter().map(|it| (it.name().to_owned(), it.type_().clone())).collect()
@@ -120,7 +120,7 @@ impl Connection {
         let Some(columns) = columns else { return Ok(DBOutput::StatementComplete(count)) };
         let mut types: Vec<Letter> =
             self.types(sql).await.iter().map(|(_, ty)| Letter::from(ty)).collect();
-        // What cannot be prepared (SHOW in a failed block, EXECUTE) counts as text.
+        // Columns of statements that cannot be prepared (SHOW in a failed transaction, EXECUTE) count as text.
         types.resize(columns, Letter('T'));
         Ok(DBOutput::Rows { types, rows })
     }
@@ -146,7 +146,7 @@ async fn run(conninfo: &str, label: &str, file: &Path) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_statement_and_error_of_the_contract_is_as_written() {
+async fn slt_files_pass() {
     let mut failures = Vec::new();
     for file in files("slt") {
         let server = Server::start();
@@ -156,7 +156,7 @@ async fn every_statement_and_error_of_the_contract_is_as_written() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_postgresql_understands_is_the_same_there() {
+async fn shared_slt_files_pass_on_both_servers() {
     let postgres = Postgres::start();
     let schema = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
         .join("slt/postgres/schema.sql");
@@ -172,7 +172,8 @@ async fn what_postgresql_understands_is_the_same_there() {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// Where the names or types of a file's queries differ, whose rows the runner has compared.
+/// Returns the statements of a file whose column names or types differ between the servers. The runner compares the
+/// rows.
 async fn differences(server: &Server, postgres: &Postgres, file: &Path) -> Vec<String> {
     let ours = Connection::open(&server.conninfo()).await.unwrap();
     let theirs = Connection::open(&postgres.conninfo()).await.unwrap();

@@ -1,16 +1,18 @@
-//! Files as spreadsheets and people write them: the right values come in, or the error names the cause.
+//! Tests COPY with files as spreadsheets and people write them. Either the right values load, or the error names the
+//! cause.
 
 use rotabase_tests::server::Server;
 
 const ROTATION: &str = "00000000-0000-4000-8000-000000000001";
 
-/// What is there before each input.
+/// The rows that exist before each input is loaded.
 const BEFORE: &str = "INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000-8000-000000000001', 'R1');
     INSERT INTO airplanes (registration) VALUES ('D-AIZB');
     INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
     VALUES ('LH', 1, '2026-12-01', 'FRA', 'MUC', '2026-12-01 08:00Z', '2026-12-01 09:00Z');";
 
-/// What can be copied into: the heading and a row in an order of their own, what is asked then, and the answer.
+/// Each COPY target with a header and a row in non-default column order, a query to run afterwards, and its expected
+/// result.
 const TARGETS: [(&str, &str, &str, &str, &str); 6] = [
     (
         "airports",
@@ -56,7 +58,7 @@ const TARGETS: [(&str, &str, &str, &str, &str); 6] = [
     ),
 ];
 
-/// What a COPY of an input and a question after it print, and what psql tells beside that. Nothing stays.
+/// Runs a COPY and a query in a transaction that is rolled back. Returns psql's standard output and standard error.
 fn copied(server: &Server, copy: &str, input: &str, question: &str) -> (String, String) {
     let script = format!("BEGIN;\nCOPY {copy};\n{input}\n\\.\n{question};\nROLLBACK;\n");
     let printed = server.psql_with(&["-v", "ON_ERROR_STOP=1", "-qAt"], &script);
@@ -64,7 +66,7 @@ fn copied(server: &Server, copy: &str, input: &str, question: &str) -> (String, 
 }
 
 #[test]
-fn a_heading_is_read_however_it_is_written() {
+fn header_is_recognised_in_all_common_forms() {
     let server = Server::start();
     server.psql(BEFORE).expect_success();
     for (target, heading, row, question, answer) in TARGETS {
@@ -92,7 +94,7 @@ fn a_heading_is_read_however_it_is_written() {
             let (out, err) = copied(&server, &copy, &input, question);
             assert_eq!(out, answer, "{copy}\n{input}\n{err}");
         }
-        // A heading that names nothing is named, and a list of columns counts.
+        // An unknown header is reported, unless the statement has an explicit column list.
         let first = heading.split(',').next().unwrap();
         let misspelt = format!("{}\n{row}", heading.replacen(first, "foo_bar", 1));
         let copy = format!("{target} FROM STDIN (FORMAT csv, HEADER)");
@@ -102,7 +104,7 @@ fn a_heading_is_read_however_it_is_written() {
             let listed = format!("{target} ({heading}) FROM STDIN (FORMAT csv, HEADER)");
             assert_eq!(copied(&server, &listed, &misspelt, question).0, answer);
         }
-        // Other separators than the statement says.
+        // The error suggests the right options if the file uses another delimiter.
         let semicolons = format!("{heading}\n{row}").replace(',', ";");
         let (_, err) = copied(&server, &copy, &semicolons, question);
         assert!(err.contains("this looks like a file separated by ;: add DELIMITER ';'"), "{err}");
@@ -113,7 +115,7 @@ fn a_heading_is_read_however_it_is_written() {
 }
 
 #[test]
-fn forced_nulls_are_those_of_the_columns_whatever_their_order() {
+fn force_null_follows_the_header_order() {
     let server = Server::start();
     let input = "aircraft_type,registration\n\"NIX\",D-AIZA\n320,D-AIZB";
     let copy = "airplanes FROM STDIN (FORMAT csv, HEADER, NULL 'NIX', FORCE_NULL (aircraft_type), FORCE_NOT_NULL (registration))";
@@ -132,13 +134,13 @@ fn rows_of_released_exports_load_without_a_heading() {
     {
         assert_eq!(copied(&server, copy, &format!("{old}{more}"), question).0, answer, "{more}");
     }
-    // Rather than to lose what stands where the version was.
+    // A non-numeric value in the `version` position is an error instead of being dropped silently.
     let (_, err) = copied(&server, copy, &format!("{old},EN"), question);
     assert!(err.contains("invalid input syntax for type bigint: \"EN\""), "{err}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_spreadsheets_save_in_other_encodings_is_read() {
+async fn copy_reads_utf16_and_legacy_encodings() {
     use futures::SinkExt as _;
     let server = Server::start();
     let client = server.connect().await;
@@ -152,7 +154,7 @@ async fn what_spreadsheets_save_in_other_encodings_is_read() {
         (", ENCODING 'LATIN1'", latin1.clone(), Ok("Zürich 1")),
         (", ENCODING 'WIN1252'", b"name\n5 \x80\n".to_vec(), Ok("5 €")),
         ("", latin1, Err("22021")),
-        // What psql sends of a file in UTF-16.
+        // psql truncates a UTF-16 file at the first NUL byte.
         ("", b"\xff\xfen".to_vec(), Err("22021")),
     ];
     for (options, input, expected) in cases {
@@ -178,7 +180,7 @@ async fn what_spreadsheets_save_in_other_encodings_is_read() {
 }
 
 #[test]
-fn what_is_there_already_is_updated_or_left() {
+fn on_conflict_updates_or_ignores_existing_rows() {
     let server = Server::start();
     server.psql(BEFORE).expect_success();
     server
@@ -199,7 +201,7 @@ fn what_is_there_already_is_updated_or_left() {
     assert_eq!(out, "FRA 00:45:00, HAM 00:20:00, MUC 00:30:00");
     assert!(err.contains("1 row was there already"), "{err}");
 
-    // Columns that the input lacks stay as they are.
+    // Columns that the input lacks keep their values.
     let airplanes = "SELECT registration, aircraft_type, minimum_ground_time, rotation_id IS NULL FROM airplanes ORDER BY 1";
     let copy = "airplanes FROM STDIN (FORMAT csv, HEADER, ON_CONFLICT update)";
     let input = "registration,minimum_ground_time\nd-aizb ,00:40\nD-AIZC,00:10";
@@ -212,7 +214,7 @@ fn what_is_there_already_is_updated_or_left() {
     let (_, err) = copied(&server, "leg_rotations FROM STDIN (ON_CONFLICT update)", "", airplanes);
     assert!(err.contains("does not take ON_CONFLICT"), "{err}");
 
-    // Outside a block as well.
+    // The same works outside a transaction.
     let script =
         "COPY airports FROM STDIN (FORMAT csv, ON_CONFLICT update);\nFRA,00:55\nFRB,00:55\n\\.\n";
     assert_eq!(server.psql(script).expect_success(), "COPY 2\n");
@@ -221,7 +223,7 @@ fn what_is_there_already_is_updated_or_left() {
 }
 
 #[test]
-fn a_file_that_comes_back_does_not_undo_what_others_did_meanwhile() {
+fn reloaded_export_does_not_overwrite_newer_changes() {
     let server = Server::start();
     server.psql(BEFORE).expect_success();
     server
@@ -237,12 +239,12 @@ fn a_file_that_comes_back_does_not_undo_what_others_did_meanwhile() {
     let (_, err) = copied(&server, copy, &edited, airports);
     assert!(err.contains("has changed since it was copied out"), "{err}");
     assert!(err.contains("revision is 2, and that of the input 1"), "{err}");
-    // Without the column, which stands before the last one, the file counts.
+    // Without the `revision` column (the second to last), the file's values overwrite the rows.
     let without = edited.lines().map(|line| line.rsplitn(3, ',').nth(2).unwrap());
     let (out, _) = copied(&server, copy, &without.collect::<Vec<_>>().join("\n"), airports);
     assert_eq!(out, "FRA|00:45:00|3\nMUC|00:35:00|2");
 
-    // Legs go out, are edited, and come back.
+    // Export legs, edit them and load them again.
     let legs = server.psql("COPY legs TO STDOUT (FORMAT csv, HEADER)").expect_success();
     let copy = "legs FROM STDIN (FORMAT csv, HEADER, ON_CONFLICT update)";
     let question = "SELECT count(*), sum(revision), min(service_type) FROM legs";
@@ -254,7 +256,7 @@ fn a_file_that_comes_back_does_not_undo_what_others_did_meanwhile() {
 }
 
 #[test]
-fn traps_are_told() {
+fn suspicious_values_cause_warnings() {
     let server = Server::start();
     server.psql(BEFORE).expect_success();
     let question = "SELECT code, minimum_ground_time FROM airports ORDER BY 1";
@@ -281,7 +283,7 @@ fn traps_are_told() {
     let (_, err) = copied(&server, "airports FROM STDIN (FORMAT csv)", "FRA,0\nHAM,30 s", question);
     assert_eq!(err, "");
 
-    // Days before months.
+    // An ambiguous day-first date causes a warning.
     let heading = "carrier,flight_number,day_of_origin,departure_airport,arrival_airport,departure_time,arrival_time";
     let days = "SELECT day_of_origin FROM legs WHERE flight_number = 2";
     let leg = format!("{heading}\nLH,2,01.12.2026,HAM,MUC,2026-12-01 08:00Z,2026-12-01 09:00Z");
@@ -289,7 +291,7 @@ fn traps_are_told() {
     assert_eq!(out, "2026-01-12");
     assert!(err.contains("date \"01.12.2026\" in line 2 was read as 2026-01-12"), "{err}");
 
-    // Airports that nobody has registered.
+    // Unregistered airports are listed in a view and reported by COPY.
     let unregistered = "SELECT code, legs FROM unregistered_airports ORDER BY 1";
     assert_eq!(server.psql(unregistered).expect_success(), "FRA|1\nMUC|1\n");
     let (out, _) = copied(&server, "airports FROM STDIN (FORMAT csv)", "FRA,00:45", unregistered);
@@ -304,7 +306,7 @@ fn traps_are_told() {
 }
 
 #[test]
-fn blanks_and_capitals_make_no_other_rotation() {
+fn rotation_names_match_despite_spaces_and_case() {
     let server = Server::start();
     server.psql(BEFORE).expect_success();
     let question = "SELECT string_agg(name || ' ' || legs, ', ' ORDER BY name) FROM rotations";
@@ -323,7 +325,7 @@ fn blanks_and_capitals_make_no_other_rotation() {
     let (out, err) =
         copied(&server, "airplane_rotations FROM STDIN (FORMAT csv)", " d-aizb,r 1", airplanes);
     assert_eq!(out, "f", "{err}");
-    // The exact name counts first, and two that are alike are an error.
+    // An exact name takes precedence. An inexact name that matches two rotations is an error.
     server.psql("INSERT INTO rotations (name) VALUES ('r1')").expect_success();
     assert_eq!(copied(&server, copy, &row("r1"), question).0, "R1 0, r1 1");
     let (_, err) = copied(&server, copy, &row("R 1"), question);

@@ -1,4 +1,4 @@
-//! Starting, changing and stopping a server: directories, addresses, settings that change while it runs, certificates.
+//! Tests of server startup and reconfiguration: data directories, addresses, and reloading settings and certificates.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -42,7 +42,7 @@ fn settings_change_while_the_server_runs() {
             server.connect_again("SHOW max_connections; SHOW work_mem; SHOW rotabase.consistency;");
         if shown == "77\n8MB\nstrong\n" { Ok(()) } else { Err(shown) }
     });
-    // What has an error changes nothing.
+    // A file with an error changes no setting.
     fs::write(&file, "connections_max = 66\nlog_level = \"inof\"\n").expect("written");
     assert_eq!(server.connect_again("SELECT pg_reload_conf();"), "f\n");
     let log = server.wait_for_log("no changes were applied");
@@ -56,7 +56,7 @@ fn settings_change_while_the_server_runs() {
 }
 
 trait ConnectAgain {
-    /// What a new session prints.
+    /// Runs a script in a new session and returns its output.
     fn connect_again(&self, script: &str) -> String;
 }
 
@@ -95,7 +95,7 @@ fn certificates_change_while_the_server_runs() {
     assert_eq!(server.connect_again("SELECT pg_reload_conf()"), "t\n");
     assert_eq!(verifies("new").expect_success(), "t\n");
     assert!(!verifies("old").success);
-    // A key that does not fit is no reason to serve without.
+    // A mismatched key fails the reload and keeps the previous certificate.
     fs::copy(directory.path().join("old-server.key"), data.join("server.key")).expect("copied");
     assert_eq!(server.connect_again("SELECT pg_reload_conf()"), "f\n");
     assert_eq!(verifies("new").expect_success(), "t\n");
@@ -114,7 +114,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
-fn a_start_says_what_it_has_found() {
+fn startup_logs_the_state_of_the_data_directory() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
@@ -131,7 +131,7 @@ fn a_start_says_what_it_has_found() {
 }
 
 #[test]
-fn what_is_no_place_for_a_database_is_said() {
+fn directory_with_unrelated_files_is_rejected() {
     let documents = tempfile::tempdir().expect("a directory");
     fs::write(documents.path().join("letter.txt"), "Dear").expect("written");
     let refused = Server::try_start_on(documents.path(), &[]).expect_err("it is somebody's");
@@ -143,7 +143,7 @@ fn what_is_no_place_for_a_database_is_said() {
 }
 
 #[test]
-fn short_addresses_work_and_wrong_ones_are_said() {
+fn short_addresses_work_and_invalid_ones_are_rejected() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");
     let start = |arguments: &[&str]| {
@@ -186,9 +186,9 @@ fn short_addresses_work_and_wrong_ones_are_said() {
     child.wait().expect("it was started");
 }
 
-/// Connections of pools live for days.
+/// Reloaded defaults must reach open sessions, because pooled connections live for days.
 #[tokio::test]
-async fn sessions_that_there_are_follow() {
+async fn reloaded_defaults_apply_to_open_sessions() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");
     let server = Server::start_on(&data, &[]);
@@ -212,9 +212,9 @@ async fn sessions_that_there_are_follow() {
     assert_eq!([shown(&follows).await, shown(&has_own).await], ["-1", "-1"]);
 }
 
-/// The commands of the page's section on security, as they stand there.
+/// Runs the walkthrough in `docs/operations/security.md`.
 #[test]
-fn the_way_to_a_server_that_others_may_reach_works() {
+fn security_walkthrough_works() {
     let Walked { printed, logs } = walk("docs/operations/security.md", "Secure a server");
     assert!(printed.success, "{printed:?}\n{logs}");
     let looked = printed.out.trim_end().ends_with("count \n-------\n     0\n(1 row)");

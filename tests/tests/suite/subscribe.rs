@@ -1,4 +1,4 @@
-//! `COPY (SUBSCRIBE TO events …) TO STDOUT`, as clients use it.
+//! Tests of `COPY (SUBSCRIBE TO events …) TO STDOUT`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -23,13 +23,13 @@ enum Row {
 struct Rows(Pin<Box<CopyOutStream>>);
 
 impl Rows {
-    /// Subscribes; `clauses` follow the relation.
+    /// Starts a subscription, with `clauses` appended after the relation name.
     async fn of(client: &Client, clauses: &str) -> Self {
         let sql = format!("COPY (SUBSCRIBE TO events {clauses}) TO STDOUT");
         Self(Box::pin(client.copy_out(&sql).await.unwrap()))
     }
 
-    /// The next row; an error if the subscription has ended.
+    /// Returns the next row, or an error if the subscription has ended.
     async fn next(&mut self) -> Result<Row, Error> {
         let row = tokio::time::timeout(DEADLINE, self.0.try_next()).await.expect("a heartbeat")?;
         let row = String::from_utf8(row.expect("it has no end").to_vec()).unwrap();
@@ -44,7 +44,7 @@ impl Rows {
         Ok(Row::Event { place, fields })
     }
 
-    /// All events until a heartbeat, and its position.
+    /// Reads up to the next heartbeat. Returns the events and the heartbeat's position token.
     async fn until_heartbeat(&mut self) -> (Vec<(Place, Vec<String>)>, String) {
         let mut events = Vec::new();
         loop {
@@ -55,7 +55,7 @@ impl Rows {
         }
     }
 
-    /// Reads until so many events have come.
+    /// Reads `count` events, skipping heartbeats.
     async fn events(&mut self, count: usize) -> Vec<(Place, Vec<String>)> {
         let mut events = Vec::new();
         while events.len() < count {
@@ -73,7 +73,7 @@ async fn stored(client: &Client) -> BTreeSet<Place> {
     rows.iter().map(|row| (i64::from(row.get::<_, i32>(0)), row.get(1))).collect()
 }
 
-/// The token of the newest place of each shard.
+/// Builds a position token from the highest position of each shard.
 fn token(places: impl IntoIterator<Item = Place>) -> String {
     let mut newest = BTreeMap::new();
     for (shard, position) in places {
@@ -115,7 +115,7 @@ async fn a_subscription_resumes_without_a_gap_after_a_kill() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
     let mut seen: Vec<Place> = Vec::new();
-    // Where the next subscription begins: after a heartbeat, or after the rows seen so far.
+    // The token to resume from, taken from a heartbeat or from the events received so far.
     let mut after = "0".to_owned();
     for round in 0..4_usize {
         let mut server = Server::start_on(&data, &[]);
@@ -139,7 +139,7 @@ async fn a_subscription_resumes_without_a_gap_after_a_kill() {
             }
         }
         server.kill();
-        // Whatever else was on its way belongs to what was seen.
+        // Events that were still in flight count as received.
         while let Ok(row) = rows.next().await {
             if let Row::Event { place, .. } = row {
                 seen.push(place);
@@ -164,7 +164,7 @@ async fn a_subscription_resumes_without_a_gap_after_a_kill() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_position_within_an_entry_goes_on_with_the_next_event() {
+async fn subscription_resumes_within_a_log_entry() {
     let server = Server::start();
     let client = server.connect().await;
     client
@@ -184,7 +184,7 @@ async fn a_position_within_an_entry_goes_on_with_the_next_event() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_condition_is_any_predicate_over_the_columns() {
+async fn subscription_accepts_any_predicate() {
     let server = Server::start();
     let (reader, writer) = (server.connect().await, server.connect().await);
     let condition = "WHERE event_type LIKE 'Airport%' AND payload->>'minimum_ground_time' IS DISTINCT FROM '00:00:00' \
@@ -213,7 +213,7 @@ async fn csv_has_its_heading_first_and_binary_its_signature() {
         let sql = format!("COPY (SUBSCRIBE TO events) TO STDOUT WITH (FORMAT {format})");
         let reader = server.connect().await;
         let mut rows = Box::pin(reader.copy_out(&sql).await.unwrap());
-        // Nothing is stored in the first round, so the heading comes before there is anything.
+        // In the first round no events exist yet, so the header must be sent on its own.
         let heading = rows.try_next().await.unwrap().unwrap();
         assert!(heading.starts_with(first), "{heading:?}");
         client.batch_execute("INSERT INTO rotations (name) VALUES ('R1')").await.unwrap();
@@ -224,7 +224,7 @@ async fn csv_has_its_heading_first_and_binary_its_signature() {
                 break row;
             }
         };
-        // A row of ten columns, the first of four bytes.
+        // A binary row has ten columns, and the first is four bytes long.
         assert!(format != "binary" || found.starts_with(&[0, 10, 0, 0, 0, 4]), "{found:?}");
     }
 }
@@ -269,12 +269,12 @@ async fn a_subscription_ends_with_a_cancel_a_timeout_and_the_server() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_subscriber_that_does_not_read_holds_up_nobody() {
+async fn stalled_subscriber_does_not_block_writers() {
     let server = Server::start();
     let (reader, writer) = (server.connect().await, server.connect().await);
     let mut rows = Rows::of(&reader, "").await;
     rows.next().await.unwrap();
-    // Far more than sockets and buffers hold.
+    // Write far more than the sockets and buffers can hold.
     for round in 0..20 {
         let sql = format!(
             "INSERT INTO rotations (name) SELECT repeat('x', 1000) || '{round}.' || i FROM generate_series(1, 1000) i"

@@ -1,8 +1,8 @@
-//! Rules of the tree that can be read off its files, as `src/tidy.zig` of `TigerBeetle` keeps its own.
+//! Checks architecture and style rules by scanning the source files, like `src/tidy.zig` in `TigerBeetle`.
 
 use std::path::{Path, PathBuf};
 
-/// What a crate may use of ours.
+/// The workspace crates that each product crate may depend on.
 const MAY_USE: &[(&str, &[&str])] = &[
     ("engine", &[]),
     ("raft", &["rotabase-engine"]),
@@ -51,7 +51,7 @@ const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
     ("benches", &["rotabase-tests"]),
 ];
 
-/// The home of each foreign idea: the crates and the words that betray it.
+/// The crates that may use each external library, and the path prefixes that reveal its use.
 const HOMES: &[(&[&str], &[&str])] = &[
     (&["engine"], &["rocksdb::"]),
     (&["raft"], &["openraft::"]),
@@ -63,11 +63,11 @@ const HOMES: &[(&[&str], &[&str])] = &[
     (&["wire"], &["pgwire::", "postgres_protocol::", "clap::"]),
 ];
 
-/// The longest file, in lines, and the longest one of the browser's.
+/// The maximum length of a Rust file in lines. `MODULE_LINES_MAX` applies to JavaScript modules.
 const FILE_LINES_MAX: usize = 750;
 const MODULE_LINES_MAX: usize = 400;
 
-/// What makes markup or a program of a text: names from the data are text everywhere.
+/// Browser APIs that interpret strings as markup or code. They are forbidden, so that data is always rendered as text.
 const MARKUP: &[&str] =
     &["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", " eval(", "new Function"];
 
@@ -140,7 +140,7 @@ fn the_ssim_crate_uses_only_domain_types() {
 }
 
 #[test]
-fn each_foreign_library_has_one_home() {
+fn external_libraries_are_confined_to_their_crates() {
     for (name, _) in MAY_USE {
         for (path, text) in sources_of(name) {
             for (home, words) in HOMES.iter().filter(|(home, _)| !home.contains(name)) {
@@ -172,16 +172,16 @@ fn each_foreign_library_has_one_home() {
     }
 }
 
-/// Whoever links the library links no server.
+/// The embeddable library must not depend on server libraries or accept client connections.
 #[test]
-fn the_database_knows_no_clients() {
+fn database_crate_has_no_server_code() {
     let manifest = root().join("database/Cargo.toml");
     let manifest = std::fs::read_to_string(manifest).expect("a manifest");
     for library in ["axum", "clap", "pgwire", "socket2", "toml"] {
         assert!(!manifest.contains(&format!("\n{library}.")), "the database links {library}");
     }
     for (path, text) in sources_of("database") {
-        // Nodes of a cluster connect to each other.
+        // Only the cluster module listens, for connections between nodes.
         let is_for_nodes = path.components().any(|it| it.as_os_str() == "cluster");
         for word in ["TcpListener", "UnixListener", "UnixStream"] {
             assert!(is_for_nodes || !text.contains(word), "{} names {word}", path.display());
@@ -190,7 +190,7 @@ fn the_database_knows_no_clients() {
 }
 
 #[test]
-fn the_schedule_knows_no_storage() {
+fn schedule_module_does_not_use_storage() {
     for (path, text) in sources_of("engine") {
         if path.components().any(|it| it.as_os_str() == "schedule") {
             for word in ["crate::db", "crate::log", "crate::writer", "std::fs", "std::time"] {
@@ -200,9 +200,9 @@ fn the_schedule_knows_no_storage() {
     }
 }
 
-/// A value knows its type and the session that looks at it, and nothing that holds rows or plans.
+/// The values crate must not reference relations, snapshots or plans.
 #[test]
-fn values_know_no_relations() {
+fn values_crate_does_not_use_relations() {
     for (path, text) in sources_of("queries/values") {
         for word in ["rotabase_", "Snapshot", "Relation", "Projection", "PlanNode", "ExecContext"] {
             assert!(!text.contains(word), "{} names {word}", path.display());
@@ -214,7 +214,7 @@ fn values_know_no_relations() {
 fn time_and_randomness_are_passed_in() {
     for name in ["engine", "engine/ssim", "raft", "queries/values", "queries"] {
         for (path, text) in sources_of(name) {
-            // The runtime's clock comes with the runtime: a simulation has its own.
+            // tokio's clock is allowed, because the simulation controls it.
             let text = text.replace("tokio::time::Instant::now", "");
             for word in
                 ["SystemTime::now", "Instant::now", "Uuid::new_v4", "Uuid::now_v7", "getrandom::"]
@@ -235,9 +235,9 @@ fn files_are_short() {
     }
 }
 
-/// Browsers run what is in `assets/` with the rights of whoever has logged in.
+/// Browsers run the files in `assets/` with the privileges of the logged-in role.
 #[test]
-fn pages_show_text_and_ask_nobody_else() {
+fn console_assets_use_no_raw_markup_or_external_hosts() {
     let mut found = Vec::new();
     files(&root().join("console/assets"), &["js", "css", "svg"], &mut found);
     assert!(!found.is_empty(), "the console has files for browsers");
@@ -246,7 +246,7 @@ fn pages_show_text_and_ask_nobody_else() {
         for word in MARKUP {
             assert!(!text.contains(word), "{path} has {word}");
         }
-        // Names of namespaces look like addresses, and nobody goes there.
+        // XML namespace names look like URLs but are never fetched.
         let text = text.replace("http://www.w3.org/", "");
         for (place, _) in text.match_indices("://") {
             let host = text[place + 3..].chars().next();
@@ -264,10 +264,10 @@ fn pages_show_text_and_ask_nobody_else() {
     }
 }
 
-/// Several checkouts may share a target directory. A program that was compiled in one of them is fresh in another as
-/// long as their sources are the same, and must not look for its files where the first was.
+/// Several checkouts may share a target directory, and Cargo reuses a binary across them while the sources match. A
+/// binary must therefore not embed the path at which it was compiled.
 #[test]
-fn programs_ask_where_their_files_are() {
+fn manifest_directory_is_read_at_run_time() {
     let mut found = Vec::new();
     let crates = MAY_USE.iter().map(|(name, _)| *name).chain(["benches", "tests"]);
     crates.for_each(|name| sources(&root().join(name), &mut found));
@@ -279,7 +279,7 @@ fn programs_ask_where_their_files_are() {
 }
 
 #[test]
-fn nothing_is_left_unfinished() {
+fn sources_have_no_todo_markers() {
     for (name, _) in MAY_USE {
         for (path, text) in sources_of(name) {
             for word in ["todo!(", "unimplemented!(", "FIXME"] {

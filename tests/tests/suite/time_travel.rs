@@ -1,5 +1,5 @@
-//! What a SELECT returned at an instant is what is returned as of that instant, for good: while other instants are
-//! asked for, after a kill, and after everything derived has been computed anew.
+//! Checks that an `AS OF` query returns what the same query returned at that time. This must also hold after a kill and
+//! after the projections are rebuilt.
 
 use std::process::Command;
 
@@ -8,12 +8,12 @@ use rotabase_tests::tool;
 use tokio::runtime::Runtime;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
-/// The statements of a history.
+/// The number of random statements per history.
 const STATEMENTS: usize = 60;
-/// An instant is remembered after each so many of them.
+/// The number of statements between two recorded points in time.
 const STATEMENTS_BETWEEN: usize = 5;
 
-/// `{}` stands where the instant goes.
+/// The queries to compare. `{}` is replaced by the `AS OF` clause.
 const QUESTIONS: &[&str] = &[
     "SELECT * FROM airports{} ORDER BY code",
     "SELECT * FROM airplanes{} ORDER BY registration",
@@ -38,7 +38,7 @@ const QUESTIONS: &[&str] = &[
 const VIEW: &str = "CREATE VIEW planned AS SELECT r.name, l.departure_airport, l.version \
     FROM legs l JOIN rotations r ON r.id = l.rotation_id";
 
-/// The next of a sequence of pseudo-random numbers (xorshift64*).
+/// Returns the next pseudo-random number below `below` (xorshift64*).
 fn draw(state: &mut u64, below: u64) -> u64 {
     *state ^= *state >> 12;
     *state ^= *state << 25;
@@ -54,7 +54,7 @@ fn rotation(number: u64) -> String {
     leg(100 + number)
 }
 
-/// Something that a planner might do; the server may refuse it.
+/// Generates a random planning statement, which the server may refuse.
 fn statement(seed: &mut u64) -> String {
     let mut below = |most| draw(seed, most);
     let airport = |number: u64| ["FRA", "JFK", "MUC"][usize::try_from(number).unwrap()];
@@ -108,7 +108,7 @@ fn statement(seed: &mut u64) -> String {
     }
 }
 
-/// The rows of a query, a line each.
+/// Runs a query and returns one line per row.
 async fn rows(client: &Client, query: &str) -> Vec<String> {
     let messages = client.simple_query(query).await.unwrap_or_else(|error| {
         panic!("{query}: {error:?}");
@@ -124,7 +124,7 @@ async fn rows(client: &Client, query: &str) -> Vec<String> {
     lines
 }
 
-/// The answers to all questions; `clause` goes where the instant does.
+/// Runs all queries with `clause` in place of `{}` and returns their results.
 async fn answers(client: &Client, clause: &str) -> Vec<Vec<String>> {
     let mut answers = Vec::new();
     for question in QUESTIONS {
@@ -133,7 +133,7 @@ async fn answers(client: &Client, clause: &str) -> Vec<Vec<String>> {
     answers
 }
 
-/// An instant and what was answered then.
+/// A point in time and the query results at that time.
 struct Remembered {
     instant: String,
     answers: Vec<Vec<String>>,
@@ -147,12 +147,12 @@ async fn live_through(client: &Client, seed: &mut u64) -> Vec<Remembered> {
             let instant = rows(client, "SELECT clock_timestamp()").await.remove(0);
             remembered.push(Remembered { instant, answers });
         }
-        // What is refused leaves no trace.
+        // Ignore errors, because a refused statement changes nothing.
         if draw(seed, 4) > 0 {
             let _ = client.batch_execute(&statement(seed)).await;
             continue;
         }
-        // A transaction over several shards takes effect in each later than its time says.
+        // A cross-shard transaction takes effect in each shard later than its timestamp.
         client.batch_execute("BEGIN").await.unwrap();
         for _ in 0..3 {
             client.batch_execute("SAVEPOINT s").await.unwrap();
@@ -182,7 +182,7 @@ async fn ask_again(client: &Client, remembered: &[Remembered]) {
 }
 
 #[test]
-fn what_was_answered_at_an_instant_is_answered_as_of_it() {
+fn as_of_queries_reproduce_past_results() {
     let runtime = Runtime::new().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
@@ -214,7 +214,7 @@ fn what_was_answered_at_an_instant_is_answered_as_of_it() {
     server = Server::start_on(&data, &[]);
     runtime.block_on(async { ask_again(&server.connect().await, &remembered).await });
 
-    // And by replaying the log, where no changes are kept.
+    // Without retained history, past states are computed by replaying the log.
     server.terminate();
     let mut rebuild = Command::new(server::binary());
     tool::run(rebuild.arg("rebuild").arg("--data").arg(&data), "").expect_success();
@@ -225,7 +225,7 @@ fn what_was_answered_at_an_instant_is_answered_as_of_it() {
 }
 
 #[test]
-fn two_tables_of_one_statement_may_have_instants_of_their_own() {
+fn each_table_reference_can_have_its_own_as_of() {
     let runtime = Runtime::new().unwrap();
     let server = Server::start();
     runtime.block_on(async {
@@ -240,13 +240,13 @@ fn two_tables_of_one_statement_may_have_instants_of_their_own() {
              SELECT code FROM airports FOR SYSTEM_TIME AS OF '{one}'"
         );
         assert_eq!(rows(&client, &came).await, ["MUC"]);
-        // What is gone can be brought back.
+        // Deleted rows can be restored from a past state.
         let restore = format!(
             "INSERT INTO airports (code) SELECT code FROM airports FOR SYSTEM_TIME AS OF '{two}'"
         );
         client.batch_execute(&restore).await.unwrap();
         assert_eq!(rows(&client, "SELECT code FROM airports ORDER BY 1").await, ["FRA", "MUC"]);
-        // As a parameter, in a prepared statement that is used for several instants.
+        // The timestamp can be a parameter of a prepared statement.
         let count = client
             .prepare("SELECT count(*) FROM airports FOR SYSTEM_TIME AS OF $1::text::timestamptz")
             .await

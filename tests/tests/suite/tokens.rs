@@ -1,4 +1,4 @@
-//! Tokens that say what a session has to see, handed on from one to the next.
+//! Tests of position tokens that are passed from one session to the next.
 
 use rotabase_tests::server::Server;
 

@@ -1,4 +1,5 @@
-//! Transaction blocks as clients see them: what one sees, what others see, and who is told that it came too late.
+//! Tests of transactions: atomicity, visibility, savepoints, errors and timeouts. Also defines helpers that other tests
+//! share.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use rotabase_tests::server::Server;
 use tokio_postgres::error::DbError;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
-/// A client of a test, as psql would speak: simple queries, texts for answers.
+/// A test client that uses the simple query protocol and returns results as text.
 pub(super) struct Talk(pub(super) Client);
 
 impl Talk {
@@ -16,7 +17,7 @@ impl Talk {
         Self(server.connect().await)
     }
 
-    /// Runs a text that must succeed.
+    /// Runs SQL that must succeed.
     pub(super) async fn run(&self, sql: &str) {
         if let Err(error) = self.0.batch_execute(sql).await {
             panic!("{sql}: {error:?}");
@@ -29,7 +30,7 @@ impl Talk {
         }
     }
 
-    /// Runs a text that must be refused with a SQLSTATE.
+    /// Runs SQL that must fail with the SQLSTATE `state`, and returns the error.
     pub(super) async fn refused(&self, sql: &str, state: &str) -> DbError {
         let error = match self.0.batch_execute(sql).await {
             Ok(()) => panic!("{sql} was taken"),
@@ -40,7 +41,7 @@ impl Talk {
         error
     }
 
-    /// The rows of a query, values joined by `|`.
+    /// Runs a query and returns its rows, with the values joined by `|`.
     pub(super) async fn rows(&self, sql: &str) -> Vec<String> {
         let messages = match self.0.simple_query(sql).await {
             Ok(messages) => messages,
@@ -71,7 +72,7 @@ impl Talk {
 pub(super) const R1: &str = "00000000-0000-4000-8000-000000000001";
 pub(super) const R2: &str = "00000000-0000-4000-8000-000000000002";
 
-/// An INSERT of a leg of an hour in a rotation, or of an open one.
+/// Returns SQL that inserts a 59-minute leg at `hour`, in a rotation or open.
 pub(super) fn leg(
     rotation: Option<&str>,
     number: usize,
@@ -87,7 +88,7 @@ pub(super) fn leg(
     )
 }
 
-/// A server with two airports, two rotations and an airplane, and two clients of it.
+/// Starts a sharded server with two airports, two rotations, an airplane and a leg, and connects two clients.
 pub(super) async fn two() -> (Server, Talk, Talk) {
     let server = Server::start_sharded();
     let (one, other) = (Talk::to(&server).await, Talk::to(&server).await);
@@ -105,7 +106,7 @@ pub(super) async fn two() -> (Server, Talk, Talk) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_block_writes_to_any_number_of_aggregates_all_or_none() {
+async fn transaction_is_atomic_across_aggregates() {
     let (_server, one, other) = two().await;
     for end in ["ROLLBACK", "COMMIT"] {
         one.run("BEGIN").await;
@@ -115,12 +116,12 @@ async fn a_block_writes_to_any_number_of_aggregates_all_or_none() {
         one.run(&leg(Some(R2), 2, 9, "FRA", "JFK")).await;
         one.run(&leg(Some(R2), 3, 11, "HAM", "FRA")).await;
         one.run(&leg(None, 4, 11, "HAM", "FRA")).await;
-        // Moved twice, and out of the other rotation.
+        // Move leg 1 to the other rotation and back, together with leg 2.
         one.run(&format!("UPDATE legs SET rotation_id = '{R2}' WHERE flight_number IN (1)")).await;
         one.run(&format!("UPDATE legs SET rotation_id = '{R1}' WHERE flight_number IN (1, 2)"))
             .await;
         one.run(&format!("UPDATE airplanes SET rotation_id = '{R2}'")).await;
-        // What it has done it sees, violations included; nobody else does.
+        // The transaction sees its own writes and their violations, but other sessions do not.
         let own = [
             "SELECT flight_number, name FROM legs LEFT JOIN rotations r ON r.id = rotation_id ORDER BY 1",
             "SELECT name, legs FROM rotations ORDER BY 1",
@@ -169,7 +170,7 @@ async fn errors_appear_at_their_statement() {
         assert_eq!(one.rows("COMMIT").await, Vec::<String>::new());
         assert_eq!(one.one("SELECT count(*) FROM airports").await, "2", "{sql}");
     }
-    // What the block itself has done counts too.
+    // A statement also conflicts with the transaction's own earlier writes.
     one.run("BEGIN; INSERT INTO airports (code) VALUES ('HAM')").await;
     one.refused("INSERT INTO airports (code) VALUES ('HAM')", "23505").await;
     one.run("ROLLBACK").await;
@@ -251,7 +252,7 @@ async fn savepoints_nest_and_shadow() {
     let error = one.refused("RELEASE s", "3B001").await;
     assert_eq!(error.message(), "savepoint \"s\" does not exist");
     one.run("ROLLBACK").await;
-    // Rolled back to before it wrote or read anything that others change now.
+    // Rolling back to a savepoint undoes later writes and settings, and the transaction can still commit.
     one.run_all(&["BEGIN", "SAVEPOINT s", "SET application_name = 'x'"]).await;
     one.run_all(&[
         "UPDATE airports SET minimum_ground_time = '1 hour' WHERE code = 'FRA'",
@@ -261,7 +262,7 @@ async fn savepoints_nest_and_shadow() {
     one.run_all(&["ROLLBACK TO s", &add("DDD")]).await;
     assert_eq!(one.one("SHOW application_name").await, "");
     one.run("COMMIT").await;
-    // A leg that moved and came back, and moved on.
+    // Move a leg, roll that back, and move it again.
     one.run("BEGIN").await;
     one.run_all(&[
         "SAVEPOINT m",
@@ -283,7 +284,7 @@ async fn savepoints_nest_and_shadow() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn blocks_begin_chain_and_end_as_in_postgresql() {
+async fn transactions_begin_chain_and_end_as_in_postgresql() {
     let (_server, one, other) = two().await;
     let add = |code: &str| format!("INSERT INTO airports (code) VALUES ('{code}')");
     let there = async |code: &str| {
@@ -295,12 +296,12 @@ async fn blocks_begin_chain_and_end_as_in_postgresql() {
     one.run_all(&[&add("BBB"), "ROLLBACK AND CHAIN", &add("CCC"), "END"]).await;
     assert!(!there("BBB").await && there("CCC").await);
     assert_eq!(one.one("SHOW transaction_isolation").await, "read committed");
-    // A failed block that is committed is rolled back, and chains all the same.
+    // COMMIT AND CHAIN rolls back a failed transaction and still starts a new one.
     one.run("BEGIN").await;
     one.refused(&add("AAA"), "23505").await;
     one.run_all(&["COMMIT AND CHAIN", &add("DDD"), "ABORT"]).await;
     assert!(!there("DDD").await);
-    // No transaction, or one already: a warning.
+    // COMMIT outside a transaction and BEGIN inside one only warn.
     one.run_all(&["COMMIT", "ROLLBACK", "BEGIN", "BEGIN", &add("EEE"), "COMMIT WORK"]).await;
     assert!(there("EEE").await);
 }
@@ -313,7 +314,7 @@ async fn statements_that_are_sent_together_are_one_transaction() {
     assert_eq!(count().await, "2");
     one.run("INSERT INTO airports (code) VALUES ('AAA'); SELECT * FROM airports; INSERT INTO airports (code) VALUES ('BBB')").await;
     assert_eq!(count().await, "4");
-    // BEGIN takes what came before it into its block; COMMIT ends it.
+    // BEGIN includes the preceding statements in its transaction, and COMMIT ends the implicit one.
     one.run("INSERT INTO airports (code) VALUES ('CCC'); BEGIN; INSERT INTO airports (code) VALUES ('DDD')").await;
     assert_eq!(count().await, "4");
     one.run("ROLLBACK; INSERT INTO airports (code) VALUES ('EEE')").await;
@@ -322,7 +323,7 @@ async fn statements_that_are_sent_together_are_one_transaction() {
     assert_eq!(count().await, "6");
     one.refused("INSERT INTO airports (code) VALUES ('HHH'); ROLLBACK; SAVEPOINT s", "25P01").await;
     assert_eq!(count().await, "6");
-    // A pipeline up to its Sync: tokio-postgres ends each statement with one, so each stands alone.
+    // tokio-postgres sends a Sync after each pipelined statement, so each is its own transaction.
     let both = futures::future::join(
         one.0.execute("INSERT INTO airports (code) VALUES ('III')", &[]),
         one.0.execute("INSERT INTO airports (code) VALUES ('III')", &[]),
@@ -332,7 +333,7 @@ async fn statements_that_are_sent_together_are_one_transaction() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn copy_in_a_block_is_part_of_it() {
+async fn copy_is_part_of_its_transaction() {
     let (_server, one, other) = two().await;
     let legs = "COPY legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time) FROM STDIN (FORMAT csv)";
     let mut rows = String::new();
@@ -369,7 +370,7 @@ async fn copy_in_a_block_is_part_of_it() {
         "new one"
     );
     assert_eq!(other.one("SELECT count(DISTINCT metadata->>'transaction') FROM events WHERE event_type = 'OpenLegScheduled'").await, "1");
-    // Bad input fails the block, with its line.
+    // Invalid input fails the transaction, and the error names the line.
     one.run("BEGIN").await;
     let error = one.copy("COPY airports (code) FROM STDIN", "CCC\nAAA\n").await.unwrap_err();
     let error = error.as_db_error().unwrap().clone();
@@ -380,7 +381,7 @@ async fn copy_in_a_block_is_part_of_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn idle_blocks_and_slow_statements_are_ended() {
+async fn idle_transactions_and_slow_statements_time_out() {
     let (server, one, _other) = two().await;
     one.run("SET statement_timeout = '100ms'").await;
     one.run_all(&["BEGIN", "INSERT INTO airports (code) VALUES ('AAA')"]).await;
@@ -421,7 +422,7 @@ async fn cursors_end_with_the_savepoint_that_they_were_opened_after() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn psql_is_told_what_postgresql_tells() {
+async fn transaction_tags_and_warnings_match_postgresql() {
     let (server, one, _other) = two().await;
     let script = "BEGIN;\nBEGIN;\nINSERT INTO airports (code) VALUES ('FRA');\nSELECT 1;\nCOMMIT;\nCOMMIT;\nROLLBACK;\n\
         SET TRANSACTION READ ONLY;\nSTART TRANSACTION;\nSAVEPOINT a;\nRELEASE a;\nEND;\n";
@@ -446,7 +447,7 @@ async fn psql_is_told_what_postgresql_tells() {
             "WARNING:  SET TRANSACTION can only be used in transaction blocks",
         ]
     );
-    // set_config is SET by another name.
+    // `set_config` has the same effect as SET.
     one.run_all(&["BEGIN", "SELECT set_config('transaction_read_only', 'on', true)"]).await;
     one.refused("DELETE FROM airports", "25006").await;
     one.run("ROLLBACK").await;

@@ -1,4 +1,4 @@
-//! What a transaction block sees of what others do meanwhile, and when it is told that it came too late.
+//! Tests which concurrent changes a transaction sees, and which of them cause a serialization failure.
 
 use super::transactions::{R1, R2, Talk, leg, two};
 
@@ -15,13 +15,13 @@ async fn no_write_is_lost() {
         Some("Airport FRA has changed since the transaction read or wrote it.")
     );
     assert_eq!(error.hint(), Some("The transaction might succeed if retried."));
-    // It has ended, and nothing of it is stored.
+    // The failed transaction has ended and stored nothing.
     assert_eq!(
         other.one("SELECT minimum_ground_time FROM airports WHERE code = 'FRA'").await,
         "00:01:00"
     );
     one.run_all(&["BEGIN", raise, "COMMIT"]).await;
-    // Read first, written after another was faster.
+    // The transaction reads, another session writes, and then the transaction writes.
     one.run_all(&["BEGIN", "SELECT * FROM airports WHERE code = 'FRA'"]).await;
     other.run(raise).await;
     one.run(raise).await;
@@ -30,7 +30,7 @@ async fn no_write_is_lost() {
         other.one("SELECT minimum_ground_time FROM airports WHERE code = 'FRA'").await,
         "00:03:00"
     );
-    // A block that holds what others want makes nobody wait.
+    // Uncommitted writes do not block other sessions.
     one.run_all(&["BEGIN", raise]).await;
     other.run("SET statement_timeout = '5s'").await;
     other.run(raise).await;
@@ -38,7 +38,7 @@ async fn no_write_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_block_that_is_retried_sees_what_it_clashed_with() {
+async fn retried_transaction_sees_the_conflicting_write() {
     let (server, one, other) = two().await;
     let third = Talk::to(&server).await;
     one.run("SET rotabase.consistency = 'session'").await;
@@ -51,7 +51,7 @@ async fn a_block_that_is_retried_sees_what_it_clashed_with() {
             "UPDATE airports SET minimum_ground_time = interval '{round} minutes' + interval '1 minute' WHERE code = 'FRA'"
         );
         other.run_all(&["BEGIN", &raise]).await;
-        // So much that what is acknowledged after it is long not shown yet.
+        // A large insert makes the projections lag behind the next acknowledged commit.
         third
             .run("INSERT INTO rotations (name) SELECT 'busy' FROM generate_series(1, 20000)")
             .await;
@@ -62,7 +62,7 @@ async fn a_block_that_is_retried_sees_what_it_clashed_with() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_two_blocks_that_read_what_the_other_writes_one_fails() {
+async fn write_skew_fails_one_transaction() {
     let (_server, one, other) = two().await;
     let add = |rotation: &str, number| leg(Some(rotation), number, 12, "FRA", "MUC");
     let looks = [
@@ -81,14 +81,14 @@ async fn of_two_blocks_that_read_what_the_other_writes_one_fails() {
         assert!(detail.starts_with("Rotation \"R2\" ("), "{look}: {detail}");
         one.run("DELETE FROM legs WHERE flight_number >= 100").await;
     }
-    // Only reading never fails, whatever happens meanwhile.
+    // A transaction that only reads never fails.
     for begin in ["BEGIN READ ONLY", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"] {
         one.run_all(&[begin, &format!("SELECT * FROM legs WHERE rotation_id = '{R1}'")]).await;
         other.run(&add(R1, 300)).await;
         one.run("COMMIT").await;
         one.run("DELETE FROM legs WHERE flight_number >= 100").await;
     }
-    // Neither does what has nothing to do with it.
+    // An unrelated concurrent change causes no conflict.
     one.run_all(&[
         "BEGIN",
         &format!("SELECT * FROM legs WHERE rotation_id = '{R1}'"),
@@ -100,7 +100,7 @@ async fn of_two_blocks_that_read_what_the_other_writes_one_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_not_there_counts_as_read() {
+async fn lookup_of_a_missing_row_counts_as_a_read() {
     let (_server, one, other) = two().await;
     let id = "00000000-0000-4000-8000-00000000abcd";
     let open = format!(
@@ -131,7 +131,7 @@ async fn what_was_not_there_counts_as_read() {
         .await;
         other.run(&come).await;
         one.refused("COMMIT", "40001").await;
-        // Without anybody in between it is stored.
+        // Without a concurrent change, the transaction commits.
         let change = "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'";
         one.run_all(&[
             "BEGIN",
@@ -144,7 +144,7 @@ async fn what_was_not_there_counts_as_read() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn isolation_levels_say_which_state_is_seen() {
+async fn isolation_level_determines_the_visible_snapshot() {
     let (_server, one, other) = two().await;
     let count = "SELECT count(*) FROM airports";
     let mut airports = 2;
@@ -166,7 +166,7 @@ async fn isolation_levels_say_which_state_is_seen() {
         let expected = if sees { now.to_string() } else { before.clone() };
         assert_eq!(one.one(count).await, expected, "{begin}");
         if !begin.contains("READ ONLY") {
-            // Its own are on top of either.
+            // The transaction sees its own writes at every level.
             one.run("INSERT INTO airports (code) VALUES ('ZZZ')").await;
             let (now, _) = come("").await;
             let expected = if sees { now + 1 } else { before.parse::<usize>().unwrap() + 1 };
@@ -191,7 +191,7 @@ async fn isolation_levels_say_which_state_is_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn removed_rotations_release_what_they_hold() {
+async fn deleting_a_rotation_releases_its_legs_and_airplanes() {
     let (_server, one, other) = two().await;
     one.run_all(&[
         "BEGIN",
@@ -200,7 +200,7 @@ async fn removed_rotations_release_what_they_hold() {
     ])
     .await;
     assert_eq!(one.one("SELECT count(*) FROM legs WHERE rotation_id IS NULL").await, "1");
-    // A rotation with the same id may come again.
+    // The id of a deleted rotation can be reused.
     one.run(&format!("INSERT INTO rotations (id, name) VALUES ('{R1}', 'again')")).await;
     one.run_all(&[&leg(Some(R1), 2, 8, "FRA", "MUC"), "COMMIT"]).await;
     assert_eq!(other.one("SELECT name, legs FROM rotations ORDER BY name").await, "R2|0\nagain|1");
@@ -208,7 +208,7 @@ async fn removed_rotations_release_what_they_hold() {
         other.one("SELECT coalesce(rotation_id::text, 'none') FROM airplanes").await,
         "none"
     );
-    // What a block needs to exist may not go meanwhile, but it may change.
+    // A referenced rotation may be changed concurrently, but not deleted.
     one.run_all(&["BEGIN", &format!("UPDATE airplanes SET rotation_id = '{R2}'")]).await;
     other.run(&leg(Some(R2), 3, 8, "FRA", "MUC")).await;
     one.run("COMMIT").await;
@@ -223,7 +223,7 @@ async fn removed_rotations_release_what_they_hold() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn locking_clauses_are_held_to_their_rules() {
+async fn locking_clauses_are_validated() {
     let (_server, one, _other) = two().await;
     for lock in [
         "FOR UPDATE",
@@ -251,7 +251,7 @@ async fn locking_clauses_are_held_to_their_rules() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_position_token_shows_other_sessions_what_was_written() {
+async fn position_token_makes_writes_visible_to_other_sessions() {
     let (server, one, _other) = two().await;
     for number in 0..20 {
         let id = format!("00000000-0000-4000-8000-{:012}", 500 + number);
@@ -272,9 +272,9 @@ async fn a_position_token_shows_other_sessions_what_was_written() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_block_goes_on_when_others_change_what_it_has_written() {
+async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
     let (_server, one, other) = two().await;
-    // What it has written stays as it wrote it, until it is told.
+    // The transaction keeps seeing its own writes until the commit fails.
     one.run_all(&[
         "BEGIN",
         "UPDATE airports SET minimum_ground_time = '1 hour' WHERE code = 'FRA'",
@@ -288,7 +288,7 @@ async fn a_block_goes_on_when_others_change_what_it_has_written() {
     assert_eq!(one.one(seen).await, "02:00:00");
     one.refused("COMMIT", "40001").await;
     assert_eq!(other.one("SELECT count(*) FROM airports").await, "2");
-    // More than it moves along with: the others' changes are not seen any more, and do not matter.
+    // A large transaction stops refreshing its snapshot. It no longer sees other sessions' changes, and still commits.
     one.run("BEGIN").await;
     let rotations: Vec<String> = (0..1500).map(|number| format!("R{number}\n")).collect();
     let rotations = rotations.concat();
@@ -306,7 +306,7 @@ async fn a_block_goes_on_when_others_change_what_it_has_written() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn beyond_a_limit_all_of_a_kind_counts_as_read() {
+async fn large_read_set_escalates_to_the_aggregate_type() {
     let (_server, one, other) = two().await;
     let letters = || (b'A'..=b'Z').map(char::from);
     let mut codes: Vec<String> = Vec::new();
@@ -320,7 +320,7 @@ async fn beyond_a_limit_all_of_a_kind_counts_as_read() {
     one.run_all(&["BEGIN", read, write]).await;
     other.run(&leg(Some(R1), 5, 12, "FRA", "MUC")).await;
     one.run("COMMIT").await;
-    // What is acknowledged may not be in the feed yet.
+    // Repeat, because an acknowledged write may not have reached the feed yet.
     for _ in 0..30 {
         one.run_all(&["UPDATE airplanes SET aircraft_type = '321'", "BEGIN", read, write]).await;
         other.run("INSERT INTO airports (code) VALUES ('AAA')").await;

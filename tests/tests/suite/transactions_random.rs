@@ -1,9 +1,9 @@
-//! Many clients at once in random transactions, and a checker: what committed is serializable by the rows that it read and
-//! wrote, no write is lost or dirty, and everybody sees his own.
+//! Runs random concurrent transactions and checks that the committed ones are serializable by the rows that they read
+//! and wrote. It also checks for lost and dirty writes, and that sessions see their own writes.
 //!
-//! Each transaction notes the version at which it first read an airport, and the last that it gave it. From that
-//! follow the edges of the serialization graph: who read a version comes after who wrote it and before who wrote the
-//! next. A cycle is a history that no order of the transactions explains.
+//! Each transaction records the version at which it first read an airport, and the last version that it wrote. These
+//! give the edges of the serialization graph: the reader of a version follows its writer and precedes the writer of the
+//! next version. A cycle means that the history is not serializable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ const AIRPORTS: [&str; 3] = ["AAA", "BBB", "CCC"];
 const ROTATIONS: u64 = 3;
 const LEGS: u64 = 6;
 
-/// A generator of numbers that is the same in every run.
+/// A deterministic pseudo-random number generator.
 struct Random(u64);
 
 impl Random {
@@ -28,31 +28,31 @@ impl Random {
     }
 }
 
-/// What a transaction knows of an airport.
+/// A transaction's accesses to one airport.
 #[derive(Clone, Copy, Debug, Default)]
 struct Touched {
-    /// The version that it read before it wrote.
+    /// The first version that it read, before any write.
     read: Option<i64>,
-    /// The last version that it gave it.
+    /// The last version that it wrote.
     written: Option<i64>,
 }
 
-/// Airports by their codes.
+/// A transaction's accesses, by airport code.
 type Touches = BTreeMap<String, Touched>;
 
 fn rotation(number: u64) -> String {
     format!("00000000-0000-4000-8000-{number:012}")
 }
 
-/// A transaction under way.
+/// An open transaction.
 struct Transaction<'a> {
     talk: &'a Talk,
     touches: Touches,
-    /// Two reads of one airport gave different versions: it must not commit a write.
+    /// Whether two reads of one airport returned different versions. If so, it must not commit a write.
     torn: bool,
 }
 
-/// The rows of a query, or the SQLSTATE.
+/// Runs a query and returns its rows or the SQLSTATE.
 async fn rows(talk: &Talk, sql: &str) -> Result<Vec<Vec<String>>, String> {
     match talk.0.simple_query(sql).await {
         Ok(messages) => Ok(messages
@@ -118,12 +118,12 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Reads a rotation. Its version says nothing: whoever moves a leg that is no business of this one changes it, too.
+    /// Reads a rotation without recording its version, which also changes when unrelated legs move.
     async fn read_rotation(&mut self, id: &str) -> Result<(), String> {
         rows(self.talk, &format!("SELECT * FROM rotations WHERE id = '{id}'")).await.map(|_| ())
     }
 
-    /// Moves a leg to another rotation, if it is seen in one.
+    /// Moves a leg to the rotation `to`, if it is currently in another rotation.
     async fn move_leg(&mut self, number: u64, to: &str) -> Result<(), String> {
         let sql = format!("SELECT rotation_id FROM legs WHERE flight_number = {number}");
         let found = rows(self.talk, &sql).await?;
@@ -153,7 +153,7 @@ impl Transaction<'_> {
         }
     }
 
-    /// Some steps, and sometimes some more that are rolled back to a savepoint.
+    /// Runs a few random steps, and sometimes one that is rolled back to a savepoint.
     async fn steps(&mut self, random: &mut Random, unique: u64) -> Result<(), String> {
         for _ in 0..=random.below(3) {
             self.step(random, unique).await?;
@@ -163,7 +163,7 @@ impl Transaction<'_> {
             let before = self.touches.clone();
             self.step(random, unique + 1).await?;
             rows(self.talk, "ROLLBACK TO s").await?;
-            // What was read before it was written to stays read.
+            // Reads survive the rollback to a savepoint, but writes do not.
             let reads = std::mem::replace(&mut self.touches, before);
             for (name, touched) in reads {
                 if let Some(read) = touched.read {
@@ -176,7 +176,7 @@ impl Transaction<'_> {
     }
 }
 
-/// One client's transactions; what those that committed a write have touched.
+/// Runs one client's transactions and returns the accesses of those that committed a write.
 async fn client(talk: Talk, own: u64) -> Vec<Touches> {
     let mut random = Random(own * 7919 + 17);
     let mut committed = Vec::new();
@@ -214,7 +214,7 @@ async fn client(talk: Talk, own: u64) -> Vec<Touches> {
     committed
 }
 
-/// Whether the graph has a cycle, found by taking away what nothing leads to.
+/// Returns the nodes on or after a cycle, by repeatedly removing nodes without incoming edges.
 fn cyclic(count: usize, edges: &BTreeSet<(usize, usize)>) -> Vec<usize> {
     let mut left: BTreeSet<usize> = (0..count).collect();
     loop {
@@ -231,7 +231,7 @@ fn cyclic(count: usize, edges: &BTreeSet<(usize, usize)>) -> Vec<usize> {
     }
 }
 
-/// Holds what committed against the versions that there are.
+/// Checks the committed transactions against the initial and final versions.
 fn check(committed: &[Touches], first: &BTreeMap<String, i64>, last: &BTreeMap<String, i64>) {
     let mut writers: BTreeMap<(&str, i64), usize> = BTreeMap::new();
     for (number, touches) in committed.iter().enumerate() {
@@ -279,7 +279,7 @@ async fn versions(talk: &Talk) -> BTreeMap<String, i64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_commits_is_serializable() {
+async fn committed_transactions_are_serializable() {
     let server = Server::start_sharded();
     let talk = Talk::to(&server).await;
     talk.run("SET rotabase.consistency = 'strong'").await;

@@ -1,4 +1,4 @@
-//! What others see of a transaction over several shards, while it happens: all of it or nothing.
+//! Checks that concurrent readers see a cross-shard transaction completely or not at all.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,15 +7,15 @@ use rotabase_tests::server::Server;
 
 use super::transactions::Talk;
 
-/// The transactions of each writer.
+/// The number of transactions per writer.
 const TRANSACTIONS: u32 = 150;
 
-/// The airports, a pair for each writer; the minutes of a pair are always [`MINUTES`] together.
+/// The airports, one pair per writer. The ground times of a pair always add up to [`MINUTES`].
 const AIRPORTS: [&str; 6] = ["FRA", "MUC", "HAM", "CGN", "JFK", "LHR"];
 
 const MINUTES: u32 = 60;
 
-/// A server with airports in several shards, the first two of which are in different ones.
+/// Starts a sharded server and returns pairs of airports that are in different shards.
 async fn with_airports() -> (Server, Vec<String>) {
     let server = Server::start_sharded();
     let talk = Talk::to(&server).await;
@@ -41,7 +41,7 @@ async fn with_airports() -> (Server, Vec<String>) {
     (server, pairs)
 }
 
-/// Shifts minutes from one of a pair to the other and back, as one statement and as a block.
+/// Moves minutes between the airports of a pair, alternately in one statement and in a transaction.
 async fn shift(talk: Talk, pair: String) {
     let (one, other) = pair.split_once(' ').unwrap();
     for number in 0..TRANSACTIONS {
@@ -69,7 +69,7 @@ async fn shift(talk: Talk, pair: String) {
     }
 }
 
-/// Reads until the writers have ended; says how many states it has seen.
+/// Reads until the writers finish, and returns the number of distinct states seen.
 async fn read(talk: Talk, pairs: Vec<String>, ended: Arc<AtomicBool>) -> usize {
     let mut states = Vec::new();
     while !ended.load(Ordering::Acquire) {

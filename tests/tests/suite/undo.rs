@@ -1,4 +1,4 @@
-//! `CALL undo(..)`: what a change found is put back, whatever others have done beside it.
+//! Tests of `CALL undo(..)`, which reverts a change and preserves unrelated later changes.
 
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
@@ -6,12 +6,12 @@ use rotabase_tests::ssim::{self, Record};
 
 use super::transactions::{R1, R2, Talk, leg, two};
 
-/// The id of the change that has happened last.
+/// Returns the id of the most recent change.
 async fn last(talk: &Talk) -> String {
     talk.one("SELECT id FROM changes ORDER BY changed_at DESC, id DESC LIMIT 1").await
 }
 
-/// Runs a statement, and gives the id of the change that it was.
+/// Runs a statement and returns the id of its change.
 async fn change(talk: &Talk, sql: &str) -> String {
     talk.run(sql).await;
     last(talk).await
@@ -22,7 +22,7 @@ fn undo(ids: &[&str]) -> String {
     format!("CALL undo({})", ids.join(", "))
 }
 
-/// Everything that there is but versions and revisions.
+/// Dumps the schedule without versions and revisions.
 async fn shown(talk: &Talk) -> Vec<String> {
     let mut all = Vec::new();
     for query in [
@@ -39,7 +39,7 @@ async fn shown(talk: &Talk) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn every_kind_of_change_is_undone_and_brought_back() {
+async fn every_kind_of_change_can_be_undone_and_redone() {
     let (_server, one, _other) = two().await;
     one.run_all(&[
         &leg(Some(R1), 2, 10, "MUC", "FRA"),
@@ -78,7 +78,7 @@ async fn every_kind_of_change_is_undone_and_brought_back() {
         assert_eq!(said, format!("{{{id}}}"));
         let error = one.refused(&undo(&[&id]), "55000").await;
         assert!(error.detail().unwrap().contains(&undone), "{error:?}");
-        // Undone itself, it leaves the change as it was.
+        // Undoing the undo restores the change.
         let again = change(&one, &undo(&[&undone])).await;
         assert_eq!(shown(&one).await, after, "{sql}");
         let said = one.one(&format!("SELECT undone_by IS NULL FROM changes WHERE id = '{id}'")).await;
@@ -89,12 +89,12 @@ async fn every_kind_of_change_is_undone_and_brought_back() {
 }
 
 #[tokio::test]
-async fn fields_count_and_not_versions() {
+async fn undo_conflicts_only_on_changed_fields() {
     let (_server, one, other) = two().await;
     one.run(&leg(Some(R1), 2, 10, "MUC", "FRA")).await;
     let later = "UPDATE legs SET departure_time = departure_time + interval '10 minutes' WHERE flight_number = 1";
     let id = change(&one, later).await;
-    // A colleague's work on other fields of the leg and on other legs stays.
+    // Later changes to other fields of the leg and to other legs are preserved.
     other.run_all(&[
         "SET application_name = 'colleague'",
         "UPDATE legs SET aircraft_type = '32N'",
@@ -108,7 +108,7 @@ async fn fields_count_and_not_versions() {
         one.rows(legs).await,
         ["1|2026-03-01 08:00:00|32N", "2|2026-03-01 10:00:00|32N", "3|2026-03-01 12:00:00|"]
     );
-    // What it has set, and others have changed since, is in the way.
+    // A later change to the same field blocks the undo.
     let id = change(&one, later).await;
     let theirs = change(
         &other,
@@ -128,7 +128,7 @@ async fn fields_count_and_not_versions() {
 }
 
 #[tokio::test]
-async fn what_stands_in_an_old_place_is_named() {
+async fn undo_error_names_the_obstacle() {
     let (_server, one, other) = two().await;
     let moved = change(
         &one,
@@ -157,7 +157,7 @@ async fn what_stands_in_an_old_place_is_named() {
 }
 
 #[tokio::test]
-async fn an_undo_is_part_of_its_block() {
+async fn undo_is_part_of_its_transaction() {
     let (_server, one, other) = two().await;
     let before = shown(&one).await;
     let first = change(&one, "UPDATE legs SET aircraft_type = '32N'").await;
@@ -202,7 +202,7 @@ async fn an_undo_needs_the_rights_of_its_statements() {
     talk.run(&undo(&[&id])).await;
 }
 
-/// Loads a file that has a daily flight in a period, departing so many minutes after midnight.
+/// Loads an SSIM file with one daily flight that departs `departure` minutes after midnight.
 fn load(server: &Server, departure: u32, (from, to): (&str, &str)) {
     let record = Record {
         flight: 145,
@@ -220,7 +220,7 @@ fn load(server: &Server, departure: u32, (from, to): (&str, &str)) {
 }
 
 #[tokio::test]
-async fn undoing_a_load_restores_what_earlier_loads_had_said() {
+async fn undoing_a_load_restores_the_earlier_filings() {
     let server = Server::start();
     let talk = Talk::to(&server).await;
     talk.run("SET rotabase.consistency = 'strong'").await;
@@ -228,7 +228,7 @@ async fn undoing_a_load_restores_what_earlier_loads_had_said() {
     let before = shown(&talk).await;
     load(&server, 630, ("02NOV26", "08NOV26"));
     let second = last(&talk).await;
-    // Another load's days stay.
+    // Undoing one load does not affect the days of another.
     load(&server, 660, ("16NOV26", "22NOV26"));
     let third = last(&talk).await;
     talk.run(&undo(&[&second])).await;
@@ -236,7 +236,7 @@ async fn undoing_a_load_restores_what_earlier_loads_had_said() {
     assert_eq!(shown(&talk).await, before);
 }
 
-/// Sessions that change a line and undo that at once leave it as it was.
+/// Checks that concurrent sessions that each change and undo a rotation's legs leave them unchanged.
 async fn undo_at_once(talks: Vec<Talk>) {
     let before = shown(&talks[0]).await;
     let changing = talks.iter().enumerate().map(|(at, talk)| async move {
@@ -258,7 +258,7 @@ async fn undo_at_once(talks: Vec<Talk>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_undo_at_once() {
+async fn concurrent_undos_restore_the_schedule() {
     let (server, one, other) = two().await;
     for hour in 0..6 {
         one.run(&leg(Some(R2), hour + 10, hour, "FRA", "MUC")).await;
@@ -269,7 +269,7 @@ async fn sessions_undo_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sessions_undo_at_once_through_three_nodes() {
+async fn concurrent_undos_restore_the_schedule_on_three_nodes() {
     let cluster = Cluster::start(3);
     let mut talks = Vec::new();
     for node in 1..=3 {
@@ -301,7 +301,7 @@ fn notes_and_undo_need_no_more_than_a_majority() {
         let id = ask(&format!("SELECT id FROM changes WHERE note = '{code}'")).expect_success();
         ask(&undo(&[id.trim()])).expect_success();
         assert_eq!(ask("SELECT count(*) FROM airports").expect_success().trim(), "0");
-        // A node that starts anew has not met the third one since.
+        // After the restart, node 1 has never been in contact with node 3.
         cluster.kill(1);
         cluster.restart(1);
     }

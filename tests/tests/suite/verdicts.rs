@@ -1,15 +1,15 @@
-//! What a change did to the schedule's validity is what was seen before and after it, however much has changed since; and
-//! each violation names the change that brought it.
+//! Checks that a change's verdict equals the difference between the violations before and after it, even after later
+//! changes. Each violation must also name the change that caused it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_tests::server::Server;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
-/// The statements of a random history.
+/// The number of statements per random history.
 const STATEMENTS: usize = 150;
 
-/// The rows of a text's last query, null as `-`.
+/// Runs SQL and returns its rows, with `-` for NULL.
 async fn rows(client: &Client, sql: &str) -> Vec<Vec<String>> {
     let messages = client.simple_query(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
     let row = |message: &SimpleQueryMessage| match message {
@@ -21,7 +21,7 @@ async fn rows(client: &Client, sql: &str) -> Vec<Vec<String>> {
     messages.iter().filter_map(row).collect()
 }
 
-/// What stays of a violation while it is the same: its kind and legs, and of a designator that and the leg.
+/// The columns that identify a violation across changes: its kind, its leg, and the other leg or the shared designator.
 const IDENTITY: &str = "v.kind, v.leg_id, CASE v.kind WHEN 'designator' THEN l.carrier || l.flight_number || l.suffix || \
     l.departure_airport || l.day_of_origin ELSE v.other_leg_id::text END";
 
@@ -31,7 +31,7 @@ async fn violations(client: &Client) -> BTreeSet<Vec<String>> {
     rows(client, &sql).await.into_iter().collect()
 }
 
-/// The next of a sequence of pseudo-random numbers (xorshift64*).
+/// Returns the next pseudo-random number below `below` (xorshift64*).
 fn draw(state: &mut u64, below: u64) -> u64 {
     *state ^= *state >> 12;
     *state ^= *state << 25;
@@ -47,7 +47,7 @@ fn rotation(number: u64) -> String {
     leg(100 + number)
 }
 
-/// Something that a planner might do; the server may refuse it.
+/// Generates a random planning statement, which the server may refuse.
 fn statement(seed: &mut u64) -> String {
     let mut below = |most| draw(seed, most);
     let airport = |number: u64| ["FRA", "JFK", "MUC"][usize::try_from(number).unwrap()];
@@ -110,7 +110,7 @@ fn statement(seed: &mut u64) -> String {
 }
 
 #[tokio::test]
-async fn a_change_did_what_was_seen_and_violations_name_it() {
+async fn verdicts_and_violation_causes_match_observed_changes() {
     let server = Server::start();
     let client = server.connect().await;
     for mut seed in [1, 20, 300] {
@@ -176,7 +176,7 @@ const SCHEDULE: &str = "
            ('00000000-0000-4000-8000-000000000101', 'RB', 145, '2026-11-02', 'DEL', 'FRA', '2026-11-02 16:00Z', '2026-11-02 23:00Z');";
 
 #[tokio::test]
-async fn a_session_is_told_what_its_statements_did() {
+async fn verdict_setting_sends_a_notice_per_change() {
     let server = Server::start();
     let script = format!(
         "{SCHEDULE}
@@ -202,7 +202,7 @@ async fn a_session_is_told_what_its_statements_did() {
 }
 
 #[tokio::test]
-async fn who_may_read_legs_may_ask_who_has_changed_them() {
+async fn select_on_legs_grants_access_to_changes() {
     let server = Server::start();
     let client = server.connect().await;
     client.batch_execute(SCHEDULE).await.unwrap();
@@ -226,7 +226,7 @@ async fn who_may_read_legs_may_ask_who_has_changed_them() {
 }
 
 #[tokio::test]
-async fn legs_that_differ_since_an_instant_say_how_and_by_whom() {
+async fn changes_since_reports_leg_differences_and_authors() {
     let server = Server::start();
     let client = server.connect().await;
     client.batch_execute(SCHEDULE).await.unwrap();

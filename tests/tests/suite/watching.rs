@@ -1,21 +1,21 @@
-//! What operators look at: numbers for Prometheus, and the relations of schema `rotabase`.
+//! Tests of monitoring: Prometheus metrics and the relations of the `rotabase` schema.
 
 use rotabase_tests::server::Server;
 
-/// The value of a metric, as Prometheus reads it.
+/// Returns the value of a metric.
 fn metric(server: &Server, name: &str) -> f64 {
     let (_, page) = server.http("/metrics");
     let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     line.unwrap_or_else(|| panic!("no {name} in\n{page}")).parse().expect("a number")
 }
 
-/// How many there were, as text: the page has numbers that may be fractions.
+/// Returns the statement counter of a command as text, to avoid comparing floats.
 fn statements(server: &Server, command: &str) -> String {
     metric(server, &format!("rotabase_statements_total{{command=\"{command}\"}}")).to_string()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn statements_are_counted_by_kind_however_they_come() {
+async fn statements_are_counted_by_command_in_both_protocols() {
     let server = Server::start();
     server
         .psql(
@@ -57,7 +57,7 @@ async fn statements_are_counted_by_kind_however_they_come() {
 }
 
 #[test]
-fn the_machine_is_watched_too() {
+fn process_disk_and_storage_metrics_are_exported() {
     let server = Server::start();
     server.psql("INSERT INTO airports (code) VALUES ('AAA');").expect_success();
     assert!(metric(&server, "process_resident_memory_bytes") > 1e6);

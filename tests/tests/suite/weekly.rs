@@ -1,5 +1,5 @@
-//! A schedule that is loaded again every week, and mended by hand in between: after each file legs, rotations and
-//! violations are those that a plain model of the rules says.
+//! Reloads a schedule every week, with manual edits in between. After each load, the legs, rotations and violations
+//! must match a simple model of the merge rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -11,20 +11,20 @@ const FLIGHTS: u32 = 600;
 const ROTATIONS: u32 = 60;
 const DAYS: u32 = 167;
 const WEEKS: u32 = 10;
-/// Minutes that every leg takes.
+/// The block time of every leg, in minutes.
 const BLOCK: u32 = 60;
 
-/// A flight number and the days since the season's first.
+/// A flight number and a day of the season, counted from 0.
 type Key = (u32, u32);
 
-/// What a file says of a leg.
+/// The values of a leg that an SSIM file specifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Said {
     departure: u32,
     aircraft_type: &'static str,
 }
 
-/// A leg of the schedule.
+/// A leg in the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Leg {
     said: Said,
@@ -32,13 +32,13 @@ struct Leg {
 }
 
 impl Leg {
-    /// When it departs, in minutes since the season's first midnight.
+    /// Returns the departure time in minutes since the start of the season.
     fn start(self, (_, day): Key) -> u32 {
         day * 1440 + self.said.departure
     }
 }
 
-/// Numbers that look random and are the same in every run.
+/// A deterministic pseudo-random number generator.
 struct Dice(u64);
 
 impl Dice {
@@ -75,7 +75,7 @@ fn iso(day: u32) -> String {
     format!("{year}-{month:02}-{day:02}")
 }
 
-/// Odd flights go to Munich, and the next ones back.
+/// Returns a flight's route. Odd flights go to Munich, and even flights return.
 fn airports(flight: u32) -> (&'static str, &'static str) {
     if flight % 2 == 1 { ("FRA", "MUC") } else { ("MUC", "FRA") }
 }
@@ -84,7 +84,8 @@ fn first_said(flight: u32) -> Said {
     Said { departure: if flight % 2 == 1 { 480 } else { 600 }, aircraft_type: "320" }
 }
 
-/// The plan of the file: neighbouring days of which it says the same are one record, numbered by their start.
+/// Builds the SSIM file of a plan. Consecutive days with equal values form one record, and records are numbered in date
+/// order.
 fn file(plan: &BTreeMap<Key, Said>) -> String {
     let mut runs: Vec<(u32, u32, u32, Said)> = Vec::new();
     for ((flight, day), said) in plan {
@@ -120,13 +121,13 @@ fn file(plan: &BTreeMap<Key, Said>) -> String {
     ssim::file("WK", &ssim::date(date(0)), &ssim::date(date(DAYS - 1)), &records)
 }
 
-/// The days of the week between two days, as records have them. The season begins on a Sunday.
+/// Returns the SSIM days of operation for a range of days. The season begins on a Sunday.
 fn days(first: u32, last: u32) -> String {
     let there: BTreeSet<u32> = (first..=last).take(7).map(|day| (day + 6) % 7 + 1).collect();
     (1..=7).map(|day| if there.contains(&day) { day.to_string() } else { " ".to_owned() }).collect()
 }
 
-/// What the next file says, after some changes of the carrier's.
+/// Applies the carrier's random changes to the plan for the next file.
 fn change(plan: &mut BTreeMap<Key, Said>, dice: &mut Dice) {
     for _ in 0..60 {
         let key = dice.leg();
@@ -140,7 +141,7 @@ fn change(plan: &mut BTreeMap<Key, Said>, dice: &mut Dice) {
             (_, None) => drop(plan.insert(key, first_said(key.0))),
         }
     }
-    // A whole line moves by two hours, and both flights of a rotation with it.
+    // Shift both flights of one rotation by two hours on all days.
     let line = 1 + 2 * dice.below(ROTATIONS);
     for ((flight, _), said) in plan.iter_mut() {
         if (line..line + 2).contains(flight) {
@@ -149,7 +150,7 @@ fn change(plan: &mut BTreeMap<Key, Said>, dice: &mut Dice) {
     }
 }
 
-/// Loads a file into the model.
+/// Merges the file `next` into the model, given the previous file `last`.
 fn load(legs: &mut BTreeMap<Key, Leg>, last: &BTreeMap<Key, Said>, next: &BTreeMap<Key, Said>) {
     let mut retimed = BTreeSet::new();
     for (key, said) in next {
@@ -192,13 +193,13 @@ fn load(legs: &mut BTreeMap<Key, Leg>, last: &BTreeMap<Key, Said>, next: &BTreeM
     }
 }
 
-/// The flights of the rotation that a flight belongs to.
+/// Returns the two flights of the rotation that `flight` belongs to.
 fn partners(flight: u32) -> [u32; 2] {
     let first = flight - 1 + flight % 2;
     [first, first + 1]
 }
 
-/// A planner re-times legs, cancels some, and gives some another type.
+/// Retimes, cancels and changes the type of random legs in the model, and returns the equivalent SQL.
 fn mend(legs: &mut BTreeMap<Key, Leg>, dice: &mut Dice) -> String {
     let mut script = String::new();
     for _ in 0..30 {
@@ -231,7 +232,7 @@ fn mend(legs: &mut BTreeMap<Key, Leg>, dice: &mut Dice) -> String {
     script
 }
 
-/// `flight|day|departure in minutes|type|rotation`, as the query below gives them.
+/// Formats the model's legs as `LEGS` returns them: `flight|day|departure in minutes|type|rotation`.
 fn expected_legs(legs: &BTreeMap<Key, Leg>) -> String {
     let mut lines = String::new();
     for ((flight, day), leg) in legs {
@@ -246,7 +247,7 @@ const LEGS: &str = "SELECT flight_number, day_of_origin, \
     extract(epoch FROM departure_time - day_of_origin::timestamp AT TIME ZONE 'UTC')::int / 60 + 60, aircraft_type, name \
     FROM legs LEFT JOIN rotations ON rotations.id = rotation_id ORDER BY 1, 2;";
 
-/// `kind|rotation|flight|day` of the first leg of each violation.
+/// Formats the model's violations as `kind|rotation|flight|day` of their first leg.
 fn expected_violations(legs: &BTreeMap<Key, Leg>) -> String {
     let mut rotations: BTreeMap<u32, Vec<(u32, Key)>> = BTreeMap::new();
     for (key, leg) in legs {
@@ -278,7 +279,7 @@ fn expected_violations(legs: &BTreeMap<Key, Leg>) -> String {
 const VIOLATIONS: &str = "SELECT kind, name COLLATE \"C\", flight_number, day_of_origin FROM schedule_violations v \
     JOIN legs ON legs.id = leg_id JOIN rotations ON rotations.id = v.rotation_id ORDER BY 1, 2, 3, 4;";
 
-/// The first line that differs, rather than a hundred thousand.
+/// Compares two outputs and reports only the first differing line.
 fn assert_same(found: &str, expected: &str, what: &str) {
     let differs = found.lines().zip(expected.lines()).find(|(found, expected)| found != expected);
     assert_eq!(differs, None, "{what}");
@@ -286,7 +287,7 @@ fn assert_same(found: &str, expected: &str, what: &str) {
 }
 
 #[test]
-fn a_schedule_that_was_thrown_away_loads_in_full() {
+fn fully_deleted_schedule_reloads_in_full() {
     let server = Server::start();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("week.ssim");
@@ -299,7 +300,7 @@ fn a_schedule_that_was_thrown_away_loads_in_full() {
         assert_eq!(count, "20\n");
         server.psql(&format!("DELETE FROM legs {rest};")).expect_success();
     }
-    // What is left says that planners have cancelled the others.
+    // Some legs remain, so the deleted ones count as cancelled by planners and are not reloaded.
     server.psql(&copy).expect_success();
     assert_eq!(server.psql("SELECT count(*) FROM legs;").expect_success(), "10\n");
     let in_block =
@@ -315,7 +316,7 @@ fn a_schedule_that_was_thrown_away_loads_in_full() {
 }
 
 #[test]
-fn ten_weekly_files_and_mends_between_them_give_what_the_rules_say() {
+fn weekly_reloads_with_manual_edits_match_the_model() {
     let server = Server::start();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("week.ssim");
