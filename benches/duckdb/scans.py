@@ -1,8 +1,8 @@
-"""Answers the queries of the part `scans` with DuckDB, over the same rows as the others.
+"""Runs the queries of the `scans` benchmark in DuckDB, on the same rows as the other systems.
 
 scans.py DIRECTORY: loads legs.csv, airports.csv and airplanes.csv and prints DuckDB's version. Then each line of the
-input is a query, and each line of the output an object: the milliseconds it took, and its rows as psql -At prints
-them. The rows stand in memory, and a query takes all cores that DuckDB takes by itself; there is no client.
+input is a query, and each output line is a JSON object with its milliseconds and its rows as psql -At prints
+them. The rows are in memory, DuckDB uses its default number of threads, and no client protocol is involved.
 """
 
 import datetime

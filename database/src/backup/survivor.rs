@@ -1,5 +1,5 @@
-//! Makes a database of what is left: the directory of a read replica, or that of one member of a cluster whose majority is
-//! lost for good.
+//! Converts a surviving data directory into a single-node database. The directory belongs to a read replica, or to a
+//! cluster member after permanent quorum loss.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use super::restore::io_error;
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
 use crate::database::{LOG_DIRECTORY, on_fatal};
 
-/// What a directory is that of.
+/// The kind of node that a data directory belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SurvivorKind {
-    /// A lone database: there is nothing to do.
+    /// A single-node database, which needs no conversion.
     Alone,
     /// A read replica.
     Replica,
@@ -28,22 +28,22 @@ pub enum SurvivorKind {
     Member,
 }
 
-/// What is left.
+/// A summary of a surviving data directory.
 #[derive(Clone, Debug)]
 pub struct Survivor {
-    /// What the directory is that of.
+    /// The kind of node that it belongs to.
     pub kind: SurvivorKind,
-    /// The name of the database.
+    /// The cluster ID.
     pub database: String,
-    /// Up to when it certainly has everything, if that is known.
+    /// The time up to which its log is known to be complete, if recorded.
     pub complete: Option<Complete>,
     /// The time of the newest event, in microseconds since 2000-01-01 UTC.
     pub newest: Option<i64>,
-    /// The oldest rows are in an archive.
+    /// Whether its oldest log entries are in an archive.
     pub has_archived: bool,
 }
 
-/// Looks at a directory that no server uses.
+/// Inspects the data directory of a stopped node.
 pub fn examine(data: &Path) -> Result<Survivor> {
     let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
     let kind = if rotabase_raft::is_follower(&store)? {
@@ -71,8 +71,8 @@ pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()
     Ok(())
 }
 
-/// Makes the directory that of a lone database with a new name. All that its log has counts from then on, and whoever
-/// belonged to the old one is refused.
+/// Converts a directory into a single-node database with a new cluster ID. Every entry in its log counts as committed,
+/// and members and replicas of the old database are rejected.
 pub async fn make_database(data: &Path, clock: Arc<dyn Clock>, random: &dyn Random) -> Result<()> {
     make_database_with_archive(data, None, clock, random).await
 }
@@ -91,7 +91,7 @@ pub async fn make_database_with_archive(
     let founded = rotabase_raft::found_anew(&store, name, clock).await;
     founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     store.close();
-    // Last: until then the directory is that of a member, and this can be done again.
+    // Remove the cluster state last, so that an interrupted conversion can be repeated.
     let cluster = data.join(CLUSTER_DIRECTORY);
     if cluster.exists() {
         std::fs::remove_dir_all(&cluster)

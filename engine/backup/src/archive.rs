@@ -1,4 +1,4 @@
-//! Rows that a database has given away, read out of a copy whenever they are asked for.
+//! Reads archived log entries on demand, with a cache of recently used frames.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -15,7 +15,7 @@ use crate::error::CopyError;
 use crate::file::{FileName, Frame};
 use crate::location::Location;
 
-/// The bytes of rows that stay in memory because they were read.
+/// The capacity of the cache of decoded archive entries, in bytes.
 pub const ARCHIVE_CACHE_BYTES: usize = 64 << 20;
 
 /// Time limit of a request to the storage, excluding the transfer of a frame. A shard's leader may be waiting for it.
@@ -27,29 +27,30 @@ const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 /// Pause between checks of whether an outage has ended.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A copy of a database's logs that its oldest rows are read from; those of databases that it was made of count as well.
+/// A reader for a database's log archive. It also reads the archives of the databases that this one was restored or
+/// recovered from.
 #[derive(Debug)]
 pub struct Archive {
     location: Location,
-    /// The database, then those that it was made of, the last one first.
+    /// The cluster ID of the database, then those of its ancestors, newest first.
     databases: Vec<String>,
-    /// Whoever reads a log may not wait for a task of its own thread.
+    /// A separate runtime, because log reads block their thread and would deadlock on a task of the same thread.
     runtime: Option<Runtime>,
     state: Arc<Mutex<State>>,
 }
 
-/// By shard and first row, in which file frames are, and where there.
+/// Maps a shard and a first log index to the frame and its file.
 type Frames = BTreeMap<(u16, u64), (Arc<FileName>, Frame)>;
 
-/// A frame: of which database, its shard and its first row.
+/// The cache key of a frame: its database's index in `databases`, its shard and its first log index.
 type Place = (usize, u16, u64);
 
 #[derive(Debug, Default)]
 struct State {
-    /// Of each database's copy.
+    /// The frame index of each database's archive.
     frames: Vec<Frames>,
     bytes: u64,
-    /// The frame that was read last is the last.
+    /// The cached frames, least recently used first.
     cached: VecDeque<Cached>,
     cached_bytes: usize,
     /// The cause of the current outage. While it is set, uncached reads fail at once and a task probes the storage.
@@ -64,7 +65,7 @@ struct Cached {
 }
 
 impl Archive {
-    /// The copies of databases at a place; there need not be any yet.
+    /// Opens the archives of `databases` in a location. They need not exist yet.
     pub fn open(location: Location, databases: Vec<String>) -> Result<Arc<Self>, CopyError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -88,12 +89,12 @@ impl Archive {
         self.wait_for(async move { load(&location, &databases, &state).await })
     }
 
-    /// The bytes of its files, as they were last looked at.
+    /// Returns the total size of the archive's files as of the last refresh.
     pub fn bytes(&self) -> u64 {
         self.state.lock().bytes
     }
 
-    /// Has the runtime do something, and waits: also on threads that must not run tasks while they wait.
+    /// Runs `work` on the archive's runtime and blocks until it ends. The calling thread runs no tasks meanwhile.
     fn wait_for<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T, CopyError>> + Send + 'static,
@@ -104,7 +105,7 @@ impl Archive {
         let (done, waiting) = mpsc::sync_channel(1);
         let runtime = self.runtime.as_ref().expect("it ends with the archive");
         runtime.spawn(async move {
-            // Whoever asked may have gone.
+            // Ignore the error if the caller has gone.
             let _ = done.send(work.await);
         });
         let gone = |_| CopyError::Damaged("the archive's thread has ended".to_owned());
@@ -118,7 +119,7 @@ impl Archive {
         result
     }
 
-    /// The rows of the frame that holds a row.
+    /// Returns the entries of the frame that contains `index`, or `None` if no known frame does.
     fn frame(
         &self,
         shard: ShardId,
@@ -239,7 +240,7 @@ impl LogArchive for Archive {
         let failed = |error: CopyError| StoreError::Io(error.to_string());
         let mut rows = self.frame(shard, range.start);
         if !matches!(rows, Ok(Some(_))) {
-            // Its files may have been merged since it was looked at.
+            // Files may have been added or merged since the last refresh.
             self.refresh().map_err(failed)?;
             rows = self.frame(shard, range.start);
         }

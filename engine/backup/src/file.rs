@@ -1,13 +1,13 @@
-//! One file of a copy: rows of the logs in compressed frames, and at its end what is in it.
+//! The format of a backup's data files: log entries in compressed frames, followed by a table of contents.
 //!
 //! ```text
 //! "rotabase" . frames . contents, JSON . length of the contents u32 . CRC-32C u32 over them . "rotabase"
-//! frame      zstd of rows that follow each other in one shard:
+//! frame      zstd of consecutive log entries of one shard:
 //!            kind u8 . term, node, length of the payload: varints . payload
 //! ```
 //!
-//! Numbers of fixed width are big-endian. A file is written once. Its name and its SHA-256 stand in the file after it,
-//! or in the note that names the newest ([`crate::chain`]).
+//! Fixed-width numbers are big-endian. Files are immutable. A file's name and SHA-256 are stored in its successor, or
+//! in the manifest if it is the newest ([`crate::chain`]).
 
 use std::collections::BTreeMap;
 
@@ -20,54 +20,54 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::CopyError;
 
-/// The format that is written.
+/// The version of the file format.
 const FORMAT: u32 = 1;
 
 const MAGIC: [u8; 8] = *b"rotabase";
 
-/// Length, checksum and the closing word behind the contents.
+/// The size of the footer after the table of contents: length, checksum and magic bytes.
 pub(crate) const END_BYTES: usize = 4 + 4 + MAGIC.len();
 
-/// The bytes of rows that make a frame: one is read to find one row.
+/// The target uncompressed size of a frame. Reading one entry decodes its whole frame.
 const FRAME_BYTES: usize = 1 << 20;
 
-/// The bytes of rows that may wait for their frames, over all shards.
+/// The maximum size of buffered, uncompressed entries across all shards.
 const WAITING_BYTES_MAX: usize = 16 << 20;
 
-/// Frames with fewer bytes than this are made larger when their file is merged with another.
+/// Frames below this compressed size are combined with others when files are merged.
 const SMALL_FRAME_BYTES: u32 = 64 << 10;
 
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// How another file names one.
+/// A reference to a data file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FileName {
     pub(crate) name: String,
     pub(crate) bytes: u64,
-    /// SHA-256 of all its bytes, in hexadecimal digits.
+    /// The SHA-256 of the file, in hexadecimal.
     pub(crate) hash: String,
 }
 
-/// What a file holds.
+/// The table of contents of a data file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Contents {
     format: u32,
-    /// The database whose rows these are.
+    /// The cluster ID of the backed-up database.
     pub(crate) database: String,
     pub(crate) shards: u16,
-    /// The file before it; none for the first.
+    /// The preceding file, or `None` for the first.
     pub(crate) previous: Option<FileName>,
-    /// In each shard's order.
+    /// The frames, in log order within each shard.
     pub(crate) frames: Vec<Frame>,
-    /// Roles and views whenever they had changed, the oldest first.
+    /// The versions of the roles and views, oldest first.
     pub(crate) catalogs: Vec<Catalog>,
 }
 
-/// Where rows that follow each other stand.
+/// The location of a compressed run of consecutive log entries of one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Frame {
     pub(crate) shard: u16,
-    /// The index of the first row.
+    /// The log index of the first entry.
     pub(crate) first: u64,
     pub(crate) rows: u64,
     offset: u64,
@@ -75,27 +75,27 @@ pub(crate) struct Frame {
     checksum: u32,
 }
 
-/// Roles and views as they were at a moment.
+/// One version of the roles and views.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Catalog {
-    /// Microseconds since 2000-01-01 UTC.
+    /// The time from which it is valid, in microseconds since 2000-01-01 UTC.
     pub(crate) at: i64,
-    /// As the database stores them.
+    /// The roles and views in their stored format.
     pub(crate) text: String,
 }
 
 impl Frame {
-    /// Where it is in its file.
+    /// Returns the frame's byte range in its file.
     pub(crate) fn place(&self) -> std::ops::Range<u64> {
         self.offset..self.offset + u64::from(self.bytes)
     }
 
-    /// The index after its last row.
+    /// Returns the log index after the frame's last entry.
     pub(crate) fn end(&self) -> u64 {
         self.first + self.rows
     }
 
-    /// Its rows, out of its bytes.
+    /// Verifies and decodes the frame's entries from its bytes.
     pub(crate) fn read(&self, bytes: &[u8]) -> Result<Vec<LogRow>, CopyError> {
         let damaged =
             |what: String| CopyError::Damaged(format!("a frame of shard {}: {what}", self.shard));
@@ -142,7 +142,7 @@ fn write_row(row: &LogRow, out: &mut Vec<u8>) {
     write_bytes(&row.payload, out);
 }
 
-/// Rows that wait for their frame.
+/// One shard's buffered entries that are not yet compressed into a frame.
 #[derive(Debug, Default)]
 struct Waiting {
     first: u64,
@@ -150,7 +150,7 @@ struct Waiting {
     raw: Vec<u8>,
 }
 
-/// A file that is being written, in memory.
+/// Builds a data file in memory.
 #[derive(Debug, Default)]
 pub(crate) struct FileBuilder {
     bytes: Vec<u8>,
@@ -161,9 +161,9 @@ pub(crate) struct FileBuilder {
 }
 
 impl FileBuilder {
-    /// Roughly how long the file would be.
+    /// Returns the estimated size of the finished file.
     pub(crate) fn bytes(&self) -> usize {
-        // What waits gets some five times shorter.
+        // Assume that buffered entries compress to about a fifth.
         self.bytes.len() + self.waiting_bytes / 5
     }
 
@@ -171,7 +171,7 @@ impl FileBuilder {
         self.frames.is_empty() && self.waiting.is_empty() && self.catalogs.is_empty()
     }
 
-    /// Adds a row, which follows the last one of its shard here.
+    /// Appends an entry, which must directly follow the shard's previous one.
     pub(crate) fn push(&mut self, shard: ShardId, row: &LogRow) -> Result<(), CopyError> {
         let waiting = self.waiting.entry(shard.0).or_default();
         if waiting.rows == 0 {
@@ -195,7 +195,7 @@ impl FileBuilder {
         self.catalogs.push(catalog);
     }
 
-    /// Adds all that another file holds. Its frames are taken as they are, unless they are small.
+    /// Appends the contents of another file. Copies its frames unchanged, except for small ones.
     pub(crate) fn append(&mut self, contents: &Contents, file: &[u8]) -> Result<(), CopyError> {
         for frame in &contents.frames {
             let bytes = slice(file, frame.place())?;
@@ -237,7 +237,7 @@ impl FileBuilder {
         self.bytes.extend_from_slice(packed);
     }
 
-    /// The whole file.
+    /// Finishes the file and returns its table of contents and its bytes.
     pub(crate) fn finish(
         mut self,
         database: &str,
@@ -262,7 +262,7 @@ impl FileBuilder {
     }
 }
 
-/// A part of a file that is in memory.
+/// Returns a byte range of an in-memory file, or a corruption error if it is out of bounds.
 pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], CopyError> {
     let at = |offset: u64| usize::try_from(offset).unwrap_or(usize::MAX);
     file.get(at(place.start)..at(place.end))
@@ -270,7 +270,7 @@ pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], C
 }
 
 impl Contents {
-    /// How many bytes the contents take, out of the last [`END_BYTES`] of a file.
+    /// Returns the length of the table of contents, given the last [`END_BYTES`] of a file.
     pub(crate) fn length(end: &[u8]) -> Result<usize, CopyError> {
         let damaged = || CopyError::Damaged("it does not end as a file of a copy".to_owned());
         let end: &[u8; END_BYTES] = end.try_into().map_err(|_| damaged())?;
@@ -281,7 +281,7 @@ impl Contents {
         Ok(usize::try_from(u32::from_be_bytes([*a, *b, *c, *d])).expect("fits memory"))
     }
 
-    /// Reads the contents out of the end of a file, which has at least all of them.
+    /// Parses the table of contents from the end of a file. `tail` must contain all of it and the footer.
     pub(crate) fn read(tail: &[u8]) -> Result<Self, CopyError> {
         let damaged =
             |what: &str| CopyError::Damaged(format!("its contents cannot be read: {what}"));
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_reads_back_and_is_merged_with_others() {
+    fn file_round_trips_and_merges() {
         let mut older = FileBuilder::default();
         let long = vec![7; 3 << 20];
         older.push(ShardId(2), &row(0, b"a")).unwrap();
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_byte_is_found_wherever_it_is() {
+    fn corruption_is_detected_at_every_offset() {
         let mut builder = FileBuilder::default();
         builder.push(ShardId(0), &row(0, b"some events")).unwrap();
         let (_, file) = builder.finish("d", 1, None).unwrap();
