@@ -1,5 +1,5 @@
-//! How many commands a node takes: single commands from many clients, each waiting for its answer or keeping
-//! several on their way. Prints the latency of a sync beside it, without which such figures mean nothing.
+//! Measures a node's throughput for single commands from many clients, each with one or several in flight. Also prints
+//! the disk's sync latency, on which the results depend.
 //!
 //! `cargo run --release -p rotabase-raft --example throughput -- [directory] [shards] [clients] [depth]`
 
@@ -27,7 +27,7 @@ use rotabase_raft::router::Router;
 use rotabase_raft::type_config::MachineId;
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, Request};
 
-/// Counters: each command adds one event of 64 bytes.
+/// A domain of counters, in which each command emits one 64-byte event.
 #[derive(Debug)]
 struct Counters;
 
@@ -125,7 +125,7 @@ async fn main() {
     node.shutdown().await;
 }
 
-/// The mean of a few synced writes of 4 KiB.
+/// Returns the mean latency of a few synced 4 KiB writes.
 fn sync_latency(directory: &std::path::Path) -> Duration {
     const SYNCS: u32 = 20;
     let mut file = std::fs::File::create(directory.join("sync-test")).unwrap();
@@ -161,7 +161,7 @@ async fn measure(node: &Node<Counters>, clients: u64, depth: usize) {
     );
 }
 
-/// Keeps `depth` commands on their way, each for an aggregate of its own; how long each took.
+/// Keeps `depth` commands in flight, each for a different aggregate. Returns their latencies.
 async fn run_client(
     node: Node<Counters>,
     client: u64,

@@ -1,4 +1,4 @@
-//! What a node is asked and what it answers.
+//! The request and result types of a node's write API.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
 use uuid::Uuid;
 
-/// A command for an aggregate, or only a look at its version.
+/// A command for an aggregate, or a check of its version.
 #[derive(Debug)]
 pub struct Request<D: Domain> {
-    /// The aggregate.
+    /// The target aggregate.
     pub id: D::Id,
-    /// The version that the aggregate must have before the statement, for the command to be decided at all.
+    /// If set, the version that the aggregate must have before the statement.
     pub expected_version: Option<Version>,
-    /// What it is asked to do; nothing, where only its version is to be what a transaction has read.
+    /// The command, or `None` to only check the version that a transaction read.
     pub command: Option<D::Command>,
 }
 
@@ -29,34 +29,35 @@ impl<D: Domain> Clone for Request<D> {
 }
 
 impl<D: Domain> Request<D> {
-    /// A command that does not care for the aggregate's version.
+    /// Creates a request for a command without a version check.
     pub fn new(id: D::Id, command: D::Command) -> Self {
         Self { id, expected_version: None, command: Some(command) }
     }
 
-    /// Changes nothing, but needs the aggregate to have this version until the statement is stored.
+    /// Creates a request that changes nothing, but requires the aggregate to keep `version` until the statement
+    /// commits.
     pub fn check(id: D::Id, version: Version) -> Self {
         Self { id, expected_version: Some(version), command: None }
     }
 
-    /// What it is about.
+    /// Returns the aggregate and the row that the request changes.
     pub fn subject(&self) -> Subject<D> {
         (self.id.clone(), self.command.as_ref().and_then(D::changed_part))
     }
 
-    /// The same, if the aggregate has this version.
+    /// Sets or clears the expected version.
     #[must_use]
     pub fn expecting(self, version: Option<Version>) -> Self {
         Self { expected_version: version, ..self }
     }
 }
 
-/// How long somebody waits for a statement. One number stands for both.
+/// The timeouts of a statement. Converting from a `Duration` sets both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Patience {
-    /// Until a shard takes it up. One that has not been by then is taken back: nothing of it is stored.
+    /// How long to wait for a leader to start on the statement. After that, it is withdrawn and stores nothing.
     pub taken_up: Duration,
-    /// Until it is known how one that was taken up has ended.
+    /// How long to wait for the outcome of a started statement, measured from its submission.
     pub ended: Duration,
 }
 
@@ -66,29 +67,29 @@ impl From<Duration> for Patience {
     }
 }
 
-/// What a request is about: an aggregate, and which part of it is changed, if that is there before.
+/// The target of a request: an aggregate and, if the command changes an existing row, that row's key.
 pub type Subject<D> = (<D as Domain>::Id, Option<u128>);
 
-/// What the requests of a statement did, in their order.
+/// The results of a statement's requests, in request order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decided {
-    /// The version of each request's aggregate after it.
+    /// The aggregate's version after each request.
     pub versions: Vec<Version>,
-    /// How many events each emitted; 0 for one that changed nothing.
+    /// The number of events that each request emitted.
     pub emitted: Vec<u32>,
 }
 
-/// A statement that is stored.
+/// The result of a committed statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// The version of each request's aggregate after it. Empty for a [`crate::Write`], which told them already.
+    /// The aggregate's version after each request. Empty for a [`crate::Write`], which returns them as it decides.
     pub versions: Vec<Version>,
     /// How many events each request emitted. Empty for a [`crate::Write`].
     pub emitted: Vec<u32>,
-    /// What a reader must have reached to see the statement.
+    /// The log positions that a reader must reach to see the statement.
     pub positions: Positions,
-    /// The time that its events carry.
+    /// The timestamp of the statement's events.
     pub timestamp: Timestamp,
-    /// The transaction that they belong to.
+    /// The transaction id of the statement's events.
     pub transaction: Uuid,
 }

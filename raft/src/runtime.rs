@@ -1,12 +1,12 @@
-//! Where tasks run: tokio, and within a simulation tokio on one thread, with time that stands still while there is
-//! something to do.
+//! A thin layer over tokio that makes task scheduling and randomness deterministic in the simulation.
 //!
-//! openraft and this crate start all their tasks here. A simulation sets a [`TaskControl`] for its thread: it then decides
-//! when each task goes on, so that the order is a function of the seed, and a task of a machine that is paused or dead
-//! does not go on. What blocks is done at once then, because another thread would not wait for the simulation.
+//! openraft and this crate spawn their tasks through it. The simulation runs tokio on one thread with a virtual clock,
+//! and installs a [`TaskControl`] that decides when each task runs. The order is then a function of the seed, and the
+//! tasks of a paused or crashed node do not run. Blocking work runs inline, because another thread would escape the
+//! simulation's control.
 //!
-//! Randomness comes from the environment: openraft draws its election timeouts from a seed that each replica is given
-//! ([`with_seed`]), and that tasks hand on to those that they start.
+//! openraft draws its election timeouts from a seed that each replica gets from the environment ([`with_seed`]). Tasks
+//! derive the seeds of the tasks that they spawn.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Debug;
@@ -24,18 +24,18 @@ use tokio::task::{JoinError, JoinHandle};
 
 type Seeded = DeterministicRng<TokioRuntime>;
 
-/// Says when tasks go on: a simulation.
+/// A scheduler that decides when tasks run, implemented by the simulation.
 pub trait TaskControl: Debug {
-    /// A task has been started by the one that goes on now.
+    /// Registers a task that the current task has spawned.
     fn start(&self) -> Box<dyn TaskPermit>;
 }
 
-/// Lets one task go on.
+/// Controls when one task may be polled.
 pub trait TaskPermit: Send {
-    /// Whether the task may go on now; if not, it is woken when it may.
+    /// Returns `Ready` if the task may be polled now. Otherwise, wakes it when it may.
     fn enter(&mut self, context: &mut Context<'_>) -> Poll<()>;
 
-    /// The task has gone as far as it can.
+    /// Reports that the task's poll has returned.
     fn leave(&mut self);
 }
 
@@ -47,7 +47,7 @@ tokio::task_local! {
     static SEED: Cell<u64>;
 }
 
-/// Has all tasks that this thread starts from now on go on when `control` says.
+/// Sets or clears the scheduler for all tasks that this thread spawns from now on.
 pub fn control_tasks(control: Option<Arc<dyn TaskControl>>) {
     TASK_CONTROL.with(|current| *current.borrow_mut() = control);
 }
@@ -56,7 +56,7 @@ fn task_control() -> Option<Arc<dyn TaskControl>> {
     TASK_CONTROL.with(|current| current.borrow().clone())
 }
 
-/// Starts a task.
+/// Spawns a task, under the thread's [`TaskControl`] if it has one.
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
     F: Future + Send + 'static,
@@ -70,7 +70,7 @@ where
     }
 }
 
-/// Does what may block elsewhere.
+/// Runs blocking work on tokio's blocking pool, or inline in the simulation.
 pub(crate) async fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {
@@ -80,12 +80,12 @@ pub(crate) async fn spawn_blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await
 }
 
-/// How many threads share long work: one for each core, but a single one in a simulation.
+/// Returns the parallelism for CPU-heavy work: all cores, or one thread in the simulation.
 pub(crate) fn parallelism() -> Parallelism {
     if task_control().is_some() { Parallelism::single() } else { Parallelism::all_cores() }
 }
 
-/// Runs what draws random numbers by way of openraft, in it and in the tasks it starts.
+/// Runs a future with a seed for the random numbers that openraft draws in it and in the tasks that it spawns.
 pub(crate) fn with_seed<F: Future>(seed: u64, future: F) -> impl Future<Output = F::Output> {
     SEED.scope(Cell::new(seed), future)
 }
@@ -108,7 +108,7 @@ impl<F: Future> Future for Controlled<F> {
     }
 }
 
-/// The next random number of this task.
+/// Advances a task's seed and returns the next random number.
 fn draw(seed: &Cell<u64>) -> u64 {
     // SplitMix64 (public domain).
     let next = seed.get().wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -118,7 +118,7 @@ fn draw(seed: &Cell<u64>) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
-/// What openraft runs on.
+/// openraft's async runtime: tokio with this module's scheduling and seeded randomness.
 #[derive(Debug)]
 pub struct Runtime(TokioRuntime);
 
@@ -143,7 +143,7 @@ impl AsyncRuntime for Runtime {
     {
         match SEED.try_with(draw) {
             Ok(seed) => spawn(with_seed(seed, future)),
-            // What is started from outside of a replica draws nothing.
+            // A task spawned outside a replica needs no random numbers.
             Err(_) => spawn(future),
         }
     }

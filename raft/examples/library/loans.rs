@@ -1,15 +1,15 @@
-//! The domain: books that are lent and come back.
+//! The example's domain: books that are lent and returned.
 
 use std::fmt;
 
 use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
 use rotabase_engine::varint::{Reader, write_bytes};
 
-/// A lending library. Each book is an aggregate, known by its shelf mark.
+/// A lending library. Each book is an aggregate, identified by its shelf mark.
 #[derive(Debug)]
 pub(crate) struct Library;
 
-/// A shelf mark.
+/// The id of a book.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ShelfMark(pub(crate) String);
 
@@ -19,7 +19,7 @@ impl fmt::Display for ShelfMark {
     }
 }
 
-/// A book: where it is.
+/// The state of a book.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Book {
     Unknown,

@@ -1,8 +1,8 @@
-//! Another domain on the same machinery: a lending library in one process, without SQL or a server.
+//! Runs a different domain on this crate: a lending library in one process, without SQL or a server.
 //!
-//! `loans.rs` is all that is about libraries. This file opens a node on a directory, does commands, and reads what
-//! happened from the feed. `cargo run -p rotabase-raft --example library` lends a book, opens the node again and
-//! finds it lent.
+//! `loans.rs` defines the domain. This file opens a node on a directory, executes commands and reads their events from
+//! the feed. `cargo run -p rotabase-raft --example library` lends a book, reopens the node and finds the book still
+//! lent.
 
 #![expect(clippy::print_stdout, reason = "an example prints what it does")]
 
@@ -41,7 +41,7 @@ impl Clock for WallClock {
     }
 }
 
-/// The standard library's only source of randomness, which is enough for ids.
+/// Random numbers from the standard library's hasher seeds, which suffice for ids.
 #[derive(Debug)]
 struct HasherRandom;
 

@@ -90,7 +90,7 @@ impl<D: Domain> Node<D> {
         positions
     }
 
-    /// The positions that cover what this node has applied.
+    /// Returns the position of the last applied entry in each shard.
     pub fn applied(&self) -> Positions {
         let mut positions = Positions::start(self.shards());
         for shard in (0..self.shards()).map(ShardId) {

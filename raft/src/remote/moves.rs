@@ -12,8 +12,8 @@ use crate::node::Node;
 /// How long a statement is retried without progress while all shards have leaders.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often a statement may restart after it made progress. A statement that outlasts so many leaders would outlast
-/// the next one too.
+/// The maximum number of restarts of a statement that made progress. A statement that outlasts this many leaders would
+/// outlast the next one too.
 const RESTARTS_MAX: u32 = 32;
 
 /// Restarts within this interval count as one. While a leader transfers its leadership, it still decides commands but

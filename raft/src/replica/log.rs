@@ -1,8 +1,8 @@
-//! openraft's log storage over a [`ShardLog`].
+//! Implements openraft's log storage on a [`ShardLog`].
 //!
-//! Append queues rows and returns; openraft is told by a callback when they are durable, and goes on meanwhile:
-//! replication and the next append run beside the sync. The log is never purged, so that a purge is an error: it
-//! would mean that openraft believes in a hole.
+//! An append queues its entries and returns, and a callback notifies openraft when they are durable. Replication and
+//! the next append thus overlap with the sync. The log is never purged, so a purge request is an error: it would mean
+//! that openraft assumes a gap.
 
 use std::fmt::Debug;
 use std::io;
@@ -25,13 +25,13 @@ use crate::replica::records::{self, VOTE};
 use crate::replica::type_config::{LogId, RaftEntry, TypeConfig, Vote};
 use crate::storage::shard_log::{ShardLog, submit};
 
-/// The bytes of entries that one read for replication or apply gives, at least one entry even if it is longer.
+/// The size limit of one read for replication or applying. A read always returns at least one entry.
 pub const READ_BYTES_MAX: usize = 2 << 20;
 
 /// Pause before a read from an unavailable archive is retried.
 pub(crate) const ARCHIVE_RETRY: Duration = Duration::from_secs(1);
 
-/// The log of one replica. Clones are one log.
+/// The Raft log of one replica. Clones share the same log.
 #[derive(Clone, Debug)]
 pub struct ReplicaLog {
     shard: ShardId,
@@ -43,7 +43,7 @@ pub struct ReplicaLog {
 struct ReplicaLogState {
     vote: Option<Vote>,
     committed: Option<LogId>,
-    /// The committed mark goes to the log with the next append, so that it never costs a write of its own.
+    /// Whether `committed` has been submitted. It is written with the next append, so it needs no write of its own.
     committed_saved: bool,
 }
 
@@ -59,18 +59,18 @@ impl ReplicaLog {
         Ok(Self { shard, log, state: Arc::new(Mutex::new(state)) })
     }
 
-    /// The newest vote that was given.
+    /// Returns the latest saved vote.
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.state.lock().vote
     }
 
-    /// What writes a vote down.
+    /// Returns the write task that persists a vote.
     pub(crate) fn vote_task(&self, vote: &Vote, done: Done) -> WriteTask {
         let value = records::encode_vote(vote);
         WriteTask::Meta { shard: self.shard, name: VOTE, value, done }
     }
 
-    /// Writes the committed mark that is still to be written, at an orderly end.
+    /// Writes any unsaved commit index, during a clean shutdown.
     pub(crate) async fn save_committed_mark(&self) -> Result<(), StoreError> {
         let Some(task) = self.committed_task() else { return Ok(()) };
         submit(&*self.log, task).await
@@ -89,7 +89,7 @@ impl ReplicaLog {
         Some(WriteTask::Committed(self.shard, mark))
     }
 
-    /// Reads entries from `start` on and below `end`; not on this thread if the disk is needed.
+    /// Reads the entries in `start..end`, on a blocking thread if that needs disk I/O.
     async fn read(
         &self,
         start: u64,
@@ -142,7 +142,7 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        // Piece by piece: what a restarted replica has to apply may be the whole log.
+        // Read in chunks, because a restarted replica may have to apply the whole log.
         let (start, end) = bounds(&range);
         let state = (self.clone(), start, Vec::new().into_iter());
         futures::stream::try_unfold(state, move |(log, next, mut entries)| async move {
@@ -197,7 +197,7 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         &mut self,
         range: RangeInclusive<LogId>,
     ) -> Result<Vec<LogId>, io::Error> {
-        // openraft's documentation says the first log id of each leader; what it works with is the last.
+        // openraft documents the first log id of each leader, but its implementation uses the last.
         let (from, to) = (LogIndex(range.start().index), LogIndex(range.end().index));
         let last_of_each = self.log.last_of_each_leader(self.shard, from, to);
         Ok(last_of_each
@@ -244,7 +244,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let committed = self.state.lock().committed;
-        // The mark may have outlived rows that were never synced.
+        // The saved commit index may refer to unsynced entries that a crash lost.
         let last = self.log.last(self.shard).map(|(index, _)| index.0);
         Ok(committed.filter(|committed| Some(committed.index) <= last))
     }
@@ -274,7 +274,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let keep = last_log_id.map(|last| LogIndex(last.index));
-        // Nobody waits: what is appended next goes the same way, behind it.
+        // There is no need to wait, because the writer executes later appends after this task.
         let task = WriteTask::Truncate { shard: self.shard, keep, done: Box::new(|_| {}) };
         submit(&*self.log, task).await.map_err(io::Error::other)
     }

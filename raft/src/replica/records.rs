@@ -1,8 +1,7 @@
-//! What Raft keeps in the shard's log beside events, in a format of our own: memberships, votes, and who a
-//! replica is.
+//! The stored format of Raft's own data in a shard's log: memberships, votes and replica identities.
 //!
-//! openraft's own types are never serialised, because their layout changes between its versions. Every record
-//! starts with a version byte; numbers are little-endian and of fixed width. The log below adds checksums.
+//! openraft's types are never serialised, because their layout changes between versions. Every record starts with a
+//! version byte, and numbers are little-endian with a fixed width. The underlying log adds checksums.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,22 +17,22 @@ use crate::replica::type_config::{
 
 const VERSION: u8 = 1;
 
-/// The leader as the log stores it.
+/// Converts openraft's leader id to the stored form.
 pub fn leader_of(leader_id: LeaderId) -> Leader {
     Leader { term: leader_id.term, node: leader_id.node_id.0 }
 }
 
-/// The leader as Raft knows it.
+/// Converts a stored leader to openraft's leader id.
 pub fn leader_id_of(leader: Leader) -> LeaderId {
     LeaderId { term: leader.term, node_id: ReplicaId(leader.node) }
 }
 
-/// The log id of the row at `index`.
+/// Returns openraft's log id for a stored entry's index and leader.
 pub fn log_id_of(index: LogIndex, leader: Leader) -> LogId {
     LogId { leader_id: leader_id_of(leader), index: index.0 }
 }
 
-/// The row that stores an entry. The entry's bytes are shared, not copied.
+/// Converts an openraft entry to the stored form, without copying its bytes.
 pub fn row_of(entry: RaftEntry) -> LogRow {
     let (kind, payload) = match entry.payload {
         EntryPayload::Blank => (RowKind::Blank, Bytes::new()),
@@ -50,7 +49,7 @@ pub fn row_of(entry: RaftEntry) -> LogRow {
     }
 }
 
-/// The entry that a row stores.
+/// Converts a stored entry to an openraft entry.
 pub fn entry_of(row: LogRow) -> Result<RaftEntry, StoreError> {
     let payload = match row.kind {
         RowKind::Blank => EntryPayload::Blank,
@@ -60,7 +59,7 @@ pub fn entry_of(row: LogRow) -> Result<RaftEntry, StoreError> {
     Ok(RaftEntry { log_id: log_id_of(row.index, row.leader), payload })
 }
 
-/// The name of a shard's record of its newest vote.
+/// The name of the metadata record that holds a shard's latest vote.
 pub(crate) const VOTE: &str = "vote";
 
 /// Encodes a vote.
@@ -81,7 +80,7 @@ pub fn decode_vote(record: &[u8]) -> Result<Vote, StoreError> {
     Ok(Vote { leader_id, committed })
 }
 
-/// Encodes who a replica is: its id and its machine's.
+/// Encodes a replica's identity: its id and its node's id.
 pub fn encode_replica(replica: ReplicaId, machine: MachineId) -> Bytes {
     let mut out = vec![VERSION];
     put_u64(replica.0, &mut out);
@@ -89,7 +88,7 @@ pub fn encode_replica(replica: ReplicaId, machine: MachineId) -> Bytes {
     Bytes::from(out)
 }
 
-/// Decodes who a replica is.
+/// Decodes a replica's id and its node's id.
 pub fn decode_replica(record: &[u8]) -> Result<(ReplicaId, MachineId), StoreError> {
     let mut fields = Fields::new("replica", record)?;
     let decoded = (ReplicaId(fields.u64()?), MachineId(fields.u32()?));
@@ -97,7 +96,7 @@ pub fn decode_replica(record: &[u8]) -> Result<(ReplicaId, MachineId), StoreErro
     Ok(decoded)
 }
 
-/// Encodes the replicas of a shard.
+/// Encodes a shard's membership.
 pub fn encode_membership(membership: &Membership) -> Bytes {
     let mut out = vec![VERSION];
     let configs = membership.get_joint_config();
@@ -118,7 +117,7 @@ pub fn encode_membership(membership: &Membership) -> Bytes {
     Bytes::from(out)
 }
 
-/// Decodes the replicas of a shard.
+/// Decodes a shard's membership.
 pub fn decode_membership(record: &[u8]) -> Result<Membership, StoreError> {
     let mut fields = Fields::new("membership", record)?;
     let mut configs = Vec::new();
@@ -155,7 +154,7 @@ fn put_count(value: usize, out: &mut Vec<u8>) {
     out.extend_from_slice(&value.to_le_bytes());
 }
 
-/// Reads fields off the front of a record; one that is too short or too long is corrupted, never a panic.
+/// Reads a record's fields in order. A record of the wrong length is a corruption error, never a panic.
 struct Fields<'a> {
     what: &'static str,
     rest: &'a [u8],
@@ -213,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn every_record_reads_back() {
+    fn every_record_round_trips() {
         let payloads = [
             EntryPayload::Blank,
             EntryPayload::Normal(EncodedEntry { bytes: Bytes::from_static(b"events") }),
@@ -233,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_the_wrong_length_is_an_error_and_no_panic() {
+    fn record_of_the_wrong_length_is_an_error() {
         let record = encode_membership(&membership());
         for length in 0..record.len() {
             assert!(decode_membership(&record[..length]).is_err(), "cut at {length}");

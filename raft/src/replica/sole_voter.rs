@@ -1,15 +1,14 @@
-//! The replica of a shard that has no others, and gets none while it is open: Raft's rules for a group of one.
+//! The single-node fast path: Raft without openraft, for a replica that has no peers and gets none while it is open.
 //!
-//! A single voter is the majority: an entry that is durable here is committed, in the order of the log. So no protocol has
-//! to run. The leader task gives an entry to the log's writer ([`SoleVoter::append`]). The writer calls back when it is
-//! durable, which wakes the leader task, and the leader task answers the clients and applies the entry
-//! ([`SoleVoter::finish_durable`]). openraft's tasks would take several such steps for each entry, whatever it carries.
+//! A single voter is its own quorum, so an entry is committed once it is durable. The leader task passes an entry to
+//! the log writer ([`SoleVoter::append`]). The writer's callback wakes the task, which responds to the clients and
+//! applies the entry ([`SoleVoter::finish_durable`]). openraft would need several more task switches per entry.
 //!
-//! The log is that of any group (Ongaro, "Consensus: Bridging Theory and Practice", 2014, chapter 3): its first entry says
-//! who the replicas are, and each time it is opened a new term begins, with a vote and an empty entry. So openraft can take
-//! over the log once the machine may get others, and the other way round.
+//! The log is an ordinary Raft log (Ongaro, "Consensus: Bridging Theory and Practice", 2014, chapter 3). Its first
+//! entry is the membership, and each start begins a new term with a vote and a blank entry. openraft can therefore take
+//! over the log when the node may get peers, and the reverse.
 //!
-//! This module must never know what entries hold.
+//! Entry payloads are opaque to this module.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -34,37 +33,37 @@ use crate::replica::type_config::{
 };
 use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 
-/// How far a sole voter has come, for whoever asks the shard.
+/// The progress of a sole voter, shared between the leader task, the log writer and readers.
 #[derive(Debug)]
 pub(crate) struct SoleVoterStatus {
     pub(crate) leader: LeaderId,
     pub(crate) machine: Machine,
-    /// The index of the newest row that is durable.
+    /// The index of the last durable entry.
     durable: AtomicU64,
-    /// A row could not be written, or was not applied: nothing more is taken.
+    /// Whether the replica has stopped, because it was closed or failed to write or apply an entry.
     ended: AtomicBool,
     /// Wakes the leader task.
     wake: Arc<Notify>,
 }
 
 impl SoleVoterStatus {
-    /// The newest row that is committed.
+    /// Returns the commit index.
     pub(crate) fn committed(&self) -> LogIndex {
         LogIndex(self.durable.load(Ordering::Acquire))
     }
 
-    /// Whether it has ended, because of its storage.
+    /// Returns whether the replica was closed or has failed.
     pub(crate) fn has_ended(&self) -> bool {
         self.ended.load(Ordering::Acquire)
     }
 
-    /// Ends it: it leads no more.
+    /// Stops the replica and wakes the leader task.
     pub(crate) fn end(&self) {
         self.ended.store(true, Ordering::Release);
         self.wake.notify_one();
     }
 
-    /// A row has become durable, or never will.
+    /// Records the result of writing an entry. A failure stops the replica.
     fn settle(&self, index: LogIndex, is_durable: bool) {
         if is_durable {
             self.durable.fetch_max(index.0, Ordering::AcqRel);
@@ -75,7 +74,7 @@ impl SoleVoterStatus {
     }
 }
 
-/// What a shard's replica is opened with.
+/// The parameters for opening a sole voter.
 #[derive(Debug)]
 pub(crate) struct SoleVoterSetup {
     pub(crate) shard: ShardId,
@@ -86,15 +85,15 @@ pub(crate) struct SoleVoterSetup {
     pub(crate) wake: Arc<Notify>,
 }
 
-/// What a replica turned out to be when it was opened.
+/// The result of trying to open a replica as a sole voter.
 #[derive(Debug)]
 pub(crate) enum Opened<D: Domain> {
     SoleVoter(SoleVoter<D>),
-    /// Its log says that there are others.
+    /// The log's membership includes other replicas, so openraft is needed.
     WithPeers(StateMachine),
 }
 
-/// The only replica of a shard, as its leader task has it.
+/// The only replica of a shard, owned by its leader task.
 #[derive(Debug)]
 pub(crate) struct SoleVoter<D: Domain> {
     shard: ShardId,
@@ -102,12 +101,12 @@ pub(crate) struct SoleVoter<D: Domain> {
     machine: StateMachine,
     status: Arc<SoleVoterStatus>,
     next: LogIndex,
-    /// Handed to the log's writer, and not yet ended. The leader task proposes only a few at a time.
+    /// The entries submitted to the log writer but not yet completed. The leader task limits their number.
     under_way: VecDeque<(LogRow, Proposal<D>)>,
 }
 
 impl<D: Domain> SoleVoter<D> {
-    /// Applies what the log holds, and begins a new term: founds the group if the log is empty.
+    /// Applies the log and starts a new term. Bootstraps the group if the log is empty.
     pub(crate) async fn open(
         setup: SoleVoterSetup,
         mut machine: StateMachine,
@@ -151,7 +150,7 @@ impl<D: Domain> SoleVoter<D> {
         &self.status
     }
 
-    /// Hands an entry to the log's writer.
+    /// Submits an entry to the log writer.
     pub(crate) async fn append(&mut self, payload: Bytes, proposal: Proposal<D>) {
         let leader = records::leader_of(self.status.leader);
         let row = LogRow { index: self.next, leader, kind: RowKind::Events, payload };
@@ -167,19 +166,19 @@ impl<D: Domain> SoleVoter<D> {
                 self.under_way.push_back((row, proposal));
             }
             Err(error) => {
-                // The proposal is dropped, and answers that nobody knows.
+                // Dropping the proposal reports an unknown outcome.
                 tracing::debug!(shard = self.shard.0, %error, "could not propose");
                 self.status.end();
             }
         }
     }
 
-    /// Answers and applies what has become durable. Once nothing more will, the outcome of the rest is unknown.
+    /// Completes and applies the durable entries. After a failure, the remaining proposals get an unknown outcome.
     pub(crate) async fn finish_durable(&mut self) {
         if self.under_way.is_empty() {
             return;
         }
-        // Asked first: what became durable before the failure has.
+        // Read this first, so that the commit index includes every entry that became durable before a failure.
         let has_ended = self.status.has_ended();
         let committed = self.status.committed();
         assert!(committed < self.next, "only what was written is durable");
@@ -191,7 +190,7 @@ impl<D: Domain> SoleVoter<D> {
             durable.push(row);
         }
         if has_ended {
-            // Some row may be missing among those that were applied: the next start goes on from there.
+            // An earlier entry may be unapplied, so leave these to the next start.
             self.under_way.clear();
             return;
         }
@@ -204,7 +203,7 @@ impl<D: Domain> SoleVoter<D> {
     }
 }
 
-/// Applies what the log holds beyond its index; false if there are other replicas, from where the log says so on.
+/// Applies the entries that are not yet indexed. Stops and returns `false` at a membership with other replicas.
 async fn catch_up(
     log: &dyn ShardLog,
     shard: ShardId,
@@ -235,7 +234,7 @@ async fn catch_up(
     Ok(true)
 }
 
-/// The first row of a log, as openraft writes it: of no term.
+/// Returns a log's initial membership entry, in term 0 as openraft writes it.
 fn founding_row(replica: ReplicaId, machine: &Machine) -> LogRow {
     LogRow {
         index: LogIndex(0),
@@ -245,7 +244,7 @@ fn founding_row(replica: ReplicaId, machine: &Machine) -> LogRow {
     }
 }
 
-/// A shard with one replica.
+/// Returns the membership of a shard with one replica.
 pub(crate) fn sole_membership(replica: ReplicaId, machine: &Machine) -> Membership {
     let voters = BTreeSet::from([replica]);
     let nodes = BTreeMap::from([(replica, machine.clone())]);
@@ -275,9 +274,9 @@ mod tests {
         }
     }
 
-    /// As when the prepare of a transaction cannot be read any more.
+    /// Simulates an outcome whose prepare cannot be read.
     #[tokio::test]
-    async fn after_what_cannot_be_applied_nothing_is() {
+    async fn apply_failure_stops_all_later_entries() {
         let shard = ShardId(0);
         let log: Arc<dyn ShardLog> = MemoryLog::new(1);
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();

@@ -1,8 +1,8 @@
-//! openraft's state machine: what happens when an entry is committed.
+//! The Raft state machine, which applies committed entries.
 //!
-//! Nothing is computed here that a leader has not decided already. Applying checks that the entry follows the one
-//! it was decided on, writes the index behind the log, and publishes the entry to the feed. An entry that does not
-//! follow is void on every replica alike. There are no snapshots: the log is never purged, so nobody needs one.
+//! It decides nothing. It checks that each entry follows the one on which it was decided, updates the index and
+//! publishes the entry to the feed. An entry that fails the check is void on every replica. There are no Raft
+//! snapshots, because the log is never purged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,7 +26,7 @@ use crate::replica::records;
 use crate::replica::type_config::{Applied, LogId, StoredMembership, TypeConfig};
 use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, resolve, resolve_all, submit};
 
-/// The bytes of entries that are applied before the index is written and the feed is told.
+/// The size of the entries after which a batch is indexed and published.
 pub const APPLY_BYTES_MAX: usize = 4 << 20;
 
 /// The state machine of one replica.
@@ -40,23 +40,23 @@ pub struct StateMachine {
     state: Arc<Mutex<AppliedState>>,
 }
 
-/// How far a replica has applied its log; read by the shard's leader.
+/// A replica's apply progress, which the shard's leader task reads.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppliedState {
     pub(crate) log_id: Option<LogId>,
     pub(crate) membership: StoredMembership,
-    /// How many entries that a leader decided have been applied, void ones not counted: the sequence of the next.
+    /// The number of applied, non-void entries decided by a leader. This is also the next expected sequence number.
     pub(crate) entries: u64,
-    /// What was prepared and has no outcome yet.
+    /// The prepared transactions that have no outcome yet.
     pub(crate) prepared: BTreeMap<Attempt, OpenAttempt>,
 }
 
-/// What a shard has prepared of a transaction whose outcome it does not know.
+/// A transaction that is prepared in this shard and has no outcome yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct OpenAttempt {
-    /// The shard whose log says whether it commits.
+    /// The shard that logs the commit decision.
     pub(crate) deciding: ShardId,
-    /// The prepares without outcome, ascending.
+    /// The indexes of the prepares that have no outcome.
     pub(crate) prepares: BTreeSet<LogIndex>,
 }
 
@@ -81,12 +81,12 @@ impl AppliedState {
     }
 }
 
-/// What has been applied and is not yet published.
+/// The applied entries that are not yet published.
 #[derive(Default)]
 struct Batch {
     entries: Vec<Published>,
     voids: Vec<LogIndex>,
-    /// What was prepared, decided and ended.
+    /// The batch's prepares, decisions and outcomes.
     steps: Vec<(LogIndex, Step)>,
     responders: Vec<(ApplyResponder<TypeConfig>, Applied)>,
     last: Option<LogId>,
@@ -95,7 +95,7 @@ struct Batch {
 }
 
 impl StateMachine {
-    /// Goes on where the index stands.
+    /// Opens the state machine at the last indexed entry.
     pub(crate) fn open(
         shard: ShardId,
         log: Arc<dyn ShardLog>,
@@ -106,7 +106,7 @@ impl StateMachine {
         if let Some(applied) = log.applied(shard) {
             let last = log.last(shard).map(|(index, _)| index);
             if last < Some(applied.index) {
-                // openraft would take this for a hole to be purged.
+                // openraft would treat this as a gap and try to purge the log.
                 return Err(StoreError::Corrupted(format!(
                     "the index of shard {shard} is ahead of its log"
                 )));
@@ -129,12 +129,12 @@ impl StateMachine {
         Arc::clone(&self.state)
     }
 
-    /// The index of the row that is applied next.
+    /// Returns the index of the next entry to apply.
     pub(crate) fn next(&self) -> LogIndex {
         self.indexer.applied().map_or(LogIndex(0), |applied| LogIndex(applied.index.0 + 1))
     }
 
-    /// Applies rows that are committed.
+    /// Applies committed entries.
     pub(crate) async fn apply_rows(
         &mut self,
         rows: impl IntoIterator<Item = LogRow>,
@@ -156,7 +156,7 @@ impl StateMachine {
         }
     }
 
-    /// Looks at the next committed row, with what it lets happen if it has events.
+    /// Applies the next committed entry to `batch`. `resolved` holds its decoded events, if it has any.
     fn apply_row(
         &mut self,
         row: &LogRow,
@@ -205,7 +205,7 @@ impl StateMachine {
         effect
     }
 
-    /// Writes the index, publishes, and answers.
+    /// Submits a batch's index update, publishes its entries and responds to openraft.
     async fn finish(&mut self, batch: Batch) -> Result<(), StoreError> {
         let Some(last) = batch.last else { return Ok(()) };
         if let Some(update) = self.indexer.take() {
@@ -300,8 +300,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// What stands where openraft wants something that builds snapshots: the log is the data, so that a snapshot of it
-/// would be a copy of it.
+/// A snapshot builder that always fails. openraft requires one, but the log is the data, so a snapshot would only copy
+/// it.
 #[derive(Debug)]
 pub struct NoSnapshots;
 
@@ -372,9 +372,10 @@ mod tests {
         entries.iter().map(|entry| entry.index.0).collect()
     }
 
-    /// A leader refused the proposal of sequence 1 and accepted the next: it must not count, now or ever.
+    /// The leader rejected the proposal with sequence number 1 and accepted the next, which must stay void after a
+    /// restart.
     #[tokio::test]
-    async fn an_entry_that_was_decided_on_a_lost_one_is_void_for_ever() {
+    async fn entry_decided_on_a_lost_entry_stays_void() {
         let log = MemoryLog::new(1);
         let entries = [
             entry(0, None),

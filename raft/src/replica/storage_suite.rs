@@ -1,5 +1,5 @@
-//! openraft's own tests of a log and a state machine, over ours. Left out are the cases that purge, that install
-//! snapshots, or that apply what is not in the log: a shard does none of it.
+//! Runs openraft's storage test suite against this crate's log and state machine. It omits the cases that purge,
+//! install snapshots or apply entries absent from the log, because a shard never does these.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ macro_rules! cases {
     ($builder:ident, $guard:ty, $($case:ident),+ $(,)?) => {$(
         #[test]
         fn $case() {
-            // The cases build what they need and hand it over, and some leave it to a runtime of their own.
+            // The cases take ownership of the log and state machine, and some need their own runtime.
             let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
             runtime.block_on(async {
                 let (_guard, log, machine) = $builder.build().await.unwrap();
@@ -104,7 +104,7 @@ macro_rules! suite {
     };
 }
 
-// A directory's log begins at index 0 and takes these cases' logs for damaged.
+// These cases' logs start at index 1, which the on-disk log treats as corruption.
 mod logs_from_one {
     use super::*;
 

@@ -1,7 +1,7 @@
-//! The types that openraft is told to work with, and short names for what it makes of them.
+//! The type parameters for openraft, and aliases for the resulting types.
 //!
-//! This is the only place that chooses them. They are in the stored format (a log id is a term, a replica and
-//! an index), so none of them can change without a new version of the rows in [`crate::replica::records`].
+//! These types are part of the stored format: a log id is a term, a replica and an index. Changing one requires a new
+//! record version in [`crate::replica::records`].
 
 use std::fmt;
 
@@ -11,8 +11,8 @@ use openraft::raft::ClientWriteResult;
 use openraft::raft::responder::Responder;
 use openraft::{OptionalSend, RaftTypeConfig};
 
-/// The identity of one replica of one shard in Raft. It is never used again: a replica that lost its log or
-/// was moved away returns under a new one, because a voter that forgot its votes could make two majorities.
+/// The Raft node id of one replica of one shard. It is never reused: a replica that lost its log or was moved returns
+/// with a new id, because a voter that forgot its votes could create two quorums.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplicaId(pub u64);
 
@@ -28,7 +28,7 @@ impl fmt::Display for ReplicaId {
     }
 }
 
-/// The identity of a machine in the cluster; never used again either.
+/// The id of a node in the cluster. It is never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MachineId(pub u32);
 
@@ -38,12 +38,12 @@ impl fmt::Display for MachineId {
     }
 }
 
-/// A machine that hosts replicas, and where its peers reach it.
+/// A node that hosts replicas, with its peer address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Machine {
-    /// Which machine.
+    /// The node's id.
     pub id: MachineId,
-    /// `host:port` of its transport; empty where there is only one machine.
+    /// The advertised `host:port`. Empty on a single node.
     pub address: String,
 }
 
@@ -53,8 +53,8 @@ impl fmt::Display for Machine {
     }
 }
 
-/// What is proposed: an encoded [`rotabase_engine::entry::Entry`]. Cloning it copies a pointer, because
-/// openraft clones entries into replication and into apply.
+/// A proposal's payload: an encoded [`rotabase_engine::entry::Entry`]. Clones share the bytes, because openraft clones
+/// entries for replication and applying.
 #[derive(Clone, PartialEq, Eq)]
 pub struct EncodedEntry {
     /// The bytes, as they are stored and replicated.
@@ -73,12 +73,12 @@ impl fmt::Display for EncodedEntry {
     }
 }
 
-/// What applying an entry answers. Clients are answered on commit, so that this says little.
+/// The result of applying an entry. It carries no data, because clients get their responses at commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// The entry counts.
+    /// The entry took effect.
     Done,
-    /// The entry was decided on one that never made it into the log. It is in the log and means nothing.
+    /// The entry has no effect, because it was decided on top of an entry that never reached the log.
     Void,
 }
 
@@ -117,34 +117,34 @@ impl RaftTypeConfig for TypeConfig {
     type ErrorSource = openraft::impls::BoxedErrorSource;
 }
 
-/// A leader: its term and its replica id. Several may be elected in one term, one after the other.
+/// A leader's term and replica id. One term may have several successive leaders.
 pub type LeaderId = leader_id_adv::LeaderId<u64, ReplicaId>;
-/// Where an entry stands and who proposed it.
+/// An entry's index and the leader that proposed it.
 pub type LogId = openraft::alias::LogIdOf<TypeConfig>;
-/// A vote.
+/// A replica's Raft vote.
 pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 /// An entry of the Raft log.
 pub type RaftEntry = openraft::alias::EntryOf<TypeConfig>;
-/// What an entry of the Raft log holds.
+/// The payload of a Raft log entry.
 pub type Payload = openraft::alias::PayloadOf<TypeConfig>;
-/// The replicas of a shard.
+/// The voters and learners of a shard.
 pub type Membership = openraft::Membership<ReplicaId, Machine>;
-/// The replicas of a shard and the entry that says so.
+/// A membership and the log id of the entry that set it.
 pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
-/// How a proposal ended.
+/// The result of a proposal.
 pub type ProposalResult = ClientWriteResult<TypeConfig>;
 
-/// Who wants to know how a proposal ends.
+/// Receives the progress of a proposal.
 pub trait ProposalWatcher<T>: Send {
-    /// A majority has the entry. Runs inside openraft's core task and must not block it.
+    /// Called when a quorum has the entry. Runs inside openraft's core task and must not block.
     fn committed(&mut self, log_id: LogId);
 
-    /// The entry was applied, or refused, or lost.
+    /// Called when the entry is applied, rejected or lost.
     fn completed(self: Box<Self>, result: T);
 }
 
-/// openraft's end of a [`ProposalWatcher`]. Dropping it uncompleted drops the watcher, which has to take that
-/// for "outcome unknown".
+/// Adapts a [`ProposalWatcher`] to openraft's responder. If it is dropped before completion, the watcher must treat the
+/// outcome as unknown.
 pub struct ProposalResponder<T>(Box<dyn ProposalWatcher<T>>);
 
 impl<T> ProposalResponder<T> {

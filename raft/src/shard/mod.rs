@@ -1,5 +1,4 @@
-//! A shard of this node, as the node and its statements see it: the way to its leader task, the aggregates and rows that
-//! statements hold in it, and its replica.
+//! The shared state of one local shard: its replica, its leader task's queues, and its reservations and row locks.
 
 mod status;
 
@@ -33,17 +32,17 @@ use crate::transactions::orders::{Order, PartOrders, Verdict};
 use crate::transactions::reservation::{Reservations, Reserved, WriteId};
 use crate::transport::Replica;
 
-/// The replica of a shard on this machine, by the protocol that it follows.
+/// The local replica of a shard, in one of its two implementations.
 #[derive(Clone, Debug)]
 pub(crate) enum Group {
-    /// There are replicas on other machines, or there may be: openraft.
+    /// An openraft replica, for a shard that has or may get peers.
     Raft(Replica),
-    /// This one is the only replica.
+    /// The only replica of the shard, which bypasses openraft.
     SoleVoter(Arc<SoleVoterStatus>),
 }
 
 impl Group {
-    /// The replica as openraft has it; none for a sole voter.
+    /// Returns the openraft replica, or `None` for a sole voter.
     pub(crate) fn raft(&self) -> Option<&Replica> {
         match self {
             Self::Raft(replica) => Some(replica),
@@ -51,7 +50,7 @@ impl Group {
         }
     }
 
-    /// Whether the replica works no more.
+    /// Returns whether the replica was closed or has failed.
     pub(crate) fn has_ended(&self) -> bool {
         match self {
             Self::Raft(replica) => replica.metrics().borrow_watched().running_state.is_err(),
@@ -72,7 +71,7 @@ impl Group {
     }
 }
 
-/// A shard of this node.
+/// The state of a local shard that its leader task shares with the rest of the node.
 #[derive(Debug)]
 pub(crate) struct Shard<D: Domain> {
     pub(crate) id: ShardId,
@@ -80,37 +79,37 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) group: Group,
     pub(crate) replica_log: ReplicaLog,
     pub(crate) log: Arc<dyn ShardLog>,
-    /// How far the replica has applied its log.
+    /// The replica's apply progress.
     pub(crate) applied: Arc<Mutex<AppliedState>>,
     pub(crate) clock: Arc<HybridClock>,
-    /// How the machine stands among others, if it is in a cluster.
+    /// The node's clock and disk health relative to its peers, if it is a cluster member.
     pub(crate) standing: Option<Arc<Standing>>,
     pub(crate) metrics: Arc<NodeMetrics>,
     pub(crate) reservations: Arc<Reservations<D>>,
     pub(crate) row_locks: RowLocks<D>,
-    /// What the leader task is asked.
+    /// The leader task's job queue.
     pub(crate) queue: JobQueue<D>,
-    /// What statements over several shards order.
+    /// The pending orders from the coordinators of multi-shard statements.
     pub(crate) part_orders: Mutex<PartOrders>,
-    /// Wakes the leader task for what is not in its queue.
+    /// Wakes the leader task for work outside its job queue.
     pub(crate) wake: Arc<Notify>,
-    /// When batches go out while no other machine has a replica.
+    /// Coordinates batches across the shards that have no other replicas.
     pub(crate) batching: Arc<Batching>,
-    /// How many parts of statements the leader task has.
+    /// The number of multi-shard statement parts that the leader task holds.
     pub(crate) parts: AtomicUsize,
-    /// Attempts that were prepared under an earlier leader, and the shards that decide them;
-    /// [`crate::transactions::resolve`] ends them.
+    /// The prepared attempts without a coordinator, with their deciding shards. [`crate::transactions::resolve`]
+    /// resolves them.
     pub(crate) orphans: Mutex<BTreeMap<Attempt, ShardId>>,
-    /// Wakes who ends orphans.
+    /// Wakes the task that resolves orphans.
     pub(crate) orphaned: Arc<Notify>,
     pub(crate) leading: AtomicBool,
-    /// The number of its newest leadership here, counted over all shards of the node.
+    /// The node-wide serial number of this shard's latest leadership, which orders leaderships by age.
     pub(crate) leadership: AtomicU64,
     pub(crate) stopping: AtomicBool,
 }
 
 impl<D: Domain> Shard<D> {
-    /// Puts a job into the leader task's queue, or refuses it.
+    /// Queues a job for the leader task, or rejects it if the queue is full or closed.
     pub(crate) fn enqueue(&self, job: Job<D>) {
         match self.queue.put(job) {
             None => {}
@@ -122,7 +121,7 @@ impl<D: Domain> Shard<D> {
         }
     }
 
-    /// Gives an order, unless the shard is closed; the order's reply is then dropped.
+    /// Queues an order for the leader task. If the shard is closed, drops the order and its reply sender.
     pub(crate) fn order(&self, order: Order) {
         let mut part_orders = self.part_orders.lock();
         if !part_orders.closed {
@@ -132,9 +131,9 @@ impl<D: Domain> Shard<D> {
         }
     }
 
-    /// Has a statement's part dropped, and its aggregates released.
+    /// Discards a write's part and releases its aggregates.
     pub(crate) fn abort(&self, write: WriteId) {
-        // They are released when the leader task has dropped the part, or has said in the log that it never happens.
+        // The leader task releases them after it has discarded the part or logged its abort.
         if self.part_orders.lock().abort(write) {
             self.wake.notify_one();
         } else {
@@ -142,8 +141,8 @@ impl<D: Domain> Shard<D> {
         }
     }
 
-    /// Asks for aggregates for a statement. Among others, nobody waits for them where the shard is not led: what an
-    /// earlier leadership prepared may be held here for as long as others lead.
+    /// Reserves aggregates for a write. Never waits on a replica that does not lead, because the prepares of an earlier
+    /// leadership may stay reserved there indefinitely.
     pub(crate) fn reserve(&self, write: WriteId, ids: Vec<D::Id>, may_wait: bool) -> Reserved {
         let reserved = self.reservations.reserve(write, ids, may_wait);
         match reserved {
@@ -152,7 +151,7 @@ impl<D: Domain> Shard<D> {
         }
     }
 
-    /// Locks rows for a transaction. Nobody waits for them where the shard is not led.
+    /// Locks rows for a transaction. Returns `None` if the shard has peers and this node does not lead it.
     pub(crate) fn lock_rows(
         &self,
         transaction: Uuid,
@@ -162,23 +161,23 @@ impl<D: Domain> Shard<D> {
         (self.leads() || !self.has_others()).then(|| self.row_locks.lock(transaction, rows, waits))
     }
 
-    /// Ends a transaction's wait for rows, and releases its rows unless only the wait is to end.
+    /// Cancels a transaction's queued lock requests and, unless `only_waits` is set, releases its locks.
     pub(crate) fn unlock_rows(&self, transaction: Uuid, only_waits: bool) {
         if only_waits {
             return self.row_locks.stop_waiting(transaction);
         }
         self.row_locks.unlock(transaction);
-        // Statements in the queue may wait for them.
+        // Blocked statements may be waiting for these rows.
         self.reservations.note_release();
         self.wake.notify_one();
     }
 
-    /// The error for a shard that does not work: because of its storage, if that is known.
+    /// Returns the error for a closed shard, preferring a storage failure as the cause.
     pub(crate) fn closed(&self) -> WriteError<D> {
         self.log.failure().map_or(WriteError::Unavailable { shard: self.id }, WriteError::Store)
     }
 
-    /// Whether there are replicas of the shard on other machines.
+    /// Returns whether the shard has replicas on other nodes.
     pub(crate) fn has_others(&self) -> bool {
         self.group.raft().is_some_and(|replica| {
             let metrics = replica.server_metrics();
@@ -187,7 +186,7 @@ impl<D: Domain> Shard<D> {
         })
     }
 
-    /// Whether another machine could lead the shard.
+    /// Returns whether the shard has more than one voter, so that another node could lead it.
     pub(crate) fn others_vote(&self) -> bool {
         self.group.raft().is_some_and(|replica| {
             let metrics = replica.server_metrics();
@@ -196,23 +195,23 @@ impl<D: Domain> Shard<D> {
         })
     }
 
-    /// Whether this machine leaves deciding to others: its clock is wrong.
+    /// Returns whether this node declines to lead, because its clock is untrusted and another voter exists.
     pub(crate) fn yields(&self) -> bool {
         self.standing.as_ref().is_some_and(|standing| standing.yields()) && self.others_vote()
     }
 
-    /// Whether another machine could take what this one has no room for.
+    /// Returns whether a peer has free disk space and the shard has another voter.
     pub(crate) fn others_have_room(&self) -> bool {
         self.standing.as_ref().is_some_and(|standing| standing.others_have_room())
             && self.others_vote()
     }
 
-    /// Whether this machine leads the shard and takes commands.
+    /// Returns whether this node leads the shard and accepts commands.
     pub(crate) fn leads(&self) -> bool {
         self.leading.load(Ordering::Acquire)
     }
 
-    /// The machine that leads the shard, as far as is known here; none if it is this one.
+    /// Returns the shard's leader if it is known and is another node.
     pub(crate) fn leader_elsewhere(&self) -> Option<Machine> {
         let metrics = self.group.raft()?.server_metrics();
         let metrics = metrics.borrow_watched();
@@ -220,7 +219,7 @@ impl<D: Domain> Shard<D> {
         metrics.membership_config.membership().get_node(&leader).cloned()
     }
 
-    /// What was decided of an attempt, as far as this replica has applied it: if there is anything, it is final.
+    /// Returns an attempt's decision if this replica has applied one. Such a decision is final.
     pub(crate) fn stored_decision(&self, attempt: Attempt) -> Result<Option<Verdict>, StoreError> {
         let Some(index) = self.log.decision(self.id, attempt)? else { return Ok(None) };
         let entry = Entry::decode(read_row(&*self.log, self.id, index)?.payload)?;

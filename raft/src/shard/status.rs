@@ -1,4 +1,4 @@
-//! How a shard of this node is doing, for whoever watches.
+//! The status of a local shard, for monitoring and cluster management.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -14,28 +14,28 @@ use crate::replica::sole_voter::SoleVoterStatus;
 use crate::replica::type_config::{Machine, MachineId, ReplicaId};
 use crate::transport::Replica;
 
-/// How a shard of this node is doing.
+/// The status of a shard, as seen by one node.
 #[derive(Clone, Debug)]
 pub struct ShardStatus {
-    /// Which shard.
+    /// The shard's id.
     pub shard: ShardId,
-    /// The machine that leads it, if one is known.
+    /// The shard's leader, if known.
     pub leader: Option<Machine>,
-    /// Whether this machine leads it and takes commands.
+    /// Whether this node leads the shard and accepts commands.
     pub leading: bool,
-    /// The term.
+    /// The current Raft term.
     pub term: u64,
     /// The index of the last log entry.
     pub last_index: LogIndex,
     /// The index of the last log entry that is committed and applied here.
     pub applied: LogIndex,
-    /// Commands that wait for the leader.
+    /// The number of commands in the leader task's queue.
     pub waiting: usize,
-    /// Why the shard does not work, if it does not.
+    /// The error that stopped the shard, if any.
     pub error: Option<String>,
-    /// The machines whose replicas vote, as far as is known here.
+    /// The nodes with a voting replica.
     pub voters: Vec<MachineId>,
-    /// The machines with a replica that does not vote.
+    /// The nodes with a non-voting replica.
     pub learners: Vec<MachineId>,
 }
 
@@ -44,7 +44,7 @@ pub struct ShardStatus {
 const QUORUM_SILENCE_HEARTBEATS: u64 = 8;
 
 impl<D: Domain> Shard<D> {
-    /// Whether this machine leads the shard and is not answered by enough others.
+    /// Returns whether this node leads the shard but has had no recent response from a quorum.
     pub(crate) fn is_left_alone(&self) -> bool {
         let Some(replica) = self.group.raft().filter(|_| self.others_vote()) else { return false };
         let metrics = replica.metrics();

@@ -1,4 +1,4 @@
-//! Where a shard's leader gets the states of aggregates from, and what storage a node needs in all.
+//! The traits through which a node opens its logs and a leader loads aggregates.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -9,32 +9,32 @@ use rotabase_engine::position::{ShardId, Version};
 
 use crate::storage::shard_log::ShardLog;
 
-/// The aggregates of one shard after all events whose index update was submitted; bounded in memory.
+/// A size-limited cache of one shard's aggregates. Their states include all events whose index update was submitted.
 pub trait AggregateSource<D: Domain>: Debug + Send + 'static {
-    /// The state of an aggregate and its version. May read the disk.
+    /// Returns an aggregate's state and version. May read from disk.
     fn load(&mut self, id: &D::Id) -> Result<(&D::State, Version), StoreError>;
 
-    /// Makes the aggregate ready for [`AggregateSource::load`] if that takes no disk; whether it is ready.
+    /// Caches an aggregate for [`AggregateSource::load`] if that needs no disk I/O. Returns whether it is cached.
     fn load_without_disk(&mut self, id: &D::Id) -> Result<bool, StoreError>;
 
-    /// Gives away the state that [`AggregateSource::load`] has just given, to be changed and [put] back. Asked for it
-    /// meanwhile, the source reads it anew.
+    /// Moves out the state that [`AggregateSource::load`] just returned, to be changed and [put] back. A load in the
+    /// meantime reads it again from storage.
     ///
     /// [put]: AggregateSource::put
     fn lend(&mut self, id: &D::Id) -> Result<D::State, StoreError>;
 
-    /// Takes a state that was folded already, of events that are applied.
+    /// Caches a state whose events are all applied.
     fn put(&mut self, id: &D::Id, state: D::State, version: Version);
 
-    /// Forgets what is in memory.
+    /// Empties the cache.
     fn clear(&mut self);
 }
 
-/// The storage of one machine.
+/// The storage of one node.
 pub trait Store<D: Domain>: Debug + Send + Sync + 'static {
-    /// The logs of its shards.
+    /// Returns the logs of the node's shards.
     fn log(&self) -> Arc<dyn ShardLog>;
 
-    /// The aggregates of a shard.
+    /// Creates the aggregate cache of a shard.
     fn aggregates(&self, shard: ShardId) -> Box<dyn AggregateSource<D>>;
 }

@@ -1,4 +1,4 @@
-//! What is committed in a log that nobody has open as a node: for its verification, and for rebuilding what is derived.
+//! Finds the commit index of an offline log, for verification and for rebuilding derived data.
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{LogRow, LogStore, RowKind};
@@ -8,11 +8,11 @@ use rotabase_engine::rebuild::noted_end;
 use crate::node::follower::is_follower;
 use crate::replica::records;
 
-/// The bytes of rows that are read at a time.
+/// The read size when scanning the log.
 const READ_BYTES: usize = 4 << 20;
 
-/// The newest row of a shard that is certainly committed. Of a lone replica and of a read replica that is all; a member
-/// of a cluster has noted it, a little late.
+/// Returns the last index of a shard that is certainly committed. On a single node or a read replica, that is the end
+/// of the log. On a cluster member, it is the saved commit index, which may lag.
 pub fn committed_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex>, StoreError> {
     if is_follower(store)? || is_alone(store, shard)? {
         return Ok(store.marks(shard).last);
@@ -20,7 +20,7 @@ pub fn committed_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex
     noted_end(store, shard)
 }
 
-/// Whether a log names no other replica, from where its index stands on.
+/// Returns whether the applied membership and all later ones have a single replica.
 fn is_alone(store: &LogStore, shard: ShardId) -> Result<bool, StoreError> {
     let names_one = |row: &LogRow| {
         Ok::<_, StoreError>(records::decode_membership(&row.payload)?.nodes().count() == 1)

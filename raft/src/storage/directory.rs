@@ -1,4 +1,4 @@
-//! A node's storage on a directory: the engine's log, its group-commit writer and its aggregates.
+//! On-disk storage for a node, built from the engine's log, group commit writer and aggregate cache.
 
 use std::ops::Range;
 use std::path::Path;
@@ -22,7 +22,7 @@ use crate::replica::type_config::MachineId;
 use crate::storage::aggregate_source::{AggregateSource, Store};
 use crate::storage::shard_log::ShardLog;
 
-/// The storage of one machine.
+/// A node's storage in a data directory.
 #[derive(Debug)]
 pub struct DirectoryStore {
     log: Arc<DirectoryLog>,
@@ -33,13 +33,13 @@ pub struct DirectoryStore {
 struct DirectoryLog {
     store: Arc<LogStore>,
     writer: Arc<LogWriter>,
-    /// What the aggregates of each shard have done.
+    /// The counters of each shard's aggregate cache.
     counters: Mutex<Vec<Arc<AggregateCounters>>>,
 }
 
 impl DirectoryStore {
-    /// Opens the directory. `on_fatal` is told when a write or a sync has failed: nothing is acknowledged after
-    /// that, and the process has to end, because what the disk holds is not known any more.
+    /// Opens the directory. `on_fatal` is called if a write or sync fails. Nothing is acknowledged after that, and the
+    /// process must exit, because the disk's contents are unknown.
     pub fn open(
         path: &Path,
         options: &LogOptions,
@@ -53,8 +53,8 @@ impl DirectoryStore {
         Ok(Self::with(store, writer))
     }
 
-    /// The same without threads: nothing is written or synced but by [`DirectoryStore::writer`], step by step, which is
-    /// to be done when `on_due` is told.
+    /// Opens the directory without writer threads. The caller must step [`DirectoryStore::writer`] whenever `on_due` is
+    /// called.
     pub fn stepped(
         path: &Path,
         options: &LogOptions,
@@ -73,54 +73,54 @@ impl DirectoryStore {
         })
     }
 
-    /// The one way into the logs.
+    /// Returns the writer through which all log writes go.
     pub fn writer(&self) -> &Arc<LogWriter> {
         &self.log.writer
     }
 
-    /// A store whose aggregates take at most `bytes` of memory, over all shards.
+    /// Returns a store on the same log whose aggregate caches use at most `bytes` in total.
     #[must_use]
     pub fn with_aggregate_bytes(&self, bytes: usize) -> Arc<Self> {
         Arc::new(Self { log: Arc::clone(&self.log), aggregate_bytes: bytes })
     }
 
-    /// The logs, as the shards see them.
+    /// Returns the logs as a [`ShardLog`].
     pub fn shard_log(&self) -> Arc<dyn ShardLog> {
         Arc::<DirectoryLog>::clone(&self.log)
     }
 
-    /// Writes all that was submitted, and ends the threads that write.
+    /// Writes all submitted tasks and stops the writer threads.
     pub fn close(&self) {
         self.log.shutdown();
     }
 
-    /// The machine whose voters' logs these are; none for new ones, and for a read replica's.
+    /// Returns the id of the node that owns the logs, or `None` for new logs or a read replica.
     pub fn machine(&self) -> Result<Option<MachineId>, StoreError> {
         Ok(identity::recorded(&*self.log, ShardId(0))?.map(|(_, machine)| machine))
     }
 
-    /// Makes new logs those of a machine's voters, so that it is this machine whenever it is opened again.
+    /// Records `machine` as the owner of new logs, which fixes the node's id for later starts.
     pub async fn claim(&self, machine: MachineId) -> Result<(), StoreError> {
         identity::claim(&*self.log, ShardId(0), machine).await.map(|_| ())
     }
 
-    /// Whether nothing was ever written here.
+    /// Returns whether the logs have neither an owner nor any entries.
     pub fn is_new(&self) -> Result<bool, StoreError> {
         let shards = (0..self.log.shards()).map(ShardId);
         Ok(self.machine()?.is_none() && shards.into_iter().all(|it| self.log.last(it).is_none()))
     }
 
-    /// Notes in new logs that their machine founds a cluster on nothing.
+    /// Records in new logs that this node bootstraps a cluster without existing data.
     pub async fn note_founded(&self) -> Result<(), StoreError> {
         identity::note_founded(&*self.log).await
     }
 
-    /// Whether the machine has founded a cluster on nothing, and its logs are not made of another database's.
+    /// Returns whether this node bootstrapped its cluster on empty logs that do not derive from another database.
     pub fn began_empty(&self) -> Result<bool, StoreError> {
         identity::began_empty(&*self.log)
     }
 
-    /// The log itself: for verification, rebuilding, and reading aggregates of the past.
+    /// Returns the engine's log, for verification, rebuilding and reading past aggregate states.
     pub fn log_store(&self) -> &Arc<LogStore> {
         &self.log.store
     }
@@ -287,7 +287,7 @@ impl ShardLog for DirectoryLog {
         if self.writer.failure().is_none()
             && let Err(error) = self.store.flush()
         {
-            // Nothing is lost by it: what is derived is computed again at the next start.
+            // No data is lost, because derived data is recomputed at the next start.
             tracing::warn!(%error, "could not flush the storage engine");
         }
     }

@@ -1,5 +1,5 @@
-//! Storage in memory, for tests and simulation. It keeps two contents, what was written and what was synced, and
-//! a crash leaves only the second.
+//! In-memory storage for tests and the simulation. It tracks written and synced data separately, and a simulated crash
+//! keeps only the synced data.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::marker::PhantomData;
@@ -20,11 +20,11 @@ use rustc_hash::FxHashMap;
 use crate::storage::aggregate_source::{AggregateSource, Store};
 use crate::storage::shard_log::ShardLog;
 
-/// The logs of a machine's shards, in memory.
+/// The in-memory logs of a node's shards.
 #[derive(Debug)]
 pub struct MemoryLog {
     inner: Mutex<Inner>,
-    /// Held while callbacks are made, so that they come in order.
+    /// Held while callbacks run, which keeps them in order.
     syncing: Mutex<()>,
 }
 
@@ -34,12 +34,12 @@ struct Inner {
     durable: Vec<Content>,
     unsynced: VecDeque<Unsynced>,
     held: bool,
-    /// How many more changes become durable before nothing does.
+    /// The number of further changes to sync before syncing pauses.
     left: Option<usize>,
     failed: Option<StoreError>,
 }
 
-/// What one shard has.
+/// The log, metadata and index of one shard.
 #[derive(Clone, Debug, Default)]
 struct Content {
     rows: BTreeMap<LogIndex, LogRow>,
@@ -47,7 +47,7 @@ struct Content {
     committed: Option<Committed>,
     applied: Option<Applied>,
     voids: Vec<LogIndex>,
-    /// Where the events of each aggregate stand.
+    /// The log index and ordinal of each aggregate's events.
     index: BTreeMap<Bytes, Vec<(LogIndex, usize)>>,
     prepared: BTreeSet<Prepared>,
     decisions: BTreeMap<Attempt, LogIndex>,
@@ -75,7 +75,7 @@ enum Change {
 }
 
 impl MemoryLog {
-    /// Empty logs of `shards` shards.
+    /// Creates empty logs for `shards` shards.
     pub fn new(shards: u16) -> Arc<Self> {
         Self::with(vec![Content::default(); usize::from(shards)])
     }
@@ -92,24 +92,24 @@ impl MemoryLog {
         Arc::new(Self { inner: Mutex::new(inner), syncing: Mutex::new(()) })
     }
 
-    /// From now on nothing becomes durable, until [`MemoryLog::release`].
+    /// Pauses syncing until [`MemoryLog::release`].
     pub fn hold(&self) {
         self.inner.lock().held = true;
     }
 
-    /// Nothing becomes durable any more once so many further changes have: to cut the power at each step of something.
+    /// Pauses syncing after `changes` more changes, so that a test can crash at each step of an operation.
     pub fn hold_after(&self, changes: usize) {
         let mut inner = self.inner.lock();
         inner.left = Some(changes);
         inner.held |= changes == 0;
     }
 
-    /// Whether nothing becomes durable now.
+    /// Returns whether syncing is paused.
     pub fn is_held(&self) -> bool {
         self.inner.lock().held
     }
 
-    /// Makes everything durable, and goes on doing so at once.
+    /// Syncs all pending changes and resumes immediate syncing.
     pub fn release(&self) {
         {
             let mut inner = self.inner.lock();
@@ -128,7 +128,7 @@ impl MemoryLog {
         unsynced.into_iter().filter_map(|it| it.done).for_each(|done| done(Err(error.clone())));
     }
 
-    /// The power fails: this log takes nothing more, and what is returned is what the disk has.
+    /// Simulates a power failure. This log rejects further writes, and the returned log holds only the synced data.
     #[must_use]
     pub fn crash(&self) -> Arc<Self> {
         let mut inner = self.inner.lock();
@@ -211,7 +211,7 @@ impl Content {
         }
     }
 
-    /// Indexes the rows up to `applied`.
+    /// Indexes the entries up to `applied`.
     fn follow(&mut self, applied: Applied) {
         let from = self.applied.map_or(LogIndex(0), |before| LogIndex(before.index.0 + 1));
         let mut entries = self.applied.map_or(0, |before| before.entries);
@@ -426,7 +426,7 @@ pub struct MemoryStore {
 }
 
 impl MemoryStore {
-    /// The storage whose logs are `log`.
+    /// Creates a store on `log`.
     pub fn new(log: Arc<MemoryLog>) -> Arc<Self> {
         Arc::new(Self { log })
     }
@@ -492,7 +492,7 @@ impl<D: Domain> AggregateSource<D> for MemoryAggregates<D> {
     }
 
     fn load_without_disk(&mut self, id: &D::Id) -> Result<bool, StoreError> {
-        // As if everything that is not loaded were on a disk.
+        // Treat every uncached aggregate as needing disk I/O.
         Ok(self.states.contains_key(id))
     }
 

@@ -1,4 +1,4 @@
-//! What a node stores, as this crate sees it: the logs of its shards, and the states of their aggregates.
+//! The storage interfaces for shard logs and aggregate states, with on-disk and in-memory implementations.
 
 pub mod aggregate_source;
 pub(crate) mod committed_end;

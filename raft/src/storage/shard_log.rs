@@ -1,7 +1,7 @@
-//! The logs of a machine's shards, as this crate sees them: the seam between Raft and storage.
+//! The interface between Raft and the storage of a node's logs.
 //!
-//! There are two implementations: the engine's, on RocksDB with group commit, and [`crate::storage::memory::MemoryLog`],
-//! which a test or a simulation can make lose what was not synced.
+//! It has two implementations: the engine's, on RocksDB with group commit, and [`crate::storage::memory::MemoryLog`],
+//! with which tests and the simulation can lose unsynced writes.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -17,20 +17,20 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::{Done, SubmitError, WriteTask};
 use tokio::sync::oneshot;
 
-/// The logs of all shards of one machine. Its promises are those of [`rotabase_engine::log`] and
-/// [`rotabase_engine::writer`]: rows are readable when they are submitted, tasks take effect in order, and a
-/// callback comes when what was submitted before it is durable.
+/// The logs of all shards of one node, with the guarantees of [`rotabase_engine::log`] and [`rotabase_engine::writer`].
+/// Entries are readable once submitted, and tasks take effect in order. A callback runs when everything submitted up to
+/// its task is durable.
 pub trait ShardLog: Debug + Send + Sync + 'static {
     /// The number of shards.
     fn shards(&self) -> u16;
 
-    /// The newest row.
+    /// Returns the index and leader of a shard's last entry.
     fn last(&self, shard: ShardId) -> Option<(LogIndex, Leader)>;
 
-    /// Who proposed the row at `index`.
+    /// Returns the leader that proposed the entry at `index`.
     fn leader_at(&self, shard: ShardId, index: LogIndex) -> Option<Leader>;
 
-    /// Within `from..=to`, the last row of each leader.
+    /// Returns the last entry of each leader within `from..=to`.
     fn last_of_each_leader(
         &self,
         shard: ShardId,
@@ -38,10 +38,11 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
         to: LogIndex,
     ) -> Vec<(LogIndex, Leader)>;
 
-    /// Rows with this index or a greater one are read without touching the disk.
+    /// Returns the first index from which entries can be read without disk I/O.
     fn in_memory_from(&self, shard: ShardId) -> LogIndex;
 
-    /// Reads rows, verified, up to the one with which they take `bytes_max`; what lies behind the end is left out.
+    /// Reads and verifies the entries in `range`. Stops at the end of the log, or after the entry that reaches
+    /// `bytes_max`.
     fn read(
         &self,
         shard: ShardId,
@@ -52,77 +53,77 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Reads a record that was written by [`WriteTask::Meta`].
     fn meta(&self, shard: ShardId, name: &str) -> Result<Option<Bytes>, StoreError>;
 
-    /// What was noted as committed.
+    /// Returns the saved commit index.
     fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError>;
 
-    /// How far the index has followed the log.
+    /// Returns the last entry that the index covers.
     fn applied(&self, shard: ShardId) -> Option<Applied>;
 
-    /// An indexer that goes on from there.
+    /// Returns an indexer that continues after the last indexed entry.
     fn indexer(&self, shard: ShardId) -> Indexer;
 
-    /// The entries whose events never happened.
+    /// Returns the indexes of the void entries, whose events have no effect.
     fn void_entries(&self, shard: ShardId) -> Result<Vec<LogIndex>, StoreError>;
 
-    /// The prepares whose outcome is open, as far as the index is written: to be asked when the log is opened.
+    /// Returns the prepares without an outcome. It reflects only the written index, so call it when the log is opened.
     fn prepared(&self, shard: ShardId) -> Result<Vec<Prepared>, StoreError>;
 
-    /// The applied row that says what was decided of an attempt.
+    /// Returns the index of the applied entry that holds an attempt's decision.
     fn decision(&self, shard: ShardId, attempt: Attempt) -> Result<Option<LogIndex>, StoreError>;
 
-    /// The row that holds the newest event of an aggregate that is applied: of the entry with which it happened, or of
-    /// its prepare.
+    /// Returns the index of the entry that holds an aggregate's newest applied event. After a two-phase commit, that is
+    /// the prepare.
     fn newest_event(
         &self,
         shard: ShardId,
         aggregate: &[u8],
     ) -> Result<Option<LogIndex>, StoreError>;
 
-    /// Takes a task.
+    /// Submits a write task without blocking.
     fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError>;
 
-    /// Calls `notify` once there may be room for a task.
+    /// Calls `notify` once the write queue may have capacity.
     fn when_room(&self, notify: Box<dyn FnOnce() + Send>);
 
-    /// Why nothing can be written any more, if so.
+    /// Returns the error that has stopped all writes, if any.
     fn failure(&self) -> Option<StoreError>;
 
-    /// Whether there is no room for more commands. What was decided is written all the same.
+    /// Returns whether the disk is too full for new commands. Already decided entries are still written.
     fn is_full(&self) -> bool {
         false
     }
 
-    /// What of the logs is damaged, as far as a read has met it.
+    /// Describes the log corruption that reads have encountered, if any.
     fn damage(&self) -> Option<String> {
         None
     }
 
-    /// Roughly the bytes of all logs.
+    /// Returns the approximate total size of the logs, in bytes.
     fn bytes(&self) -> u64;
 
-    /// Roughly the bytes of one shard's log, as far as it is on disk.
+    /// Returns the approximate size of one shard's log on disk, in bytes.
     fn shard_bytes(&self, shard: ShardId) -> u64;
 
-    /// What the log takes, and what is derived from it, as far as that is known.
+    /// Returns the sizes of the log and its derived data, where known.
     fn sizes(&self) -> LogSizes {
         LogSizes::default()
     }
 
-    /// What the caches of aggregates over this log have done, as far as that is counted.
+    /// Returns the statistics of the aggregate caches, where available.
     fn aggregate_stats(&self) -> AggregateStats {
         AggregateStats::default()
     }
 
-    /// The bytes that the cache of blocks read from disk holds, and how many it may.
+    /// Returns the usage and the capacity of the block cache, in bytes.
     fn block_cache_bytes(&self) -> (u64, u64) {
         (0, 0)
     }
 
-    /// Finishes what was submitted, makes it durable and refuses everything else. May block.
+    /// Makes all submitted tasks durable and rejects new ones. May block.
     fn shutdown(&self);
 }
 
-/// Reads one row.
+/// Reads one entry. A missing entry is a corruption error.
 pub(crate) fn read_row(
     log: &dyn ShardLog,
     shard: ShardId,
@@ -134,12 +135,12 @@ pub(crate) fn read_row(
     })
 }
 
-/// The rows that are resolved together. The outcomes of a long statement come one after the other, and each is as long as
-/// its prepare.
+/// The number of entries that are resolved together. A large statement's outcomes are consecutive, and each expands to
+/// the size of its prepare.
 pub(crate) const RESOLVED_TOGETHER: usize = 4;
 
-/// What each of some rows lets happen: nothing for those without events and for prepares; the events of an outcome are read
-/// from its prepare, which threads share if there are several.
+/// Resolves entries to the events that take effect with them. Prepares, blank entries and memberships have none. An
+/// outcome's events are read from its prepare, in parallel if there are several.
 pub(crate) fn resolve_all<'r>(
     log: &dyn ShardLog,
     shard: ShardId,
@@ -161,7 +162,7 @@ pub(crate) fn resolve_all<'r>(
     parallelism.each(entries, resolve).into_iter().collect()
 }
 
-/// The same for one row.
+/// Resolves one entry to the events that take effect with it.
 pub(crate) fn resolve(
     log: &dyn ShardLog,
     shard: ShardId,
@@ -170,7 +171,7 @@ pub(crate) fn resolve(
     Ok(resolve_all(log, shard, std::iter::once(row))?.pop().flatten())
 }
 
-/// Submits a task and waits until it is durable; `task` is given what the writer calls then.
+/// Submits a task and waits until it is durable. `task` builds it from the completion callback.
 pub(crate) async fn submit_and_wait(
     log: &dyn ShardLog,
     task: impl FnOnce(Done) -> WriteTask,
@@ -184,7 +185,7 @@ pub(crate) async fn submit_and_wait(
     wait.await.map_err(|error| StoreError::Io(error.to_string()))?
 }
 
-/// Submits a task, waiting for room without blocking the thread.
+/// Submits a task, waiting asynchronously for queue capacity.
 pub(crate) async fn submit(log: &dyn ShardLog, mut task: WriteTask) -> Result<(), StoreError> {
     loop {
         match log.try_submit(task) {

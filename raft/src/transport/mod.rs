@@ -1,8 +1,8 @@
-//! How replicas of a shard reach each other: openraft's network over a trait of ours.
+//! The [`Transport`] trait, and openraft's network interface on top of it.
 //!
-//! A [`Transport`] carries messages between replicas, named by (shard, from, to): a receiver that does not host
-//! the replica answers "unreachable", because its id may not be taken over by another. [`crate::transport::router::Router`]
-//! is the one within a process.
+//! A message is addressed by shard, sender and receiver. A node that does not host the receiving replica reports it as
+//! unreachable, because no other replica may assume its id. [`crate::transport::router::Router`] is the in-process
+//! implementation.
 
 pub mod router;
 pub mod simulated;
@@ -32,10 +32,10 @@ use crate::replica::type_config::{LogId, Machine, MachineId, ReplicaId, TypeConf
 /// archive outage. Once the stream ends, openraft opens another one if it still replicates to the follower.
 const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A replica's end of Raft.
+/// A handle to an openraft replica.
 pub type Replica = Raft<TypeConfig, StateMachine>;
 
-/// Whose message it is, and to whom.
+/// The sender and receiver of a Raft message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
     /// The shard of both replicas.
@@ -44,73 +44,74 @@ pub struct Route {
     pub from: ReplicaId,
     /// The receiver.
     pub to: ReplicaId,
-    /// The machine that hosts the receiver.
+    /// The node that hosts the receiver.
     pub machine: Machine,
 }
 
-/// A failed call between replicas.
+/// The error of a Raft RPC.
 pub type CallError = RPCError<TypeConfig>;
 
-/// The answers to a stream of append requests, in their order; there may be fewer than requests.
+/// The responses to a stream of append requests, in order. There may be fewer responses than requests.
 pub type AppendAnswers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, CallError>>;
 
-/// Why there is no answer.
+/// The reason why a request to another node got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallFailure {
-    /// The question was not sent: it was not heard.
+    /// The request was not sent, so it had no effect.
     #[error("the machine cannot be reached")]
     Unsent,
-    /// It is longer than what can be sent.
+    /// The request exceeds the maximum message size.
     #[error("the question is too long")]
     TooLong,
-    /// It was sent, and may have been heard.
+    /// The request was sent and may have taken effect.
     #[error("the connection was lost before an answer came")]
     Lost,
 }
 
-/// What answers the questions of other machines, and hears of their coming and going.
+/// Handles other nodes' requests, and is notified when peers connect or exit.
 pub trait Service: Debug + Send + Sync + 'static {
-    /// A machine has connected. What is done for it is undone when the session is dropped.
+    /// Opens a session for a new connection. Dropping the session releases the state held for it.
     fn open(&self) -> Box<dyn Session>;
 
-    /// A machine that was connected now refuses connections: its process has ended.
+    /// Called when a previously connected peer refuses connections, which means that its process has exited.
     fn lost(&self, machine: MachineId);
 
-    /// A machine has been connected to, for the first time or again.
+    /// Called whenever a connection to a peer is established.
     fn found(&self, machine: MachineId);
 
-    /// Whether a machine leads a shard, as far as is known here.
+    /// Returns whether `machine` is known to lead any shard.
     fn is_led_by(&self, machine: MachineId) -> bool;
 }
 
-/// The questions of one connection.
+/// The request handler of one connection.
 pub trait Session: Send + Sync {
-    /// Answers a question. Whatever it does at once it has done when this returns, so that the order of questions is
-    /// that of their effects.
+    /// Handles a request and returns a future of its response. Immediate effects happen before this returns, so they
+    /// follow the order of the requests.
     fn call(&self, request: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
-/// Carries messages between replicas. Everything returns within [`RPCOption::soft_ttl`], so that a peer that
-/// hangs holds nobody up.
+/// Carries messages between nodes. Raft RPCs return within [`RPCOption::soft_ttl`], so a hung peer cannot block a
+/// replica.
 pub trait Transport: Debug + Send + Sync + 'static {
-    /// Makes a replica of this machine reachable.
+    /// Registers a local replica, so that it receives messages.
     fn host(&self, shard: ShardId, replica: ReplicaId, raft: Replica);
 
-    /// Ends that.
+    /// Unregisters a local replica.
     fn leave(&self, shard: ShardId, replica: ReplicaId);
 
-    /// Makes a service the one that answers the questions of other machines.
+    /// Sets the service that handles other nodes' requests.
     fn serve(&self, service: Arc<dyn Service>);
 
-    /// Whether a machine can be asked now, as far as is known.
+    /// Returns whether a node currently appears reachable.
     fn reaches(&self, machine: MachineId) -> bool;
 
-    /// The version of the protocol that all members speak; see [`Network::level`](crate::net::Network::level).
+    /// Returns the highest protocol version that all members support. See
+    /// [`Network::level`](crate::net::Network::level).
     fn level(&self) -> u16 {
         PROTOCOL_VERSION
     }
 
-    /// Puts a question to the service of another machine. Questions are heard in the order in which this was called.
+    /// Sends a request to another node's service. Requests are delivered in call order.
     fn call(
         &self,
         machine: MachineId,
@@ -125,7 +126,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
         option: RPCOption,
     ) -> BoxFuture<'static, Result<AppendEntriesResponse<TypeConfig>, CallError>>;
 
-    /// Sends appends as they come, without waiting for answers.
+    /// Sends a stream of append requests without waiting for each response.
     fn stream_append(
         &self,
         route: Route,
@@ -141,7 +142,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>>;
 
-    /// Asks whether a vote would be given; nothing changes at the receiver.
+    /// Asks whether a vote would be granted, without changing the receiver's state.
     fn pre_vote(
         &self,
         route: Route,
@@ -149,7 +150,7 @@ pub trait Transport: Debug + Send + Sync + 'static {
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>>;
 
-    /// Tells a follower to take over.
+    /// Sends a leadership transfer request to a follower.
     fn transfer_leader(
         &self,
         route: Route,
@@ -158,12 +159,12 @@ pub trait Transport: Debug + Send + Sync + 'static {
     ) -> BoxFuture<'static, Result<TransferLeaderResponse<TypeConfig>, CallError>>;
 }
 
-/// The receiver cannot be reached; the sender backs off.
+/// Returns an "unreachable" error, which makes openraft back off.
 pub(crate) fn unreachable(why: &str) -> CallError {
     RPCError::Unreachable(Unreachable::new(&AnyError::error(why)))
 }
 
-/// Makes openraft's clients for one replica.
+/// Creates openraft's network clients for one replica.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicaNetwork {
     pub(crate) shard: ShardId,
@@ -184,16 +185,16 @@ impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
     }
 }
 
-/// One replica as another sees it.
+/// openraft's network client for one remote replica.
 #[derive(Debug)]
 pub(crate) struct Peer {
     route: Route,
     transport: Arc<dyn Transport>,
-    /// Whether it is for heartbeats, each of which openraft sends as a stream of its own.
+    /// Whether this client is for heartbeats, each of which openraft sends as a separate stream.
     heartbeats: bool,
 }
 
-/// The answer to a heartbeat as one of a stream.
+/// Converts a heartbeat's response to a stream item.
 fn heartbeat_answer(
     response: AppendEntriesResponse<TypeConfig>,
     matching: Option<LogId>,
@@ -240,8 +241,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         }
         let (transport, route) = (Arc::clone(&self.transport), self.route.clone());
         Box::pin(async move {
-            // openraft waits between two attempts where it makes the next request, and nowhere else: whoever fails
-            // without having asked for one is called again at once, without end.
+            // openraft applies its backoff only while producing the next request. Failing before taking one would cause
+            // a busy retry loop.
             let mut input = input;
             let Ok(Some(first)) = tokio::time::timeout(FIRST_REQUEST_TIMEOUT, input.next()).await
             else {

@@ -1,4 +1,4 @@
-//! The transport within one process: a node alone, or a cluster in a test. Links between machines can be cut.
+//! An in-process transport, for a single node or a test cluster. Tests can cut the links between nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -21,7 +21,7 @@ use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
 use crate::transport::{AppendAnswers, CallError, Replica, Route, Transport, unreachable};
 use crate::transport::{CallFailure, Service, Session};
 
-/// The network that machines of one process share; each has an [`Attachment`] to it.
+/// An in-process network. Each node has an [`Attachment`] to it.
 #[derive(Debug, Default)]
 pub struct Router {
     state: RwLock<RouterState>,
@@ -29,14 +29,14 @@ pub struct Router {
 
 #[derive(Default)]
 struct RouterState {
-    /// Whether the newest attachment of a machine still works.
+    /// Whether each node's latest attachment is still usable.
     alive: BTreeMap<MachineId, Arc<AtomicBool>>,
     replicas: BTreeMap<(ShardId, ReplicaId), (MachineId, Replica)>,
-    /// What answers the questions to a machine.
+    /// The request handler of each node.
     services: BTreeMap<MachineId, Arc<dyn Service>>,
-    /// The connections over which questions are put, by who asks whom.
+    /// The open sessions, by client and server.
     sessions: BTreeMap<(MachineId, MachineId), Arc<dyn Session>>,
-    /// Links that carry nothing, from the first machine to the second.
+    /// The cut links, as pairs of sender and receiver.
     cut: BTreeSet<(MachineId, MachineId)>,
 }
 
@@ -50,41 +50,40 @@ impl std::fmt::Debug for RouterState {
 }
 
 impl Router {
-    /// A network without machines.
+    /// Creates a network without nodes.
     pub fn new() -> Arc<Self> {
         Arc::default()
     }
 
-    /// The end of the network that `machine` gets.
+    /// Attaches a node and returns its transport.
     pub fn attach(self: &Arc<Self>, machine: MachineId) -> Arc<dyn Transport> {
         let alive = Arc::new(AtomicBool::new(true));
         self.state.write().alive.insert(machine, Arc::clone(&alive));
         Arc::new(Attachment { router: Arc::clone(self), machine, alive })
     }
 
-    /// Cuts the link between two machines, both ways.
+    /// Cuts the link between two nodes in both directions.
     pub fn cut(&self, one: MachineId, other: MachineId) {
         self.cut_one_way(one, other);
         self.cut_one_way(other, one);
     }
 
-    /// Loses everything that `from` sends to `to`.
+    /// Drops all messages from `from` to `to`.
     pub fn cut_one_way(&self, from: MachineId, to: MachineId) {
         let mut state = self.state.write();
         state.cut.insert((from, to));
-        // Whoever asks does not hear, or is not heard: either way the connection ends.
+        // Losing either requests or responses ends a connection.
         let ended = [state.sessions.remove(&(from, to)), state.sessions.remove(&(to, from))];
         drop(state);
         drop(ended);
     }
 
-    /// Mends all links.
+    /// Restores all links.
     pub fn heal(&self) {
         self.state.write().cut.clear();
     }
 
-    /// Takes a machine off the network, as if it had crashed: what it still says is not heard. It can be attached
-    /// anew.
+    /// Detaches a node as if it had crashed, and drops any messages that it still sends. It can be attached again.
     pub fn remove(&self, machine: MachineId) {
         let mut state = self.state.write();
         state.replicas.retain(|_, (host, _)| *host != machine);
@@ -105,7 +104,7 @@ impl Router {
     }
 }
 
-/// One machine's end of a [`Router`].
+/// One node's endpoint of a [`Router`].
 #[derive(Clone, Debug)]
 struct Attachment {
     router: Arc<Router>,
@@ -114,7 +113,7 @@ struct Attachment {
 }
 
 impl Attachment {
-    /// The receiver, if it is hosted and the way to it is not cut.
+    /// Returns a route's receiving replica, if it is registered and the link is intact.
     fn receiver(&self, route: &Route) -> Result<(MachineId, Replica), CallError> {
         let state = self.router.state.read();
         let (host, replica) = state
@@ -127,17 +126,17 @@ impl Attachment {
         Ok((*host, replica.clone()))
     }
 
-    /// Whether nothing gets to a machine.
+    /// Returns whether messages to `host` are dropped.
     fn is_cut_to(&self, host: MachineId) -> bool {
         self.router.is_cut(self.machine, host) || !self.alive.load(Ordering::Acquire)
     }
 
-    /// Whether nothing comes back from it.
+    /// Returns whether messages from `host` are dropped.
     fn is_cut_from(&self, host: MachineId) -> bool {
         self.router.is_cut(host, self.machine) || !self.alive.load(Ordering::Acquire)
     }
 
-    /// Calls the receiver and brings its answer back, if both ways are open and it answers in time.
+    /// Calls the receiving replica. Fails on a timeout or if the link is cut in either direction.
     fn call<A, F>(
         &self,
         route: Route,
@@ -208,7 +207,7 @@ impl Transport for Attachment {
         };
         let (answer, here) = (session.call(request), self.clone());
         Box::pin(async move {
-            // As over a network, what is asked is done whether or not somebody waits for the answer.
+            // As on a real network, the request runs even if the caller stops waiting.
             let answer = crate::runtime::spawn(answer).await.map_err(|_| CallFailure::Lost)?;
             if here.is_cut_from(machine) { Err(CallFailure::Lost) } else { Ok(answer) }
         })

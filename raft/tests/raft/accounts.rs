@@ -1,5 +1,4 @@
-//! A domain as small as it gets: accounts that are never overdrawn. Each event carries a tag, by which a test
-//! finds it again.
+//! A minimal test domain: accounts that cannot be overdrawn. Each event carries a tag by which tests identify it.
 
 use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
 
@@ -8,7 +7,7 @@ pub(crate) struct Accounts;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Command {
-    /// Moves the balance by an amount, which may be negative; an amount of 0 changes nothing.
+    /// Adds an amount, which may be negative, to the balance. An amount of 0 emits no event.
     Move { amount: i64, tag: u64 },
     /// Emits several events.
     Repeat { times: usize, tag: u64 },

@@ -1,4 +1,4 @@
-//! A clock that is years off, and comes right again.
+//! Tests of timestamps when the wall clock is wrong by years and is then corrected.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -15,7 +15,7 @@ use crate::world::{DEADLINE, Seeded, deposit, execute, machine, one_in_each_shar
 
 const YEAR: i64 = 365 * 86_400_000_000;
 
-/// A clock that is set, and goes on by a microsecond whenever it is read.
+/// A settable clock that advances by a microsecond on every read.
 #[derive(Debug)]
 struct Settable(AtomicI64);
 
@@ -48,8 +48,8 @@ async fn time_of(node: &Node<Accounts>, accounts: &[u32]) -> i64 {
 }
 
 #[tokio::test]
-async fn only_what_has_a_time_to_come_goes_on_from_there() {
-    // What lies ahead is known from the log after a restart, and before that from what is under way.
+async fn future_timestamps_affect_only_their_aggregates() {
+    // The leader finds future timestamps in memory in the first run, and in the log after a restart.
     let (log, clock) = (MemoryLog::new(4), Arc::new(Settable(AtomicI64::new(26 * YEAR))));
     let is_now = |time: i64| (26 * YEAR..26 * YEAR + 3_600_000_000).contains(&time);
     let mut node = open(&log, &clock, 1).await;
@@ -57,12 +57,12 @@ async fn only_what_has_a_time_to_come_goes_on_from_there() {
     let [one, two, three, four] = of_shard[..] else { panic!("there are four shards") };
     assert!(is_now(time_of(&node, &[one, two]).await));
     clock.set(28 * YEAR);
-    // By an entry of its own, and by a transaction over two shards.
+    // Create future timestamps with a single-shard write and with a two-shard write.
     assert!(time_of(&node, &[one]).await >= 28 * YEAR);
     assert!(time_of(&node, &[two, three]).await >= 28 * YEAR);
     for run in 2..4 {
         clock.set(26 * YEAR + 60_000_000 * i64::try_from(run).unwrap());
-        // New ones, in the shard of one that lies ahead and in another.
+        // New accounts get the current time, whether or not their shard has future timestamps.
         for beside in [one, four] {
             let is_beside = |id: &u32| node.shard_of(id) == node.shard_of(&beside) && *id != beside;
             let other = (0..10_000).filter(is_beside).nth(usize::try_from(run).unwrap()).unwrap();
@@ -82,7 +82,7 @@ async fn only_what_has_a_time_to_come_goes_on_from_there() {
 }
 
 #[tokio::test]
-async fn an_instant_is_closed_although_times_lie_ahead() {
+async fn instant_barrier_works_despite_future_timestamps() {
     let (log, clock) = (MemoryLog::new(2), Arc::new(Settable(AtomicI64::new(28 * YEAR))));
     let node = open(&log, &clock, 1).await;
     let of_shard = one_in_each_shard(&node, 2);

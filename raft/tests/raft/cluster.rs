@@ -1,4 +1,4 @@
-//! Three voters in one process, each with storage that can lose what was not synced.
+//! A test cluster of three voters in one process, with storage that can lose unsynced writes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::world::{Answer, execute, open};
 
 pub(crate) const MACHINES: u32 = 3;
 
-/// How long to wait for what has to come.
+/// The timeout for expected events.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) struct Cluster {
@@ -37,7 +37,7 @@ impl Cluster {
         Self { router, logs, nodes }
     }
 
-    /// The machine that leads a shard and takes commands; its number counts from 0.
+    /// Waits until a node leads the shard and accepts commands. Returns its zero-based index.
     pub(crate) async fn leader(&self, shard: ShardId) -> usize {
         let until = Instant::now() + PATIENCE;
         loop {
@@ -54,7 +54,7 @@ impl Cluster {
         MachineId(u32::try_from(number).unwrap() + 1)
     }
 
-    /// The power of a machine fails, and comes back at once.
+    /// Simulates a power failure of a node and restarts it immediately.
     pub(crate) async fn crash_and_restart(&mut self, number: usize) {
         let id = Self::id(number);
         self.router.remove(id);
@@ -66,14 +66,14 @@ impl Cluster {
         self.logs[number] = log;
     }
 
-    /// Cuts a machine off from all others.
+    /// Cuts a node's links to all others.
     pub(crate) fn isolate(&self, number: usize) {
         for other in (0..self.nodes.len()).filter(|other| *other != number) {
             self.router.cut(Self::id(number), Self::id(other));
         }
     }
 
-    /// Executes where the shard is led, asking again while nobody leads it.
+    /// Executes requests on the shard's leader, retrying after leader changes.
     pub(crate) async fn execute(&self, requests: Vec<Request<Accounts>>) -> Answer {
         let until = Instant::now() + PATIENCE;
         let shard = self.nodes[0].shard_of(&requests[0].id);
@@ -90,7 +90,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until all machines have applied as much as each other and at least what the leaders had.
+    /// Waits until all nodes have equally long logs and have applied them fully.
     pub(crate) async fn settle(&self) {
         let until = Instant::now() + PATIENCE;
         let shards = self.nodes[0].shards();
@@ -118,7 +118,7 @@ impl Cluster {
         }
     }
 
-    /// All machines tell the same.
+    /// Asserts that all nodes have the same feed.
     pub(crate) fn check_equal(&self) {
         let first = entries(&self.nodes[0]);
         for node in &self.nodes[1..] {

@@ -1,4 +1,4 @@
-//! One node: deciding, answering, batching, statements over several shards.
+//! Single-node tests of decisions, responses, batching and multi-shard statements.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ async fn node(shards: u16) -> Node<Accounts> {
 }
 
 #[tokio::test]
-async fn a_command_is_answered_with_version_and_position() {
+async fn outcome_contains_versions_and_positions() {
     let node = node(4).await;
     let first = execute(&node, vec![deposit(7, 10, 1)]).await.unwrap();
     assert_eq!((first.versions, first.emitted), (vec![Version(1)], vec![1]));
@@ -46,7 +46,7 @@ async fn a_refused_statement_leaves_no_trace() {
     let node = node(4).await;
     let accounts = one_in_each_shard(&node, 4);
     execute(&node, accounts.iter().map(|id| deposit(*id, 10, 1)).collect()).await.unwrap();
-    // In one shard, and over all of them; the last of the requests is refused.
+    // One single-shard and one multi-shard statement. The last request of each is refused.
     let overdrawn = deposit(accounts[3], -11, 2);
     for statement in [
         vec![deposit(accounts[3], 1, 2), deposit(accounts[3], -12, 2)],
@@ -65,7 +65,7 @@ async fn a_refused_statement_leaves_no_trace() {
         );
     }
     assert!(happened(&current_entries(&node).await).iter().all(|it| it.tag == 1));
-    // Nothing is held any more, and no state was changed.
+    // No reservation remains, and no state has changed.
     let outcome =
         execute(&node, accounts.iter().map(|id| deposit(*id, -10, 3)).collect()).await.unwrap();
     assert_eq!(outcome.versions, vec![Version(2); 4]);
@@ -74,7 +74,7 @@ async fn a_refused_statement_leaves_no_trace() {
 }
 
 #[tokio::test]
-async fn all_mismatched_versions_are_told() {
+async fn all_version_mismatches_are_reported() {
     let node = node(4).await;
     let accounts = one_in_each_shard(&node, 4);
     execute(&node, accounts.iter().map(|id| deposit(*id, 10, 1)).collect()).await.unwrap();
@@ -84,7 +84,7 @@ async fn all_mismatched_versions_are_told() {
         expecting(accounts[0], 0),
         expecting(accounts[1], 1),
         expecting(accounts[3], 2),
-        // The versions expected are those before the statement.
+        // Expected versions refer to the state before the statement.
         expecting(accounts[2], 1),
     ];
     let error = execute(&node, statement.clone()).await.unwrap_err();
@@ -112,7 +112,7 @@ async fn all_mismatched_versions_are_told() {
 }
 
 #[tokio::test]
-async fn what_was_only_looked_at_must_not_have_changed_and_does_not() {
+async fn version_checks_detect_changes_and_emit_no_events() {
     let node = node(4).await;
     let accounts = one_in_each_shard(&node, 3);
     execute(&node, accounts.iter().map(|id| deposit(*id, 10, 1)).collect()).await.unwrap();
@@ -122,7 +122,7 @@ async fn what_was_only_looked_at_must_not_have_changed_and_does_not() {
     let written = written.unwrap();
     assert_eq!(written.versions, [Version(1), Version(2), Version(1)]);
     assert_eq!(written.emitted, [0, 1, 0]);
-    // In one shard too, and of an aggregate without events.
+    // Checks also work within one shard, and on an aggregate without events.
     execute(&node, vec![looked(0, 2), deposit(accounts[0], 1, 2)]).await.unwrap();
     execute(&node, vec![Request::check(999_999, Version(0))]).await.unwrap();
     for changed in [vec![looked(0, 2), deposit(accounts[1], 1, 3)], vec![looked(0, 2)]] {
@@ -137,7 +137,7 @@ async fn what_was_only_looked_at_must_not_have_changed_and_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_who_read_what_the_other_writes_one_is_told() {
+async fn version_checks_prevent_write_skew() {
     let node = node(4).await;
     let accounts = one_in_each_shard(&node, 2);
     for round in 0..20_u64 {
@@ -152,7 +152,7 @@ async fn of_two_who_read_what_the_other_writes_one_is_told() {
         let ended = join_all(both).await;
         let stored = ended.iter().filter(|it| it.is_ok()).count();
         assert_eq!(stored, 1, "{ended:?}");
-        // Both stand at the same version again.
+        // Bring both accounts to the same version again.
         let behind = if ended[0].is_ok() { one } else { other };
         execute(&node, vec![deposit(behind, 1, round)]).await.unwrap();
     }
@@ -160,7 +160,7 @@ async fn of_two_who_read_what_the_other_writes_one_is_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn versions_have_no_gaps_whatever_clients_do_at_once() {
+async fn versions_have_no_gaps_under_concurrent_writes() {
     let node = node(4).await;
     let clients = (0..32_u64).map(|client| {
         let node = node.clone();
@@ -190,7 +190,7 @@ async fn versions_have_no_gaps_whatever_clients_do_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn money_is_moved_between_shards_or_stays() {
+async fn cross_shard_transfers_preserve_the_total() {
     let node = node(4).await;
     let accounts = one_in_each_shard(&node, 4);
     execute(&node, accounts.iter().map(|id| deposit(*id, 100, 0)).collect()).await.unwrap();
@@ -218,7 +218,7 @@ async fn money_is_moved_between_shards_or_stays() {
     let entries = current_entries(&node).await;
     check(&entries);
     assert_eq!(happened(&entries).iter().map(|it| it.amount).sum::<i64>(), 400);
-    // The parts of a transaction carry one time, and no two transactions the same.
+    // All parts of a transaction have the same timestamp.
     let mut times = std::collections::BTreeMap::new();
     for entry in &entries {
         for (_, event) in entry.events() {
@@ -234,7 +234,7 @@ async fn money_is_moved_between_shards_or_stays() {
 }
 
 #[tokio::test]
-async fn a_statement_in_pieces_is_stored_whole_or_not_at_all() {
+async fn statement_in_pieces_is_atomic() {
     let node = node(4).await;
     let mut aborted = node.begin(Metadata::default());
     aborted.decide((0..100).map(|id| deposit(id, 1, 1)).collect(), DEADLINE).await.unwrap();
@@ -273,7 +273,7 @@ async fn a_statement_in_pieces_is_stored_whole_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn a_statement_longer_than_an_entry_becomes_several() {
+async fn large_statement_spans_several_entries() {
     let node = node(1).await;
     let long = |count: u64| {
         (0..count)
@@ -293,7 +293,7 @@ async fn a_statement_longer_than_an_entry_becomes_several() {
 }
 
 #[tokio::test]
-async fn the_feed_is_the_log_from_wherever_it_is_read() {
+async fn feed_matches_the_log_from_any_position() {
     let log = MemoryLog::new(2);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     for tag in 0..200 {
@@ -313,7 +313,7 @@ async fn the_feed_is_the_log_from_wherever_it_is_read() {
             );
         }
     }
-    // The same after a restart, when everything comes from the log.
+    // After a restart, the feed reads the same entries from the log.
     node.shutdown().await;
     let node = open_alone(MemoryStore::new(log.crash())).await;
     assert_eq!(current_entries(&node).await, all);
@@ -330,7 +330,7 @@ async fn the_feed_is_the_log_from_wherever_it_is_read() {
 }
 
 #[tokio::test]
-async fn the_same_commands_give_the_same_bytes() {
+async fn identical_commands_produce_identical_entries() {
     let mut logs = Vec::new();
     for _ in 0..2 {
         let node = node(2).await;
@@ -351,15 +351,15 @@ async fn the_same_commands_give_the_same_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn those_who_speak_at_the_same_time_share_an_entry() {
+async fn concurrent_commands_share_one_log_entry() {
     const CLIENTS: u32 = 16;
     const COMMANDS: u64 = 50;
     let log = MemoryLog::new(1);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     let planning = node.clone();
-    // On the one thread that everybody shares.
+    // Run on the single worker thread, which the clients share with the leader task.
     let planned = tokio::spawn(async move {
-        // Those who come first gather because the disk does not answer. Later it does so at once.
+        // Pause syncing so that the first commands accumulate. Later syncs are immediate.
         log.hold();
         let clients = (0..CLIENTS).map(|account| {
             let node = planning.clone();
@@ -385,7 +385,7 @@ async fn those_who_speak_at_the_same_time_share_an_entry() {
 }
 
 #[tokio::test]
-async fn what_is_under_way_belongs_to_an_instant_before_it_is_acknowledged() {
+async fn instant_barrier_covers_unacknowledged_writes() {
     let log = MemoryLog::new(1);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     execute(&node, vec![deposit(1, 1, 1)]).await.unwrap();
@@ -414,14 +414,14 @@ async fn what_is_under_way_belongs_to_an_instant_before_it_is_acknowledged() {
 }
 
 #[tokio::test]
-async fn a_command_that_was_not_taken_up_in_time_is_not_stored() {
+async fn command_that_times_out_in_the_queue_is_not_stored() {
     let log = MemoryLog::new(1);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     log.hold();
     let hasty = |tag| {
         node.execute(vec![deposit(1, 1, tag)], Metadata::default(), Duration::from_millis(50))
     };
-    // Those in flight may be stored, what waits behind them is not.
+    // In-flight statements may still commit, but queued ones must not.
     let answers = join_all((1..=6).map(hasty)).await;
     let unknown =
         answers.iter().filter(|answer| matches!(answer, Err(WriteError::OutcomeUnknown))).count();
@@ -435,7 +435,7 @@ async fn a_command_that_was_not_taken_up_in_time_is_not_stored() {
 }
 
 #[tokio::test]
-async fn a_dropped_client_decides_nothing() {
+async fn dropping_the_future_does_not_cancel_a_statement() {
     let node = node(1).await;
     for tag in 0..20 {
         let execution = execute(&node, vec![deposit(1, 1, tag)]);

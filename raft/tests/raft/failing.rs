@@ -1,4 +1,4 @@
-//! Three voters, of which one fails or is cut off.
+//! Tests of a three-voter cluster in which one node crashes or is partitioned.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,8 +30,8 @@ async fn three_voters_agree() {
     cluster.shutdown().await;
 }
 
-/// A leader whose followers were faster than its own disk acknowledges, loses power and comes back at once. With
-/// openraft's default it would lead on in its old term, and give the log id of the acknowledged entry to another.
+/// A leader acknowledges an entry that only its followers have synced, loses power and restarts immediately. With
+/// openraft's default, it would resume leading in its old term and reuse that entry's log id.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_acknowledged_write_survives_a_leader_that_lost_its_unsynced_tail() {
     for round in 0..3 {
@@ -58,7 +58,7 @@ async fn an_acknowledged_write_survives_a_leader_that_lost_its_unsynced_tail() {
     }
 }
 
-/// What clients were told, over all of a test.
+/// The responses that all clients of a test received.
 #[derive(Default)]
 struct Told {
     acknowledged: Mutex<Vec<(u32, u64, Outcome)>>,
@@ -69,7 +69,7 @@ struct Told {
 }
 
 impl Told {
-    /// One client: writes to one account after the other, wherever it is led.
+    /// Runs one client, which writes to one account and switches nodes after a rejection.
     async fn write(self: Arc<Self>, nodes: Vec<Node<Accounts>>, account: u32) {
         let mut node = 0;
         while !self.stop.load(Ordering::Relaxed) {
@@ -119,8 +119,8 @@ impl Told {
     }
 }
 
-/// The leader loses its followers while its pipeline is full, and gets them back, again and again: it may refuse
-/// one proposal and accept the next. Nothing that was decided on a refused one may count.
+/// The leader repeatedly loses and regains its followers with a full pipeline, so it may reject one proposal and accept
+/// the next. Entries decided on a rejected proposal must be void.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lease_lost_and_regained_leaves_no_gaps() {
     let cluster = Cluster::start(1).await;
@@ -132,7 +132,7 @@ async fn a_lease_lost_and_regained_leaves_no_gaps() {
         told.wait_for(round * 100).await;
         let leader = cluster.leader(ShardId(0)).await;
         cluster.isolate(leader);
-        // Around the time at which the lease ends.
+        // Reconnect at about the time when the lease expires.
         tokio::time::sleep(Duration::from_millis(380 + u64::try_from(round).unwrap() * 40)).await;
         cluster.router.heal();
     }
@@ -169,7 +169,7 @@ async fn nothing_acknowledged_is_lost_when_leaders_crash() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_isolated_machine_does_not_raise_its_term() {
+async fn isolated_node_does_not_raise_its_term() {
     let cluster = Cluster::start(1).await;
     let leader = cluster.leader(ShardId(0)).await;
     cluster.execute(vec![deposit(1, 1, 1)]).await.unwrap();
@@ -203,7 +203,7 @@ async fn a_strong_read_needs_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_is_handed_over() {
+async fn leadership_transfers_to_the_target() {
     let cluster = Cluster::start(1).await;
     let leader = cluster.leader(ShardId(0)).await;
     cluster.execute(vec![deposit(1, 1, 1)]).await.unwrap();

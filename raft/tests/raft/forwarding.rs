@@ -1,4 +1,4 @@
-//! Statements at machines that do not lead the shards they are for.
+//! Tests of statements submitted to nodes that do not lead their shards.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,11 +17,11 @@ use crate::cluster::Cluster;
 use crate::history::{check, entries, happened};
 use crate::world::{DEADLINE, Seeded, deposit, execute, one_in_each_shard};
 
-/// How long to wait for what has to come.
+/// The timeout for expected events.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_machine_takes_every_statement() {
+async fn every_node_accepts_statements_for_every_shard() {
     let cluster = Cluster::start(3).await;
     let accounts = one_in_each_shard(&cluster.nodes[0], 3);
     let mut tag = 0;
@@ -55,7 +55,7 @@ async fn every_machine_takes_every_statement() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_statement_that_fills_several_entries_goes_to_its_leader_in_pieces() {
+async fn large_statement_is_forwarded_in_pieces() {
     let cluster = Cluster::start(1).await;
     let leader = cluster.leader(ShardId(0)).await;
     let node = &cluster.nodes[(leader + 1) % 3];
@@ -76,7 +76,7 @@ async fn a_statement_that_fills_several_entries_goes_to_its_leader_in_pieces() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dropped_statement_lets_go_of_what_it_held_elsewhere() {
+async fn dropped_write_releases_remote_reservations() {
     let cluster = Cluster::start(1).await;
     let leader = cluster.leader(ShardId(0)).await;
     let (one, other) = (&cluster.nodes[(leader + 1) % 3], &cluster.nodes[(leader + 2) % 3]);
@@ -93,7 +93,7 @@ async fn a_dropped_statement_lets_go_of_what_it_held_elsewhere() {
     cluster.shutdown().await;
 }
 
-/// What clients were told of transfers between accounts in different shards.
+/// The responses that clients received for cross-shard transfers.
 #[derive(Default)]
 struct Told {
     acknowledged: Mutex<Vec<(u64, Outcome)>>,
@@ -124,7 +124,7 @@ impl Told {
         }
     }
 
-    /// Twelve who transfer, over all nodes alike, each with a seed of its own from `seed` on.
+    /// Spawns twelve transfer clients, spread evenly over the nodes, with consecutive seeds starting at `seed`.
     fn clients(
         self: &Arc<Self>,
         cluster: &Cluster,
@@ -150,7 +150,7 @@ impl Told {
         }
     }
 
-    /// Both sides of each transfer happened or none, what was acknowledged did and what was refused did not.
+    /// Asserts that every transfer is atomic, acknowledged ones are stored and rejected ones are not.
     fn check(&self, entries: &[CommittedEntry]) {
         check(entries);
         let mut sides: BTreeMap<u64, (usize, i64)> = BTreeMap::new();
@@ -187,7 +187,7 @@ async fn fund(cluster: &Cluster) -> Vec<u32> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn transactions_over_leaders_on_different_machines_happen_as_a_whole_when_machines_crash() {
+async fn distributed_transactions_are_atomic_when_nodes_crash() {
     let mut cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
     let told = Arc::new(Told::default());
@@ -195,7 +195,7 @@ async fn transactions_over_leaders_on_different_machines_happen_as_a_whole_when_
         told.stop.store(false, Ordering::Relaxed);
         let clients = told.clients(&cluster, &accounts, 100 * u64::try_from(round).unwrap());
         told.wait_for_more(40).await;
-        // It leads some shard, and coordinates transactions that others decide.
+        // The victim leads some shard, and coordinates transactions that other nodes decide.
         let victim = round % 3;
         cluster.logs[victim].hold();
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -207,7 +207,7 @@ async fn transactions_over_leaders_on_different_machines_happen_as_a_whole_when_
     check_in_the_end(cluster, &told).await;
 }
 
-/// Lets everything end, and checks that what clients were told is what happened, the same everywhere.
+/// Waits for recovery, and asserts that all nodes have the same history and that it matches the clients' responses.
 async fn check_in_the_end(cluster: Cluster, told: &Told) {
     wait_until_resolved(&cluster).await;
     cluster.settle().await;
@@ -217,7 +217,7 @@ async fn check_in_the_end(cluster: Cluster, told: &Told) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn transactions_happen_as_a_whole_when_links_are_cut() {
+async fn distributed_transactions_are_atomic_when_links_are_cut() {
     let cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
     let told = Arc::new(Told::default());
@@ -235,7 +235,7 @@ async fn transactions_happen_as_a_whole_when_links_are_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_that_is_cut_off_refuses_and_says_that_nothing_was_stored() {
+async fn isolated_node_rejects_statements_and_stores_nothing() {
     let cluster = Cluster::start(1).await;
     cluster.execute(vec![deposit(1, 1, 1)]).await.unwrap();
     let leader = cluster.leader(ShardId(0)).await;
@@ -257,7 +257,7 @@ async fn a_machine_that_is_cut_off_refuses_and_says_that_nothing_was_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_that_happens_up_to_an_instant_is_decided_behind_its_barrier() {
+async fn instant_barrier_covers_all_earlier_transactions() {
     let cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
     let told = Arc::new(Told::default());
@@ -265,7 +265,7 @@ async fn everything_that_happens_up_to_an_instant_is_decided_behind_its_barrier(
     let mut barriers = Vec::new();
     for round in 0..30_usize {
         told.wait_for_more(2).await;
-        // Others are under way that began before and have an older time.
+        // Transfers with older timestamps may still be in flight.
         let newest = told.acknowledged.lock().iter().map(|(_, outcome)| outcome.timestamp).max();
         let (node, instant) = (&cluster.nodes[round % 3], newest.unwrap());
         barriers.push((instant, node.instant_barrier(instant, DEADLINE).await.unwrap()));
@@ -278,7 +278,7 @@ async fn everything_that_happens_up_to_an_instant_is_decided_behind_its_barrier(
         let covers = |entry: &CommittedEntry| entry.index <= barrier.get(entry.shard).index();
         let happened = entries.iter().filter(|entry| entry.entry.timestamp <= instant);
         for entry in happened.filter(|entry| !entry.entry.events.is_empty()) {
-            // Of a transaction, one part is the decision; whoever has that knows what else there is.
+            // It suffices to cover one part of a transaction, because that identifies the other parts.
             let attempt = entry.entry.step.committed().map(|(attempt, _)| attempt);
             let same = |other: &&CommittedEntry| {
                 attempt.is_some()

@@ -1,4 +1,4 @@
-//! A cluster that begins with one machine, grows and shrinks, while clients write.
+//! Tests of adding and removing cluster members while clients write.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::world::{Counting, Seeded, deposit};
 const SHARDS: u16 = 6;
 const PATIENCE: Duration = Duration::from_secs(40);
 
-/// One machine of a cluster.
+/// One member of a test cluster.
 struct Member {
     network: Network,
     cluster: Cluster,
@@ -93,7 +93,7 @@ impl Member {
         self.cluster.machine().id
     }
 
-    /// Waits until every shard has as many voters as `voters`, and leaders are even among `members`.
+    /// Waits until every shard has `voters` voters and `members` replicas, and the leaders are balanced.
     async fn wait_for(&self, voters: usize, members: usize) {
         let until = tokio::time::Instant::now() + PATIENCE;
         loop {
@@ -116,7 +116,7 @@ impl Member {
         }
     }
 
-    /// Waits until who votes is who is to, on all shards, the system's included.
+    /// Waits until all shards, including the system shard, have their target voters.
     async fn wait_until_settled(&self) -> ClusterStatus {
         let until = tokio::time::Instant::now() + PATIENCE;
         loop {
@@ -135,7 +135,7 @@ impl Member {
     }
 }
 
-/// What clients were told.
+/// The responses that clients received.
 #[derive(Default)]
 struct Told {
     acknowledged: Mutex<Vec<(u32, u64, Outcome)>>,
@@ -158,7 +158,7 @@ async fn in_pieces(
 }
 
 impl Told {
-    /// Everybody has what was acknowledged, and nothing that was refused.
+    /// Asserts that every member has all acknowledged writes and no rejected ones.
     async fn check_on(&self, members: &[&Member], barrier: &Positions) {
         for member in members {
             let until = tokio::time::Instant::now() + PATIENCE;
@@ -213,7 +213,7 @@ async fn a_cluster_grows_from_one_and_shrinks_while_clients_write() {
     );
     let fourth = Member::join(&seed).await;
     first.wait_for(3, 4).await;
-    // Who goes first: a voter, under load; the learner takes its place.
+    // Remove a voter under load. The learner replaces it.
     first.cluster.execute(Command::Remove(second.id())).await.unwrap();
     first.wait_for(3, 3).await;
     second.close().await;
@@ -230,11 +230,11 @@ async fn a_cluster_grows_from_one_and_shrinks_while_clients_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_that_stops_before_it_knows_of_its_admission_is_brought_in_when_it_is_back() {
+async fn node_that_restarts_before_applying_its_admission_still_joins() {
     let first = Member::found().await;
     let seed = first.cluster.machine().address.clone();
     let (listener, admission) = Member::ask_to_join(&seed).await;
-    // What it was told is not on its disk, and the system shard has not come.
+    // The node has lost the member list from its admission, and has not yet received the system shard.
     let second = Member::open(listener, Admission { members: Vec::new(), ..admission }).await;
     first.wait_for(1, 2).await;
     let mut changes = second.cluster.changes();
@@ -245,13 +245,13 @@ async fn a_machine_that_stops_before_it_knows_of_its_admission_is_brought_in_whe
     first.close().await;
 }
 
-/// The shards in which a machine votes, of a status that is settled.
+/// Returns the number of data shards in which a node votes.
 fn votes_of(status: &ClusterStatus, machine: MachineId) -> usize {
     status.shards.iter().filter(|shard| shard.voters.contains(&machine)).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shards_move_to_who_comes_and_off_who_is_drained_while_clients_write() {
+async fn votes_move_to_new_nodes_and_off_drained_nodes_under_load() {
     let first = Member::found().await;
     let seed = first.cluster.machine().address.clone();
     let second = Member::join(&seed).await;
@@ -270,13 +270,13 @@ async fn shards_move_to_who_comes_and_off_who_is_drained_while_clients_write() {
     first.wait_for(3, 4).await;
     let spread = first.wait_until_settled().await;
     assert!((4..=5).contains(&votes_of(&spread, fourth.id())), "{:#?}", spread.placement);
-    // The founder leaves, which led everything once.
+    // Drain the first node, which initially led every shard.
     third.cluster.execute(Command::Drain(first.id())).await.unwrap();
     let drained = third.wait_until_settled().await;
     assert_eq!(votes_of(&drained, first.id()), 0);
     assert!(drained.system.iter().all(|shard| !shard.voters.contains(&first.id())));
     assert_eq!(votes_of(&drained, fourth.id()), usize::from(SHARDS));
-    // It is wanted again, and gets a shard of its own.
+    // Restore it, and move one more vote to it explicitly.
     fourth.cluster.execute(Command::Restore(first.id())).await.unwrap();
     let restored = fourth.wait_until_settled().await;
     let shard = restored.shards.iter().find(|shard| !shard.voters.contains(&first.id())).unwrap();
@@ -298,7 +298,7 @@ async fn shards_move_to_who_comes_and_off_who_is_drained_while_clients_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_removed_is_told_and_takes_nothing_more() {
+async fn removed_node_is_notified_and_rejects_statements() {
     let first = Member::found().await;
     let second = Member::join(&first.cluster.machine().address.clone()).await;
     first.wait_for(1, 2).await;

@@ -1,4 +1,4 @@
-//! What happened, as the feed of a node tells it, and what must be true of it.
+//! Helpers that read a node's history from its feed and check its invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use rotabase_raft::{Node, Outcome};
 use crate::accounts::Accounts;
 use crate::world::DEADLINE;
 
-/// An event, where it stands.
+/// A decoded event with its log position.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Happened {
     pub(crate) shard: ShardId,
@@ -22,7 +22,7 @@ pub(crate) struct Happened {
     pub(crate) amount: i64,
 }
 
-/// All entries of the feed of a node that leads, as of now.
+/// Returns all entries of a node's feed, after a read barrier.
 pub(crate) async fn current_entries(node: &Node<Accounts>) -> Vec<CommittedEntry> {
     let barrier = node.read_barrier(DEADLINE).await.unwrap();
     while !node.applied().covers(&barrier) {
@@ -31,7 +31,7 @@ pub(crate) async fn current_entries(node: &Node<Accounts>) -> Vec<CommittedEntry
     entries(node)
 }
 
-/// All entries of a node's feed, shard after shard.
+/// Returns all entries of a node's feed, ordered by shard.
 pub(crate) fn entries(node: &Node<Accounts>) -> Vec<CommittedEntry> {
     let feed = node.feed();
     let mut entries = Vec::new();
@@ -64,8 +64,8 @@ pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<Happened> {
     all
 }
 
-/// Each account's versions are 1, 2, 3 … in the order of the log, no account is ever overdrawn, entries follow each
-/// other, and the times of an account's events never go back.
+/// Asserts that each account has gapless versions and non-decreasing timestamps and is never overdrawn, and that each
+/// shard's entries are in order.
 pub(crate) fn check(entries: &[CommittedEntry]) {
     let mut accounts: BTreeMap<u32, (Version, i64)> = BTreeMap::new();
     let mut times: BTreeMap<Vec<u8>, Timestamp> = BTreeMap::new();
@@ -85,12 +85,12 @@ pub(crate) fn check(entries: &[CommittedEntry]) {
     }
     for pair in entries.windows(2).filter(|pair| pair[0].shard == pair[1].shard) {
         assert!(pair[0].index < pair[1].index, "entries come in the order of the log");
-        // Between them may stand what prepared or decided only.
+        // Prepares and decisions without events may leave gaps in the sequence numbers.
         assert!(pair[0].entry.sequence < pair[1].entry.sequence, "entries build on each other");
     }
 }
 
-/// What was acknowledged stands where the answer said; what was refused is nowhere.
+/// Asserts that acknowledged events are at their reported positions and rejected events are absent.
 pub(crate) fn check_answers(
     entries: &[CommittedEntry],
     acknowledged: &[(u32, u64, Outcome)],

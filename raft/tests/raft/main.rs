@@ -1,5 +1,5 @@
-//! Shards of a node, and nodes of a cluster, from the outside: on storage in memory that can lose what was not
-//! synced, and on a directory.
+//! Tests of single nodes and clusters through the crate's public API, on disk and on in-memory storage that can lose
+//! unsynced writes.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

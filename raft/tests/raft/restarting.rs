@@ -1,4 +1,4 @@
-//! One node that ends, orderly or not, and comes back.
+//! Tests of restarting a single node after a clean shutdown or a crash.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::history::{check, current_entries, happened};
 use crate::world::{DEADLINE, deposit, execute, open_alone, open_as};
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_a_power_cut() {
+async fn acknowledged_writes_survive_a_power_cut() {
     let mut log = MemoryLog::new(3);
     for round in 0..4_u64 {
         let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
@@ -31,9 +31,9 @@ async fn what_was_acknowledged_survives_a_power_cut() {
     node.shutdown().await;
 }
 
-/// A machine without others writes its log without openraft, which goes on where that has stopped and the other way round.
+/// A single node writes its log without openraft. Each implementation must be able to continue the other's log.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_alone_may_be_one_among_others_later_and_alone_again() {
+async fn log_can_switch_between_sole_voter_and_openraft() {
     let mut log = MemoryLog::new(3);
     let mut terms = Vec::new();
     for (round, networked) in (0_u64..).zip([false, true, true, false, false, true]) {
@@ -48,7 +48,7 @@ async fn a_machine_alone_may_be_one_among_others_later_and_alone_again() {
         let status = node.status();
         assert!(status.iter().all(|shard| shard.leading && shard.voters.len() == 1));
         terms.push(status[0].term);
-        // In an orderly way or not.
+        // Alternate between a crash and a clean shutdown.
         if round % 2 == 0 {
             log = log.crash();
         }
@@ -59,7 +59,7 @@ async fn a_machine_alone_may_be_one_among_others_later_and_alone_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_is_opened_again() {
+async fn reopened_directory_keeps_its_events() {
     let directory = tempfile::tempdir().unwrap();
     let create = Some(Identity { cluster: uuid::Uuid::nil(), shards: 4 });
     let options = LogOptions { create, ..LogOptions::default() };
@@ -110,7 +110,7 @@ async fn a_statement_in_pieces_reads_each_aggregate_once() {
 }
 
 #[tokio::test]
-async fn a_failed_disk_ends_all_writing() {
+async fn disk_failure_stops_all_writes() {
     let log = MemoryLog::new(1);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     execute(&node, vec![deposit(1, 1, 1)]).await.unwrap();

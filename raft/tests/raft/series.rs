@@ -1,4 +1,4 @@
-//! Statements that were sent without waiting for the answer to the one before.
+//! Tests of pipelined statements, which a client sends without waiting for earlier responses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,16 @@ use crate::accounts::Accounts;
 use crate::history::{check, current_entries, happened};
 use crate::world::{Answer, DEADLINE, deposit, execute, one_in_each_shard, open_alone};
 
-/// The shards of the databases that series are put to: all accounts in one, or each in another.
+/// The shard counts to test: all accounts in one shard, and each in its own.
 const SHARDS: [u16; 2] = [1, 4];
 
-/// Four accounts, in as many shards as there are.
+/// Returns four accounts, spread over all shards.
 fn four_accounts(node: &Node<Accounts>) -> Vec<u32> {
     if node.shards() == 1 { vec![1, 2, 3, 4] } else { one_in_each_shard(node, 4) }
 }
 
-/// One statement for each account, again and again, and some for the same account one after the other. Tags count them.
+/// Returns statements that alternate between accounts, with some consecutive ones for the same account. Their tags
+/// count up from 0.
 fn series(accounts: &[u32]) -> Vec<(Vec<Request<Accounts>>, Metadata)> {
     let order = [0, 1, 1, 2, 3, 0, 0, 2, 1, 3, 3, 2];
     (0..)
@@ -34,7 +35,7 @@ async fn run(node: &Node<Accounts>, accounts: &[u32]) -> Vec<Answer> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_series_ends_as_if_each_had_waited() {
+async fn pipelined_statements_match_sequential_execution() {
     for shards in SHARDS {
         ends_as_if_each_had_waited(shards).await;
     }
@@ -45,7 +46,7 @@ async fn ends_as_if_each_had_waited(shards: u16) {
     let node = open_alone(MemoryStore::new(log)).await;
     let accounts = four_accounts(&node);
     let mut statements = series(&accounts);
-    // Refused, which holds up nobody.
+    // A refused statement does not affect the later ones.
     statements[4].0 = vec![deposit(accounts[3], -5, 4)];
     let answers = node.execute_series(statements, DEADLINE).await;
     assert_eq!(answers.len(), 12);
@@ -71,7 +72,7 @@ async fn ends_as_if_each_had_waited(shards: u16) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wherever_the_power_fails_no_statement_of_a_series_is_stored_without_those_before_it() {
+async fn power_failure_leaves_a_prefix_of_pipelined_statements() {
     for shards in SHARDS {
         survives_a_power_failure(shards).await;
     }
@@ -102,12 +103,12 @@ async fn survives_a_power_failure(shards: u16) {
         }
     }
     assert_eq!((lengths.first(), lengths.last()), (Some(&0), Some(&12)));
-    // Those of one shard are one entry.
+    // Consecutive statements for one shard may share an entry, so there are fewer crash points than statements.
     assert!(lengths.len() > usize::from(shards), "it was cut short: {lengths:?}");
 }
 
 #[tokio::test]
-async fn a_statement_that_waits_for_who_holds_its_aggregate_holds_up_those_behind_it() {
+async fn blocked_statement_delays_later_pipelined_statements() {
     for shards in SHARDS {
         holds_up_those_behind_it(shards).await;
     }

@@ -1,4 +1,4 @@
-//! Three machines that talk over sockets.
+//! Tests of three nodes that communicate over loopback TCP.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -84,7 +84,7 @@ impl Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_agree_over_sockets_and_go_on_without_one() {
+async fn nodes_replicate_over_tcp_and_tolerate_one_failure() {
     let cluster = Cluster::start().await;
     let accounts = one_in_each_shard(&cluster.nodes[0], SHARDS);
     let mut tag = 0;
@@ -106,7 +106,7 @@ async fn machines_agree_over_sockets_and_go_on_without_one() {
     for node in &cluster.nodes[1..] {
         for account in &accounts {
             tag += 1;
-            // What was sent to the machine that is gone has an outcome that nobody knows.
+            // A statement forwarded to the stopped node has an unknown outcome.
             let unknown = |answer| matches!(answer, Err(WriteError::<Accounts>::OutcomeUnknown));
             while unknown(execute(node, vec![deposit(*account, 1, tag)]).await) {}
         }
@@ -140,7 +140,7 @@ async fn a_follower_that_is_far_behind_catches_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_no_message_ends_the_connection_and_nothing_else() {
+async fn malformed_input_closes_only_its_connection() {
     let cluster = Cluster::start().await;
     let random = Seeded::new(7);
     let address = cluster.addresses[&MachineId(1)].clone();
@@ -156,7 +156,7 @@ async fn what_is_no_message_ends_the_connection_and_nothing_else() {
         socket.write_all(&bytes).await.unwrap();
         socket.shutdown().await.unwrap();
         let mut answer = Vec::new();
-        // The other end may have closed it before it was read.
+        // The server may reset the connection first.
         let _ = socket.read_to_end(&mut answer).await;
     }
     let account = one_in_each_shard(&cluster.nodes[0], 1)[0];
@@ -176,7 +176,7 @@ impl Guests for Echo {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_are_refused_and_guests_are_answered() {
+async fn non_members_are_rejected_but_guest_requests_are_served() {
     let cluster = Cluster::start().await;
     let id = MachineId(1);
     for stranger in [identity(2, 2), identity(1, 9)] {
@@ -193,14 +193,14 @@ async fn strangers_are_refused_and_guests_are_answered() {
     cluster.stop().await;
 }
 
-/// What a machine hears of another.
+/// A notification about a peer's connection.
 #[derive(Debug, PartialEq, Eq)]
 enum Heard {
     Lost(MachineId),
     Found(MachineId),
 }
 
-/// Answers nothing, and passes on who is lost and found.
+/// A service that only reports when peers exit and connect.
 #[derive(Debug)]
 struct Listening(mpsc::UnboundedSender<Heard>);
 
@@ -231,7 +231,7 @@ impl Session for Silent {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_that_takes_no_connections_any_more_is_lost_to_all_others_until_it_is_back() {
+async fn peers_are_notified_when_a_node_stops_and_returns() {
     let mut cluster = Cluster::start().await;
     for (tag, account) in (0..).zip(one_in_each_shard(&cluster.nodes[0], SHARDS)) {
         execute(&cluster.nodes[0], vec![deposit(account, 1, tag)]).await.unwrap();

@@ -1,5 +1,4 @@
-//! Statements over several shards: all of one happens or nothing, wherever the power fails, and what nobody ends any
-//! more is ended without anyone asking.
+//! Tests of two-phase commit: atomicity under a power failure at any step, and automatic recovery of orphaned prepares.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,7 +16,7 @@ use crate::cluster::Cluster;
 use crate::history::{check, current_entries, entries, happened};
 use crate::world::{DEADLINE, deposit, execute, one_in_each_shard, open_alone, open_as};
 
-/// The tag of the statement under test; everything before it has another.
+/// The tag of the statement under test. Setup statements use other tags.
 const TAG: u64 = 7777;
 
 fn shards_of(entries: &[CommittedEntry], tag: u64) -> BTreeMap<ShardId, usize> {
@@ -28,12 +27,12 @@ fn shards_of(entries: &[CommittedEntry], tag: u64) -> BTreeMap<ShardId, usize> {
     shards
 }
 
-/// A long event, so that a few of them fill an entry.
+/// Returns a request for an event so large that a few fill an entry.
 fn note(id: u32) -> Request<Accounts> {
     Request::new(id, Command::Note { bytes: 700 << 10, tag: TAG })
 }
 
-/// The statements whose every step is cut short: what they emit, and in how many shards.
+/// Returns the statements to interrupt at every step, each with its name and the number of shards that it writes.
 fn statements(accounts: &[u32]) -> Vec<(&'static str, Vec<Request<Accounts>>, usize)> {
     let [first, second, third] = accounts else { panic!("three accounts") };
     vec![
@@ -53,7 +52,7 @@ fn statements(accounts: &[u32]) -> Vec<(&'static str, Vec<Request<Accounts>>, us
     ]
 }
 
-/// Runs the statement while only so many changes still become durable. None if the power failed before it ended.
+/// Runs a statement while only `changes` more changes are synced. Returns `None` if syncing stops before it finishes.
 async fn run_until_power_fails(
     node: &Node<Accounts>,
     log: &Arc<MemoryLog>,
@@ -66,7 +65,7 @@ async fn run_until_power_fails(
         while !log.is_held() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        // What is acknowledged with the last change is heard of.
+        // Allow time for a response to the last synced change.
         tokio::time::sleep(Duration::from_millis(3)).await;
     };
     tokio::select! { biased;
@@ -75,7 +74,7 @@ async fn run_until_power_fails(
     }
 }
 
-/// Executes a statement of few requests at once, and a longer one in pieces.
+/// Executes a small statement directly, and a larger one in pieces.
 async fn in_pieces(
     node: &Node<Accounts>,
     requests: Vec<Request<Accounts>>,
@@ -101,12 +100,12 @@ async fn wait_until_resolved(node: &Node<Accounts>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wherever_the_power_fails_all_of_a_statement_happened_or_nothing() {
+async fn statement_is_atomic_under_power_failure_at_every_step() {
     for case in 0..5 {
         let (mut seen_nothing, mut seen_all) = (false, false);
         for changes in 0.. {
             let log = MemoryLog::new(3);
-            // With openraft and without.
+            // Alternate between openraft and the sole voter.
             let networked = case % 2 == 1;
             let open = async |log: &Arc<MemoryLog>| {
                 let store = MemoryStore::new(Arc::clone(log));
@@ -140,7 +139,7 @@ async fn wherever_the_power_fails_all_of_a_statement_happened_or_nothing() {
             assert!(times.len() <= 1, "one statement has one time: {told}");
             seen_all |= events > 0;
             seen_nothing |= events == 0;
-            // Nothing is held any more, and all goes on.
+            // No reservation remains, so new writes succeed.
             for account in &accounts {
                 execute(&node, vec![deposit(*account, 1, 2)]).await.unwrap();
             }
@@ -158,9 +157,9 @@ fn is_read(request: &Request<Accounts>) -> bool {
     matches!(request.command, Some(Command::Move { amount: 0, .. }))
 }
 
-/// Transfers between accounts in all shards, while the power fails again and again: no money is made or lost.
+/// Cross-shard transfers preserve the total balance through repeated power failures.
 #[tokio::test(flavor = "multi_thread")]
-async fn transfers_under_power_cuts_make_and_lose_nothing() {
+async fn transfers_preserve_the_total_through_power_cuts() {
     const ACCOUNTS: u32 = 12;
     let mut log = MemoryLog::new(4);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
@@ -219,9 +218,9 @@ async fn transfers_under_power_cuts_make_and_lose_nothing() {
     }
 }
 
-/// A refused part leaves no trace in the shard that had accepted its own.
+/// A refusal in one shard leaves no trace in the shard that accepted its part.
 #[tokio::test]
-async fn what_one_shard_refuses_the_others_do_not_log() {
+async fn refusal_in_one_shard_logs_nothing_in_others() {
     let log = MemoryLog::new(2);
     let node = open_alone(MemoryStore::new(log)).await;
     let accounts = one_in_each_shard(&node, 2);
@@ -233,9 +232,9 @@ async fn what_one_shard_refuses_the_others_do_not_log() {
     node.shutdown().await;
 }
 
-/// A statement so long that it is prepared while the rest is decided, and then refused or dropped.
+/// The statement is large enough to prepare entries early, and is then refused or dropped.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_statement_that_is_given_up_leaves_nothing_and_holds_nothing() {
+async fn aborted_large_statement_leaves_no_events_or_reservations() {
     let log = MemoryLog::new(2);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     let accounts = one_in_each_shard(&node, 2);
@@ -253,7 +252,7 @@ async fn a_long_statement_that_is_given_up_leaves_nothing_and_holds_nothing() {
         } else {
             drop(write);
         }
-        // Waits for the aggregates until they are let go.
+        // This waits until the reservations are released.
         execute(&node, accounts.iter().map(|id| deposit(*id, 1, 3)).collect()).await.unwrap();
         wait_until_resolved(&node).await;
     }
@@ -261,7 +260,7 @@ async fn a_long_statement_that_is_given_up_leaves_nothing_and_holds_nothing() {
     check(&entries);
     assert!(shards_of(&entries, TAG).is_empty());
     assert_eq!(happened(&entries).len(), 4);
-    // The same long statement, ended well.
+    // The same statement succeeds if it is committed.
     let mut write = node.begin(Metadata::default());
     for _ in 0..3 {
         let piece = (0..4).map(|at| note(accounts[at % 2])).collect();
@@ -274,9 +273,8 @@ async fn a_long_statement_that_is_given_up_leaves_nothing_and_holds_nothing() {
     node.shutdown().await;
 }
 
-/// Whoever stops waiting for a commit does not stop it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_commit_that_nobody_waits_for_ends_all_the_same() {
+async fn commit_continues_after_the_caller_times_out() {
     let log = MemoryLog::new(2);
     let node = open_alone(MemoryStore::new(Arc::clone(&log))).await;
     let accounts = one_in_each_shard(&node, 2);
@@ -293,9 +291,9 @@ async fn a_commit_that_nobody_waits_for_ends_all_the_same() {
     node.shutdown().await;
 }
 
-/// Three voters of which the one that leads all shards fails in the middle: another one ends what it prepared.
+/// The leader of three voters crashes during a two-phase commit, and its successor resolves the prepares.
 #[tokio::test(flavor = "multi_thread")]
-async fn another_machine_ends_what_a_leader_prepared() {
+async fn new_leader_resolves_the_prepares_of_a_crashed_leader() {
     for cut in [1, 2, 3, 4, 6, 8] {
         let mut cluster = Cluster::start(1).await;
         let leader = cluster.leader(ShardId(0)).await;

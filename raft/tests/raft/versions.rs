@@ -1,4 +1,4 @@
-//! Machines of several versions, as a cluster has them while it is upgraded.
+//! Tests of nodes with different protocol versions, as during a rolling upgrade.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Versions that a program speaks.
+/// Returns a range of supported protocol versions.
 const fn speaks(oldest: u16, newest: u16) -> Versions {
     Versions { oldest, newest }
 }
@@ -28,7 +28,7 @@ async fn eventually(what: &str, holds: impl Fn() -> bool) {
     }
 }
 
-/// Machines with the programs of these versions, numbered from 1.
+/// A set of nodes with configurable protocol versions, numbered from 1.
 struct Machines {
     addresses: Members,
     networks: Vec<Network>,
@@ -58,7 +58,7 @@ impl Machines {
         network
     }
 
-    /// Stops a machine and starts it with another program.
+    /// Restarts a node with a different range of protocol versions.
     async fn upgrade(&mut self, id: u32, program: Versions) {
         let at = usize::try_from(id).unwrap() - 1;
         self.networks[at].stop().await;
@@ -66,14 +66,14 @@ impl Machines {
         self.networks[at] = self.open(program, id, listener);
     }
 
-    /// Waits until all machines reach each other.
+    /// Waits until all nodes are connected to each other.
     async fn meet(&self) {
         let others = |id: u32| self.addresses.keys().filter(move |it| **it != MachineId(id));
         let reaches = |(id, network): (u32, &Network)| others(id).all(|it| network.reaches(*it));
         eventually("all are connected", || (1..).zip(&self.networks).all(reaches)).await;
     }
 
-    /// Waits until these machines know that all speak a version.
+    /// Waits until each of these nodes reports `level` as the common protocol version.
     async fn agree(machines: &[Network], level: u16) {
         let agree = || machines.iter().all(|machine| machine.level() == level);
         eventually(&format!("all speak version {level}"), agree).await;
@@ -87,7 +87,7 @@ impl Machines {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_speaks_a_new_version_once_all_machines_do() {
+async fn protocol_level_rises_once_all_nodes_are_upgraded() {
     let (released, next) = (speaks(4, 4), speaks(4, 5));
     let mut machines = Machines::start(&[released; 3]).await;
     for id in 1..=3 {
@@ -95,7 +95,7 @@ async fn a_cluster_speaks_a_new_version_once_all_machines_do() {
         machines.meet().await;
         Machines::agree(&machines.networks, if id == 3 { 5 } else { 4 }).await;
     }
-    // One that is down counts with what it has spoken last.
+    // A node that is down counts with its last version.
     for (next_program, level) in [(released, 5), (next, 4)] {
         machines.networks[2].stop().await;
         eventually("it is missed", || {
@@ -112,7 +112,7 @@ async fn a_cluster_speaks_a_new_version_once_all_machines_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_without_a_common_version_do_not_talk() {
+async fn nodes_without_a_common_version_do_not_connect() {
     let machines = Machines::start(&[speaks(4, 5), speaks(6, 7)]).await;
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert!(!machines.networks[0].reaches(MachineId(2)));
@@ -130,7 +130,7 @@ impl Guests for Echo {
 }
 
 #[tokio::test]
-async fn a_guest_is_answered_by_a_machine_of_another_version() {
+async fn guest_request_works_across_protocol_versions() {
     let machines = Machines::start(&[speaks(PROTOCOL_VERSION - 1, PROTOCOL_VERSION + 1)]).await;
     machines.networks[0].welcome_guests(Arc::new(Echo));
     let address = &machines.addresses[&MachineId(1)];
@@ -139,9 +139,9 @@ async fn a_guest_is_answered_by_a_machine_of_another_version() {
     machines.stop().await;
 }
 
-/// What machines of the first release say to later ones, which read it: nobody can change it any more.
+/// Later releases parse the first release's version rejection, so its bytes must not change.
 #[tokio::test]
-async fn a_version_is_refused_in_the_words_of_the_first_release() {
+async fn version_rejection_matches_the_first_release() {
     let machines = Machines::start(&[speaks(4, 4)]).await;
     let mut socket = TcpStream::connect(&machines.addresses[&MachineId(1)]).await.unwrap();
     let mut greeting = b"whatever a later version says".to_vec();
@@ -152,7 +152,7 @@ async fn a_version_is_refused_in_the_words_of_the_first_release() {
     let mut refusal = b"\x01\x00\x31this node speaks version 4 of the protocol, not 5".to_vec();
     seal(&[], &mut refusal);
     let mut heard = Vec::new();
-    // It hangs up after that.
+    // The server disconnects after the rejection.
     socket.read_to_end(&mut heard).await.unwrap();
     assert_eq!(heard[4..], refusal, "{}", String::from_utf8_lossy(&heard));
     machines.stop().await;

@@ -1,4 +1,4 @@
-//! What a node needs of the world, and short ways to ask it.
+//! A deterministic test environment, and helpers to open nodes and execute statements.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -15,7 +15,7 @@ use crate::accounts::{Accounts, Command};
 
 pub(crate) const DEADLINE: Duration = Duration::from_secs(20);
 
-/// A clock that goes on by a microsecond whenever it is read.
+/// A clock that advances by a microsecond on every read.
 #[derive(Debug, Default)]
 pub(crate) struct Counting(AtomicI64);
 
@@ -25,7 +25,7 @@ impl Clock for Counting {
     }
 }
 
-/// Not random at all, but never the same.
+/// A deterministic pseudorandom number generator.
 #[derive(Debug)]
 pub(crate) struct Seeded(AtomicU64);
 
@@ -65,7 +65,7 @@ pub(crate) async fn open(
     open_as(id, machines, false, store, router).await
 }
 
-/// The same; `networked` says that there may be others later.
+/// Opens a node. `networked` makes it use openraft even without peers.
 pub(crate) async fn open_as(
     id: u32,
     machines: u32,
@@ -99,7 +99,7 @@ pub(crate) async fn execute(node: &Node<Accounts>, requests: Vec<Request<Account
     node.execute(requests, Metadata::default(), DEADLINE).await
 }
 
-/// Accounts that live in different shards, one for each of `count` shards, in ascending order of shards.
+/// Returns one account in each of the first `count` shards, in shard order.
 pub(crate) fn one_in_each_shard(node: &Node<Accounts>, count: u16) -> Vec<u32> {
     (0..count)
         .map(|shard| {

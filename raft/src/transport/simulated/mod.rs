@@ -1,10 +1,10 @@
-//! The transport of a simulation: machines of one process whose messages take time and get lost, doubled and overtaken,
-//! as the [`NetworkConditions`] says.
+//! The simulation's in-process transport. It delays, drops, duplicates and reorders messages as its
+//! [`NetworkConditions`] specify.
 //!
-//! What holds between real machines holds here: a stream of appends and the questions to one machine arrive in order or
-//! their connection breaks, and then all that was asked over it is lost; single messages may arrive in any order, twice,
-//! or never. Whoever has died answers nobody, and what was on its way to it is not heard by who comes after it. Machines
-//! talk to each other if each takes the other for a member, and who was one hears that it is none any more.
+//! It gives the same guarantees as the real network. A stream of appends and the requests to one node arrive in order,
+//! or their connection breaks and everything in flight on it is lost. Single Raft messages may arrive in any order,
+//! twice or never. A crashed node does not respond, and messages in flight to it do not reach it after a restart. Two
+//! nodes communicate only if each regards the other as a member, and a removed node is notified of its removal.
 
 mod stream;
 
@@ -35,25 +35,25 @@ use crate::transport::{
     AppendAnswers, CallError, CallFailure, Replica, Route, Service, Session, Transport, unreachable,
 };
 
-/// After how long without an answer a connection is given up.
+/// The time without a response after which a connection breaks.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// What becomes of messages, and who does what is done when they arrive.
+/// The simulation's control over message delivery and the tasks that handle messages.
 pub trait NetworkConditions: Debug + Send + Sync + 'static {
-    /// After how long each copy of a message arrives; none if it is lost.
+    /// Returns the delay of each copy of a message. An empty list means that it is lost.
     fn fate(&self, from: MachineId, to: MachineId) -> Vec<Duration>;
 
-    /// Whether messages get from one machine to another at all, as far as the first one knows.
+    /// Returns whether the link from `from` to `to` appears to be up.
     fn is_open(&self, from: MachineId, to: MachineId) -> bool;
 
-    /// Starts a task of a machine.
+    /// Spawns a task that belongs to `machine`.
     fn start(&self, machine: MachineId, task: BoxFuture<'static, ()>);
 
-    /// A machine's replica of a shard has voted in a term and says so. The shards of each node have a number of their own.
+    /// Reports that a node's replica granted a vote in `term`. `shard` includes the network space.
     fn promised(&self, machine: MachineId, shard: (u8, ShardId), term: u64);
 }
 
-/// The network.
+/// A simulated network of nodes in one process.
 #[derive(Debug)]
 pub struct SimulatedNetwork {
     conditions: Arc<dyn NetworkConditions>,
@@ -75,21 +75,21 @@ impl Debug for NetworkState {
     }
 }
 
-/// A machine that lives.
+/// The network state of a running node.
 struct Attached {
-    /// The cluster, and the shards of its database.
+    /// The cluster ID and the number of data shards.
     identity: (Uuid, u16),
     services: BTreeMap<u8, Arc<dyn Service>>,
     guests: Option<Arc<dyn Guests>>,
     members: Members,
-    /// The last number that a machine of the cluster was given, as far as is known there.
+    /// The highest assigned node id that this node knows of.
     last: MachineId,
     removal_notice: watch::Sender<bool>,
-    /// Told when it dies.
+    /// Becomes `true` when the node crashes.
     died: watch::Sender<bool>,
 }
 
-/// Over which one machine asks another.
+/// A connection that carries one node's requests to another.
 struct Connection {
     sessions: Mutex<BTreeMap<u8, Arc<dyn Session>>>,
     last_arrival: Mutex<tokio::time::Instant>,
@@ -97,12 +97,12 @@ struct Connection {
 }
 
 impl SimulatedNetwork {
-    /// A network without machines.
+    /// Creates a network without nodes.
     pub fn new(conditions: Arc<dyn NetworkConditions>) -> Arc<Self> {
         Arc::new(Self { conditions, state: Mutex::default() })
     }
 
-    /// The end of the network that `machine` gets, with its cluster and the shards of that.
+    /// Attaches a node and returns its endpoint. `identity` is its cluster ID and number of data shards.
     pub fn attach(
         self: &Arc<Self>,
         machine: MachineId,
@@ -121,7 +121,7 @@ impl SimulatedNetwork {
         Arc::new(Attachment { network: Arc::clone(self), machine, space: 0 })
     }
 
-    /// A machine has died. It can be attached anew.
+    /// Detaches a crashed node. It can be attached again.
     pub fn remove(&self, machine: MachineId) {
         let died = {
             let mut state = self.state.lock();
@@ -134,7 +134,7 @@ impl SimulatedNetwork {
         }
     }
 
-    /// Puts a question to a machine as somebody who is no member, within a task of that machine.
+    /// Sends an admin request directly to a node. Call it from a task of that node.
     pub async fn ask_as_guest(
         &self,
         machine: MachineId,
@@ -150,7 +150,7 @@ impl SimulatedNetwork {
         self.state.lock().machines.get_mut(&machine).map(work)
     }
 
-    /// Ends the connections over which one machine asks another.
+    /// Breaks the connections whose client and server satisfy `ends`.
     fn break_connections(&self, ends: impl Fn(MachineId, MachineId) -> bool) {
         let ended = {
             let mut state = self.state.lock();
@@ -177,7 +177,7 @@ impl SimulatedNetwork {
         state.replicas.get(&(space, route.shard, route.to)).map(|(_, replica)| replica.clone())
     }
 
-    /// Whether two machines that can hear each other talk to each other.
+    /// Returns whether the member lists of two nodes allow a connection. Notifies a removed sender of its removal.
     fn admits(&self, from: MachineId, to: MachineId) -> bool {
         let state = self.state.lock();
         let (Some(here), Some(there)) = (state.machines.get(&from), state.machines.get(&to)) else {
@@ -190,18 +190,18 @@ impl SimulatedNetwork {
         admitted && here.members.contains_key(&to)
     }
 
-    /// Told when the machine that lives now dies.
+    /// Returns a watch that fires when the node's current run crashes.
     fn life(&self, machine: MachineId) -> Option<watch::Receiver<bool>> {
         self.with(machine, |attached| attached.died.subscribe())
     }
 }
 
-/// One machine's end of the network.
+/// One node's endpoint of the simulated network.
 #[derive(Clone, Debug)]
 struct Attachment {
     network: Arc<SimulatedNetwork>,
     machine: MachineId,
-    /// The node of the machine that it is for.
+    /// The network space, which selects the control node or the data node.
     space: u8,
 }
 
@@ -214,7 +214,7 @@ impl Attachment {
         self.network.replica((self.space, self.machine), route)
     }
 
-    /// Asks a replica and brings its answer back, if all goes well.
+    /// Sends a Raft RPC to a replica, subject to simulated delay, loss and duplication.
     fn ask<Q, A, E, F>(
         &self,
         (what, route): (RPCTypes, Route),
@@ -243,7 +243,7 @@ impl Attachment {
                     let back = there.network.conditions.fate(to, there.machine);
                     if let Some(delay) = back.first() {
                         tokio::time::sleep(*delay).await;
-                        // A second answer is not heard.
+                        // Only the first response is used.
                         let _ = reply.try_send(answer);
                     }
                 };
@@ -303,7 +303,7 @@ impl ClusterNetwork for Attachment {
     }
 
     fn claim(&self) -> watch::Receiver<Option<Claim>> {
-        // There is one cluster.
+        // The simulation has only one cluster, so there are no claims.
         watch::channel(None).1
     }
 
@@ -375,7 +375,7 @@ impl Transport for Attachment {
         let connection = if Transport::reaches(self, machine) {
             self.connection(machine)
         } else {
-            // What cannot be said ends the connection, and what is held for it there.
+            // A failed send breaks the connection, which releases the peer's session.
             self.network.break_connection(self.machine, machine);
             None
         };
@@ -387,7 +387,7 @@ impl Transport for Attachment {
         let delay = self.fate(machine).into_iter().next();
         let arrives = delay.map(|delay| {
             let mut last = connection.last_arrival.lock();
-            // In the order in which they were sent, however close.
+            // Make arrival times strictly increasing, which preserves the send order.
             *last = (*last + Duration::from_nanos(1)).max(tokio::time::Instant::now() + delay);
             *last
         });
@@ -398,7 +398,7 @@ impl Transport for Attachment {
             let from = self.machine;
             let task = async move {
                 tokio::time::sleep_until(arrives).await;
-                // What is held for a connection is let go when it ends, whatever it is asked meanwhile.
+                // The weak reference lets a broken connection drop its session despite in-flight requests.
                 let session = session.and_then(|session| session.upgrade());
                 let Some(answer) = session.map(|session| session.call(request)) else { return };
                 let bytes = tokio::select! { biased;
@@ -408,7 +408,7 @@ impl Transport for Attachment {
                 match there.network.conditions.fate(machine, from).first() {
                     Some(delay) => {
                         tokio::time::sleep(*delay).await;
-                        // Whoever asked may have gone.
+                        // The requester may have gone.
                         let _ = reply.try_send(bytes);
                     }
                     None => there.network.break_connection(from, machine),

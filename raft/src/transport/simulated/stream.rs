@@ -1,4 +1,4 @@
-//! Streams of appends: in order, and over one connection, so that whatever is lost ends the stream.
+//! Simulated replication streams. They are ordered like a TCP connection, so any lost message ends the stream.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -13,11 +13,11 @@ use crate::replica::type_config::TypeConfig;
 use crate::runtime;
 use crate::transport::{AppendAnswers, CallError, Route, unreachable};
 
-/// The appends of one stream that are on their way at a time.
+/// The maximum number of in-flight appends per stream.
 const STREAM_WINDOW: usize = 64;
 
 impl Attachment {
-    /// Sends appends to a replica as they come.
+    /// Opens a stream of append requests to a replica.
     #[expect(clippy::unused_async, reason = "whoever calls it awaits a connection elsewhere")]
     pub(super) async fn stream(
         self,
@@ -43,8 +43,8 @@ impl Attachment {
         Ok(Box::pin(answers))
     }
 
-    /// Has a stream's appends arrive one after the other, until its sender is not interested any more: requests that
-    /// are taken later would be missing in the stream that follows.
+    /// Forwards a stream's requests in order until the sender drops its side. A request taken after that would be
+    /// missing from the next stream.
     async fn pump_while(
         self,
         route: Route,
@@ -69,7 +69,7 @@ impl Attachment {
         let mut last = tokio::time::Instant::now();
         while let Some(request) = requests.next().await {
             let mut copies = self.fate(route.machine.id).into_iter();
-            // What is lost is waited for, for a while.
+            // A lost request ends the stream.
             let Some(delay) = copies.next() else { return };
             last = last.max(tokio::time::Instant::now() + delay);
             for delay in copies {
@@ -78,7 +78,7 @@ impl Attachment {
                 let task = async move {
                     tokio::time::sleep(delay).await;
                     if let Some(replica) = here.replica(&receiver) {
-                        // Nobody waits for a second answer.
+                        // The response to a duplicate is ignored.
                         let _ = replica.append_entries(again).await;
                     }
                 };
@@ -124,11 +124,11 @@ impl Attachment {
     }
 }
 
-/// What was sent over a stream.
+/// The sending progress of a stream.
 #[derive(Default)]
 struct Sent {
     requests: AtomicUsize,
-    /// Whether there will be no more.
+    /// Whether all requests have been sent.
     all: AtomicBool,
 }
 
@@ -140,7 +140,7 @@ struct Answers {
     sent: Arc<Sent>,
     heard: usize,
     ended: bool,
-    /// Dropped with this, which stops the sender.
+    /// Stops the forwarding task when dropped.
     _wanted: oneshot::Sender<()>,
 }
 
