@@ -1,5 +1,5 @@
-//! What a domain is: aggregates that decide and evolve. Everything else in this crate and in the raft crate
-//! is generic over it.
+//! The [`Domain`] trait, which defines the aggregates, commands and events of an event-sourced model. The storage code
+//! of this crate and the raft crate are generic over it.
 
 use std::error::Error;
 use std::fmt::{Debug, Display};
@@ -7,96 +7,99 @@ use std::hash::Hash;
 
 use smallvec::SmallVec;
 
-/// The events that one command emits; mostly one.
+/// The events that one command emits, usually one.
 pub type Events<D> = SmallVec<[<D as Domain>::Event; 1]>;
 
-/// The number and the schema version of an event type, as stored.
+/// The stored type number and schema version of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventKind {
-    /// Which event; never reused for another.
+    /// The number of the event type. A number is never reused for another type.
     pub event_type: u16,
-    /// Which shape of its payload, from 1.
+    /// The version of the payload's schema, starting at 1.
     pub schema_version: u16,
 }
 
-/// Stored bytes are not what this domain wrote.
+/// An error for bytes that are not a valid encoding.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("could not decode {what}: {reason}")]
 pub struct DecodeError {
-    /// What was being decoded.
+    /// A description of the value that was being decoded.
     pub what: &'static str,
-    /// Why it failed.
+    /// The reason for the failure.
     pub reason: String,
 }
 
-/// A domain: the aggregates of one write model, their commands and their events.
+/// An event-sourced write model: its aggregates, commands and events.
 ///
-/// `decide` and `evolve` are pure: the same state and input give the same result on every machine, for ever.
-/// All rules are in `decide`; `evolve` only moves data and cannot fail, because what is recorded has happened.
+/// `decide` and `evolve` must be pure: the same state and input give the same result on every node, at any time. All
+/// rules belong in `decide`. `evolve` only updates the state and cannot fail, because a recorded event is a fact.
 pub trait Domain: Debug + Send + Sync + Sized + 'static {
-    /// What identifies an aggregate, its type included.
+    /// The identifier of an aggregate, including its type.
     type Id: Clone + Debug + Display + Eq + Ord + Hash + Send + Sync + 'static;
-    /// The state of an aggregate, folded from its events.
+    /// The state of an aggregate, built by applying its events in order.
     type State: Clone + Debug + PartialEq + Send + Sync + 'static;
-    /// What an aggregate is asked to do.
+    /// A request to change one aggregate.
     type Command: Clone + Debug + Send + Sync + 'static;
-    /// What has happened to an aggregate.
+    /// A recorded change to one aggregate.
     type Event: Clone + Debug + PartialEq + Send + Sync + 'static;
-    /// Why a command was refused.
+    /// The error for a command that breaks a domain rule.
     type Refusal: Clone + Debug + PartialEq + Error + Send + Sync + 'static;
 
-    /// The state of an aggregate that has no events yet.
+    /// Returns the state of an aggregate that has no events.
     fn initial(id: &Self::Id) -> Self::State;
 
-    /// Decides what `command` does to the aggregate; an empty list means there is nothing to do.
+    /// Validates `command` against the aggregate's state and returns the resulting events. An empty list means that
+    /// nothing changes.
     fn decide(
         id: &Self::Id,
         state: &Self::State,
         command: &Self::Command,
     ) -> Result<Events<Self>, Self::Refusal>;
 
-    /// Which part of its aggregate a command changes, if that is there before: 0 for the aggregate itself. Who has locked
-    /// that part keeps others from it.
+    /// Returns the key of the existing part of the aggregate that a command changes: 0 for the aggregate itself, or
+    /// `None` if it changes no existing part. Another transaction's row lock on that part blocks the command.
     fn changed_part(_command: &Self::Command) -> Option<u128> {
         Some(0)
     }
 
-    /// Applies a recorded event.
+    /// Applies a recorded event to `state`.
     fn evolve(state: &mut Self::State, event: &Self::Event);
 
-    /// Appends the stored form of an id, of at most [`AGGREGATE_ID_BYTES_MAX`] bytes; equal ids give equal bytes.
+    /// Appends the encoded id, which must not exceed [`AGGREGATE_ID_BYTES_MAX`] bytes. Equal ids must have equal
+    /// encodings.
     fn encode_id(id: &Self::Id, out: &mut Vec<u8>);
 
-    /// Reads what [`Domain::encode_id`] wrote.
+    /// Decodes the output of [`Domain::encode_id`].
     fn decode_id(bytes: &[u8]) -> Result<Self::Id, DecodeError>;
 
-    /// Appends the payload of an event in its newest schema version.
+    /// Appends an event's payload in the newest schema version, and returns its type and that version.
     fn encode_event(event: &Self::Event, out: &mut Vec<u8>) -> EventKind;
 
-    /// Reads a payload of any schema version there ever was, upcast to the newest.
+    /// Decodes a payload of any past or current schema version, and upcasts it to the newest.
     fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Self::Event, DecodeError>;
 
-    /// Appends a command, for the machine that decides it.
+    /// Encodes a command for forwarding to the shard's leader.
     fn encode_command(command: &Self::Command, out: &mut Vec<u8>);
 
-    /// Reads what [`Domain::encode_command`] wrote.
+    /// Decodes the output of [`Domain::encode_command`].
     fn decode_command(bytes: &[u8]) -> Result<Self::Command, DecodeError>;
 
-    /// Appends a refusal, for the machine that asked.
+    /// Encodes a refusal for the node that forwarded the command.
     fn encode_refusal(refusal: &Self::Refusal, out: &mut Vec<u8>);
 
-    /// Reads what [`Domain::encode_refusal`] wrote.
+    /// Decodes the output of [`Domain::encode_refusal`].
     fn decode_refusal(bytes: &[u8]) -> Result<Self::Refusal, DecodeError>;
 
-    /// Appends the state of an aggregate for a snapshot.
+    /// Encodes the state of an aggregate for a snapshot.
     fn encode_state(state: &Self::State, out: &mut Vec<u8>);
 
-    /// Reads what [`Domain::encode_state`] wrote; an error makes the snapshot void and the log is read instead.
+    /// Decodes the output of [`Domain::encode_state`]. On an error, the snapshot is ignored and the state is rebuilt
+    /// from the log.
     fn decode_state(id: &Self::Id, bytes: &[u8]) -> Result<Self::State, DecodeError>;
 
-    /// Roughly how many bytes of memory a state takes; constant time.
+    /// Returns the approximate memory size of a state in bytes. Must run in constant time.
     fn state_bytes(state: &Self::State) -> usize;
 }
 
-/// The longest stored form of an aggregate's id.
+/// The maximum length of an encoded aggregate id in bytes.
 pub const AGGREGATE_ID_BYTES_MAX: usize = 64;

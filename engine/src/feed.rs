@@ -1,4 +1,5 @@
-//! The feed: committed entries, in order within each shard, for whoever follows.
+//! The feed: the interface through which projections, replicas and subscribers read each shard's committed entries in
+//! order.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -7,19 +8,19 @@ use crate::db::StoreError;
 use crate::entry::CommittedEntry;
 use crate::position::{LogIndex, Position, Positions, ShardId};
 
-/// The bytes of entries that one read of the feed gives, at least one entry even if it is longer.
+/// The byte limit of one read from the feed. An entry that is larger than the limit is still returned.
 pub const FEED_READ_BYTES_MAX: usize = 512 << 10;
 
-/// A stream of committed entries for each shard, from any index: first what is stored, then what comes.
-/// Local projections, replicas and subscribers all read this one thing. Reading never holds up a writer.
+/// A stream of committed entries per shard. A reader can start at any index, and receives stored entries followed by
+/// new ones. Local projections, replicas and subscribers all use it. Readers never block writers.
 pub trait Feed: Debug + Send + Sync {
-    /// The number of shards; their ids are `0..shards`.
+    /// Returns the number of shards. Their ids are `0..shards`.
     fn shards(&self) -> u16;
 
-    /// The index of the newest committed and applied log entry of `shard`; entries without events count.
+    /// Returns the index of the last committed and applied log entry of `shard`, whether or not it has events.
     fn committed(&self, shard: ShardId) -> LogIndex;
 
-    /// The watermarks of [`Feed::committed`] of all shards.
+    /// Returns [`Feed::committed`] of every shard as positions.
     fn committed_positions(&self) -> Positions {
         let mut committed = Positions::default();
         for shard in (0..self.shards()).map(ShardId) {
@@ -28,9 +29,9 @@ pub trait Feed: Debug + Send + Sync {
         committed
     }
 
-    /// Appends to `out` entries of `shard` with index above `after` and not above [`Feed::committed`], in
-    /// order, those without events left out, [`FEED_READ_BYTES_MAX`] at a time. Returns the index that has
-    /// been looked at: read on from there.
+    /// Appends to `out` the entries of `shard` after `after` and up to [`Feed::committed`], in order. Skips entries
+    /// without events, and stops at [`FEED_READ_BYTES_MAX`]. Returns the last index examined, which is the `after` of
+    /// the next call.
     fn read(
         &self,
         shard: ShardId,
@@ -38,14 +39,15 @@ pub trait Feed: Debug + Send + Sync {
         out: &mut Vec<CommittedEntry>,
     ) -> Result<LogIndex, StoreError>;
 
-    /// The entry of `shard` at `index`; none if no events happened with it, or it is above [`Feed::committed`].
+    /// Returns the entry of `shard` at `index`, or `None` if no events took effect there or it is after
+    /// [`Feed::committed`].
     fn entry(&self, shard: ShardId, index: LogIndex) -> Result<Option<CommittedEntry>, StoreError> {
         let mut entries = Vec::new();
         self.read(shard, LogIndex(index.0.saturating_sub(1)), &mut entries)?;
         Ok(entries.into_iter().find(|entry| entry.index == index))
     }
 
-    /// A number that grows with each commit of any shard.
+    /// Returns a counter that increases with each commit of any shard.
     fn generation(&self) -> u64;
 
     /// Blocks until [`Feed::generation`] differs from `seen`, or `timeout` has passed; returns the generation.

@@ -1,21 +1,19 @@
-//! What is true: aggregates, the events they emit, and the log that keeps them.
+//! Rotabase's storage engine: aggregates, their events and the log that stores them.
 //!
 //! # The life of an event
 //!
-//! 1. A command reaches the single writer of its shard. [`domain::Domain::decide`] looks at the aggregate's
-//!    state and answers with events or with a refusal.
-//! 2. The events of a batch of commands are encoded once, into one [`entry::Entry`]: each has its version in
-//!    its aggregate, its type and schema version, and a checksum of its own.
-//! 3. The entry is a Raft log entry. Once it is committed, its events exist; nothing is ever rewritten. The
-//!    place of an event in its shard's log is its [`position::Position`].
-//! 4. Behind the log an index remembers at which positions an aggregate's events stand, and snapshots remember
-//!    a fold of them. Both can be thrown away and rebuilt from the log.
-//! 5. The [`feed::Feed`] hands committed entries, in order, to whoever folds them into something to read.
+//! 1. A command reaches its shard's leader. [`domain::Domain::decide`] checks it and returns events or a refusal.
+//! 2. A batch of events is encoded once into an [`entry::Entry`], each with its version, type, schema version and
+//!    checksum.
+//! 3. The entry is committed to the Raft log and is then immutable. An event's offset there is its
+//!    [`position::Position`].
+//! 4. An index locates each aggregate's events, and snapshots cache its state. Both can be rebuilt from the log.
+//! 5. The [`feed::Feed`] delivers committed entries in order to projections, replicas and subscribers.
 //!
-//! # What this crate must never know
+//! # Boundaries
 //!
-//! No `async`, no network, no SQL, no clock and no random source: time and randomness come in through
-//! [`env`](mod@env), storage through [`db`]. [`schedule`] is the first domain; nothing outside it knows what a leg is.
+//! The crate uses no async runtime, network or SQL. Time and randomness come from the traits in [`env`](mod@env), and
+//! storage from [`db`]. [`schedule`] implements the flight schedule domain; the other modules are independent of it.
 
 pub mod aggregates;
 pub mod db;

@@ -1,8 +1,8 @@
-//! Makes a log anew of which files are damaged: what can be read here is copied, and what cannot comes from a machine
-//! that has the same log.
+//! Repairs a corrupt log by rebuilding it in a new directory. Readable entries are copied, and the others are fetched
+//! from a node that has the same log.
 //!
-//! The storage engine reads no block whose checksum is wrong and merges no file that has one, so it is of no use to write
-//! the rows again beside it. Who calls this puts the copy in the place of the damaged log once it is complete.
+//! RocksDB neither reads a block with a wrong checksum nor compacts its file, so rewriting the entries in place would
+//! not help. The caller replaces the corrupt directory once the new one is complete.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -15,36 +15,36 @@ use crate::log::{Leader, LogOptions, LogRow, LogStore, families, meta, row};
 use crate::position::{LogIndex, ShardId};
 use crate::rebuild::{noted_end, rebuild_derived};
 
-/// The bytes of rows that are copied at a time.
+/// The number of bytes of log entries to copy in one batch.
 const COPIED_BYTES: usize = 4 << 20;
 
-/// The farthest that it is looked for a row behind damage, in rows.
+/// The maximum distance, in entries, to search for a readable entry after a corrupt one.
 const LOOK_MAX: u64 = 1 << 40;
 
-/// Gives a record of the replication layer, as the vote, by its name.
+/// Looks up a metadata record of the replication layer, such as the vote, by name.
 pub type Record<'r> = dyn Fn(&str) -> Result<Option<Bytes>, StoreError> + 'r;
 
-/// Where rows come from that cannot be read here.
+/// A source of the log entries that cannot be read locally.
 pub trait Missing {
-    /// A shard is about to be copied.
+    /// Called before a shard is copied, with access to its metadata records.
     fn begin(&mut self, _shard: ShardId, _record: &Record<'_>) -> Result<(), StoreError> {
         Ok(())
     }
 
-    /// Rows of a shard's log from an index on, without gaps; none if the log ends before it.
+    /// Returns consecutive entries of a shard's log starting at `from`, or an empty list if the log ends before it.
     fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError>;
 }
 
-/// What a log was made of.
+/// The number of entries in a repaired log, by source.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MendReport {
-    /// The rows that were read here.
+    /// The number of entries copied from the local log.
     pub copied: u64,
-    /// The rows that were not.
+    /// The number of entries fetched from the [`Missing`] source.
     pub fetched: u64,
 }
 
-/// Makes a sound copy of the log in `damaged`, which nobody may use, in the new directory `to`.
+/// Writes a repaired version of the log in `damaged` to the new directory `to`. The corrupt log must not be open.
 pub fn mend(
     damaged: &Path,
     to: &Path,
@@ -79,18 +79,18 @@ struct Mending<'m> {
     report: MendReport,
 }
 
-/// How a run of rows ends.
+/// The reason why a read of consecutive entries stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RunEnd {
-    /// There are more.
+    /// The batch is full, and more entries may follow.
     More,
-    /// With the log.
+    /// The log ended.
     Log,
-    /// What follows cannot be read.
+    /// The next entry is corrupt or missing.
     Damage,
 }
 
-/// What stands at an index, or behind it.
+/// The result of seeking the first entry at or after an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Found {
     Row(LogIndex),
@@ -124,7 +124,7 @@ impl Mending<'_> {
         }
     }
 
-    /// Rows from `from` on that can be read, without gaps.
+    /// Reads one batch of consecutive intact entries, starting at `from`.
     fn read_run(
         &self,
         shard: ShardId,
@@ -170,7 +170,8 @@ impl Mending<'_> {
         }
     }
 
-    /// The first row that can be read again behind one that cannot; none if there is none up to the log's end.
+    /// Finds the first readable entry after the corrupt entry `at`, by exponential and then binary search. Returns
+    /// `None` if there is none.
     fn behind_damage(&self, shard: ShardId, at: LogIndex) -> Result<Option<LogIndex>, StoreError> {
         let (mut damaged, mut step) = (at.0, 1);
         let mut found = loop {
@@ -191,7 +192,8 @@ impl Mending<'_> {
         Ok(if let Found::Row(index) = found { Some(index) } else { None })
     }
 
-    /// Takes the rows of a range from elsewhere; how far they reached. None if the log ends within it.
+    /// Fetches the entries of `range` and appends them to the new log. Returns the next index, or `None` if the
+    /// source's log ends within the range.
     fn fetch(
         &mut self,
         shard: ShardId,
@@ -209,7 +211,8 @@ impl Mending<'_> {
             for row in &rows {
                 let known = leaders.partition_point(|(first, _)| *first <= row.index);
                 let known = known.checked_sub(1).map(|at| leaders[at].1);
-                // Rows behind the last sound one may not have been committed, and others may have replaced them.
+                // Check the leader only inside the local log. Entries after the last intact one may be uncommitted, and
+                // another leader may have replaced them.
                 if row.index != next || (is_within && known != Some(row.leader)) {
                     return Err(StoreError::Incompatible(format!(
                         "row {} of shard {shard} is another one elsewhere",
@@ -238,7 +241,8 @@ impl Mending<'_> {
         Ok(())
     }
 
-    /// Copies what the replication layer has noted. Where the log's leaders changed is noted with its rows.
+    /// Copies the replication layer's metadata records. Leader records are skipped, because appending the entries
+    /// recreates them.
     fn copy_records(&self, shard: ShardId) -> Result<(), StoreError> {
         let last = self.new.marks(shard).last;
         let committed = meta::read(
@@ -247,7 +251,7 @@ impl Mending<'_> {
             &meta::key(shard, meta::committed_name().as_bytes()),
         )?;
         let committed = committed.map(|record| meta::Committed::decode(&record)).transpose()?;
-        // A log that ends earlier now is told anew what is committed.
+        // Drop a commit index that is past the end of the repaired log. The node learns it again through replication.
         let is_known = committed.is_none_or(|committed| Some(committed.index) <= last);
         let mut batch = self.new.db().batch();
         let prefix = meta::key(shard, b"");
@@ -255,7 +259,7 @@ impl Mending<'_> {
             &KeyRange::prefix(self.records, prefix),
             Direction::Forward,
             &mut |key, value| {
-                // What others had given away of theirs is here now.
+                // The repaired log starts at index 0, so the record of the first local entry no longer applies.
                 let is_first = key.ends_with(meta::FIRST);
                 if !meta::is_leader_key(key)
                     && !is_first

@@ -1,7 +1,7 @@
-//! Parallel work: threads that share one large step, as many as there are cores, for as long as it takes.
+//! Runs the pieces of one large task on scoped threads, one per core up to a limit.
 //!
-//! What comes of it does not depend on how many there are: results stand in the order of the pieces. Where the system has
-//! no more threads, the one that asks does everything.
+//! Results are returned in input order, so they do not depend on the number of threads. If no thread can be spawned,
+//! the calling thread does all the work.
 
 use std::num::NonZero;
 use std::sync::LazyLock;
@@ -9,38 +9,38 @@ use std::thread::{Builder, Scope, ScopedJoinHandle};
 
 use parking_lot::Mutex;
 
-/// The threads that work at a step at a time.
+/// The maximum number of threads for one task.
 const THREADS_MAX: usize = 4;
 
 static THREADS: LazyLock<usize> =
     LazyLock::new(|| std::thread::available_parallelism().map_or(1, NonZero::get).min(THREADS_MAX));
 
-/// How many threads share some work.
+/// The number of threads that share a task.
 #[derive(Clone, Copy, Debug)]
 pub struct Parallelism {
     threads: usize,
 }
 
-/// A piece of work.
+/// A boxed piece of work that can run on another thread.
 pub type Work<'w, R> = Box<dyn FnOnce() -> R + Send + 'w>;
 
 impl Parallelism {
-    /// As many as there are cores.
+    /// Uses one thread per core, up to four.
     pub fn all_cores() -> Self {
         Self { threads: *THREADS }
     }
 
-    /// The thread that asks: for little work, and where the order of everything is laid down.
+    /// Uses only the calling thread, for small tasks and for deterministic execution.
     pub fn single() -> Self {
         Self { threads: 1 }
     }
 
-    /// How many threads they are.
+    /// Returns the number of threads.
     pub fn threads(self) -> usize {
         self.threads
     }
 
-    /// Does each piece of work, in about the order in which they stand, and gives what comes of them in that order.
+    /// Calls `work` on each piece, starting them roughly in order, and returns the results in input order.
     pub fn each<T: Send, R: Send>(self, pieces: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
         let threads = self.threads.min(pieces.len());
         if threads <= 1 {
@@ -56,7 +56,7 @@ impl Parallelism {
         };
         std::thread::scope(|scope| {
             for _ in 1..threads {
-                // Without another thread this one does it all.
+                // If the spawn fails, the calling thread processes the remaining pieces.
                 let _ = begin(scope, run);
             }
             run();
@@ -78,12 +78,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_done_in_pieces_comes_in_order() {
+    fn results_keep_the_input_order() {
         for parallelism in
             [Parallelism::single(), Parallelism::all_cores(), Parallelism { threads: 3 }]
         {
             let done = parallelism.each((0..1000).collect(), |number: u64| {
-                // Some take longer than others.
+                // Vary the running time, so that pieces finish out of order.
                 (0..(number % 7) * 1000).fold(number, |sum, it| std::hint::black_box(sum ^ it ^ it))
             });
             assert_eq!(done, (0..1000).collect::<Vec<_>>());

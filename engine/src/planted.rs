@@ -1,4 +1,4 @@
-//! Bugs that are planted on purpose, to prove that the simulation finds them. A test plants one for its own thread.
+//! Deliberate bugs that check whether the simulation detects real faults. A test enables one for its own thread.
 //!
 //! Only builds with debug assertions contain the bugs. In all other builds [`has`] is the constant `false`, so the
 //! compiler removes the faulty branches.
@@ -6,68 +6,68 @@
 #[cfg(debug_assertions)]
 use std::cell::Cell;
 
-/// A bug.
+/// A deliberate bug that a simulation test can enable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
-    /// Rows are called durable when they are written, before they are synced.
+    /// Log entries are reported as durable after the write but before the sync.
     AckBeforeSync,
-    /// A vote is given before it is durable.
+    /// A Raft vote is granted before it is durable.
     VoteNotSynced,
-    /// A sync that fails is taken for one that did not.
+    /// A failed sync is treated as successful.
     SyncErrorIgnored,
-    /// Rows that were cut off stay on the disk.
+    /// Truncated log entries are not deleted from disk.
     TruncationForgotten,
-    /// Checksums are not compared.
+    /// Record checksums are not verified.
     ChecksumUnchecked,
-    /// Half of a write counts.
+    /// Crash recovery applies a partially written batch.
     TornWriteAccepted,
-    /// A strong read asks nobody whether this machine still leads.
+    /// A strong read does not confirm with a quorum that the node is still the leader.
     StaleLeaderRead,
-    /// A machine that starts forgets what it has prepared.
+    /// A restarted node forgets its prepared transactions.
     LostPrepare,
-    /// A shard is not told how a transaction has ended.
+    /// A participant shard is not sent a transaction's outcome.
     DroppedOutcome,
-    /// A transaction is decided though some of it is not prepared.
+    /// A transaction's decision is logged before all of its prepares.
     DecisionBeforePrepares,
-    /// Where nobody knows, a client is told that nothing was stored.
+    /// A statement with an unknown outcome is reported to the client as not stored.
     UnknownSaidRefused,
-    /// A statement of which nobody knows is put again.
+    /// A statement with an unknown outcome is retried.
     StatementRepeated,
-    /// Projections are said to be further than their rows are.
+    /// Projections report a position that their rows have not reached.
     PositionAheadOfRows,
-    /// A subscriber who comes back in the middle of an entry misses the rest of it.
+    /// A subscriber that resumes in the middle of an entry misses the entry's remaining events.
     ResumeOffByOne,
-    /// A replica that comes back is not sent the next row.
+    /// A read replica that reconnects misses the next log entry.
     RowsResumeGap,
-    /// Readers see a transaction shard by shard.
+    /// A multi-shard transaction becomes visible one shard at a time.
     HalfShown,
-    /// A machine that is started again takes itself for the leader that it was.
+    /// A restarted node resumes its former leadership without an election.
     LeaderRestored,
-    /// What was assumed under a leadership that is lost is assumed on.
+    /// A leader keeps its speculative state after losing leadership.
     SpeculationKept,
-    /// Timestamps follow the wall clock, wherever it jumps.
+    /// Timestamps follow the wall clock even when it jumps backward.
     ClockGoesBack,
-    /// A new leader does not hold what was prepared under another.
+    /// A new leader does not restore the reservations of transactions prepared under its predecessor.
     ReservationForgotten,
-    /// What is held for a machine that is gone is held on.
+    /// A disconnected node's reservations are not released.
     SessionKept,
-    /// A reader is not waited for until what it asks for is there.
+    /// A read does not wait for the projections to reach the required position.
     ReadOlder,
-    /// Nobody ends what nobody ends.
+    /// Prepared transactions that have lost their coordinator are never resolved.
     OrphansForgotten,
-    /// What nobody ends is taken for aborted without asking.
+    /// A prepared transaction without a coordinator is aborted without querying the deciding shard.
     ResolvedWithoutAsking,
-    /// A replica that starts does not index the first row that it has not indexed.
+    /// A starting Raft replica skips the first unindexed log entry.
     CatchUpSkips,
-    /// The feed keeps in memory all that it was ever given.
+    /// The feed never evicts entries from memory.
     FeedKept,
-    /// The number of a member that was let go is given to another machine.
+    /// The id of a removed member is reused for another node.
     NumberGivenTwice,
-    /// A statement is taken though what it was computed from has changed.
+    /// A statement is accepted although the data that it was computed from has changed.
     StaleTaken,
-    /// A sole voter takes rows for committed that the log's writer has only been given.
+    /// A sole voter treats entries as committed once they are submitted to the log writer.
     CommittedWhenGiven,
-    /// A statement of a series does not wait until those before it are with the log's writer.
+    /// A pipelined statement does not wait until its predecessors have reached the log writer.
     SeriesOvertakes,
     /// A leader decides commands for rows that another transaction has locked.
     RowLocksIgnored,
@@ -84,7 +84,7 @@ pub enum Bug {
 }
 
 impl Bug {
-    /// All of them.
+    /// All planted bugs.
     pub const ALL: [Self; 36] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
@@ -130,7 +130,7 @@ thread_local! {
     static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-/// Plants a bug on this thread, or none.
+/// Enables `bug` on this thread, or disables the current one if it is `None`.
 #[cfg(debug_assertions)]
 #[doc(hidden)]
 pub fn plant(bug: Option<Bug>) {
@@ -147,7 +147,7 @@ pub fn plant(_: Option<Bug>) {
     );
 }
 
-/// Whether this bug is planted on this thread.
+/// Returns whether `bug` is enabled on this thread.
 #[cfg(debug_assertions)]
 #[inline]
 pub fn has(bug: Bug) -> bool {

@@ -1,4 +1,4 @@
-//! Where things stand: shards, places in a shard's log, versions of an aggregate.
+//! Shard ids, log indexes, event positions and aggregate versions.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,16 +6,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use smallvec::SmallVec;
 
-/// The most shards a database can be created with.
+/// The maximum number of shards in a database.
 pub const SHARDS_MAX: u16 = 1024;
 
-/// The bits of a [`Position`] that count events within one log entry.
+/// The number of low bits of a [`Position`] that hold the event's ordinal within its log entry.
 pub const ORDINAL_BITS: u32 = 20;
 
-/// The most events that one log entry can hold.
+/// The maximum number of events in one log entry.
 pub const ENTRY_EVENTS_MAX: usize = 1 << ORDINAL_BITS;
 
-/// One shard of the write model: a Raft group with a log of its own.
+/// The id of a shard, which is a Raft group with its own log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ShardId(pub u16);
 
@@ -29,26 +29,26 @@ impl fmt::Display for ShardId {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
-/// The place of an event in its shard: the index of its log entry and its ordinal within the entry, packed
-/// so that positions compare as the events happened. Fits an `int8` and only grows.
+/// The offset of an event in its shard's log. It packs the entry's index and the event's ordinal within the entry, so
+/// that positions sort in log order. A position fits into SQL's `int8`.
 ///
-/// As a watermark, a position means "this event and all before it in the shard".
+/// As a watermark, a position covers its event and all earlier events of the shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position(u64);
 
 impl Position {
-    /// Before every event.
+    /// The position before all events.
     pub const START: Self = Self(0);
 
-    /// The position of the event `ordinal` (from 0) in the entry at `index`.
+    /// Returns the position of the event with the zero-based `ordinal` in the entry at `index`.
     pub fn new(index: LogIndex, ordinal: usize) -> Self {
         assert!(ordinal < ENTRY_EVENTS_MAX, "an entry holds at most ENTRY_EVENTS_MAX events");
         assert!(index.0 < 1 << (63 - ORDINAL_BITS), "positions fit an int8");
         Self(index.0 << ORDINAL_BITS | u64::try_from(ordinal).expect("below 2^20"))
     }
 
-    /// The watermark that covers every event of the entry at `index`, whatever it holds. Logs begin at 1: before
-    /// that nothing is covered.
+    /// Returns the watermark that covers all events of the entry at `index`. Events start at index 1, so index 0 maps
+    /// to [`Position::START`].
     pub fn end_of(index: LogIndex) -> Self {
         if index == LogIndex(0) {
             return Self::START;
@@ -56,22 +56,22 @@ impl Position {
         Self::new(index, ENTRY_EVENTS_MAX - 1)
     }
 
-    /// The index of the log entry.
+    /// Returns the index of the event's log entry.
     pub fn index(self) -> LogIndex {
         LogIndex(self.0 >> ORDINAL_BITS)
     }
 
-    /// The ordinal of the event in its entry, from 0.
+    /// Returns the zero-based ordinal of the event within its entry.
     pub fn ordinal(self) -> usize {
         usize::try_from(self.0 & ((1 << ORDINAL_BITS) - 1)).expect("below 2^20")
     }
 
-    /// The position as SQL shows it.
+    /// Converts the position to its SQL `int8` value.
     pub fn to_i64(self) -> i64 {
         i64::try_from(self.0).expect("positions fit an int8")
     }
 
-    /// The position that SQL shows as `value`; none for a negative one.
+    /// Converts an SQL `int8` value to a position. Returns `None` if it is negative.
     pub fn from_i64(value: i64) -> Option<Self> {
         u64::try_from(value).ok().map(Self)
     }
@@ -83,18 +83,19 @@ impl fmt::Display for Position {
     }
 }
 
-/// The number of an event in its aggregate: 1, 2, 3 …, without gaps. 0 is an aggregate without events.
+/// The sequence number of an event within its aggregate: 1, 2, 3 and so on, without gaps. An aggregate without events
+/// has version 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version(pub u64);
 
 impl Version {
-    /// The version that the next event gets.
+    /// Returns the version of the next event.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The version as SQL shows it.
+    /// Converts the version to its SQL `int8` value.
     pub fn to_i64(self) -> i64 {
         i64::try_from(self.0).expect("versions fit an int8")
     }
@@ -106,25 +107,25 @@ impl fmt::Display for Version {
     }
 }
 
-/// A watermark for each shard: what a session has written, or how far a projection has come.
+/// One watermark per shard, such as the last writes of a session or the progress of a projection.
 ///
-/// Its text form is what `SHOW rotabase.position` gives: `shard:position` pairs joined by commas, shards that
-/// stand at the start left out, `0` for an empty vector.
+/// The text form is the position token of `SHOW rotabase.position`: comma-separated `shard:position` pairs. Shards at
+/// the start are omitted, and the token is `0` if none remain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Positions(SmallVec<[Position; 2]>);
 
 impl Positions {
-    /// The start of `shards` shards.
+    /// Creates watermarks at [`Position::START`] for `shards` shards.
     pub fn start(shards: u16) -> Self {
         Self(SmallVec::from_elem(Position::START, usize::from(shards)))
     }
 
-    /// The watermark of `shard`; the start for a shard that was never mentioned.
+    /// Returns the watermark of `shard`, or [`Position::START`] if none was set.
     pub fn get(&self, shard: ShardId) -> Position {
         self.0.get(usize::from(shard.0)).copied().unwrap_or_default()
     }
 
-    /// Raises the watermark of `shard` to `position`; one that is higher already stays.
+    /// Raises the watermark of `shard` to at least `position`.
     pub fn advance(&mut self, shard: ShardId, position: Position) {
         let at = usize::from(shard.0);
         if self.0.len() <= at {
@@ -133,19 +134,19 @@ impl Positions {
         self.0[at] = self.0[at].max(position);
     }
 
-    /// Raises every watermark to that of `other`.
+    /// Raises each watermark to at least its value in `other`.
     pub fn merge(&mut self, other: &Self) {
         for (shard, position) in other.iter() {
             self.advance(shard, position);
         }
     }
 
-    /// Whether everything that `other` covers is covered.
+    /// Returns whether each watermark is at or after its value in `other`.
     pub fn covers(&self, other: &Self) -> bool {
         other.iter().all(|(shard, position)| self.get(shard) >= position)
     }
 
-    /// The shards and their watermarks, those at the start left out.
+    /// Iterates over the shards and their watermarks, skipping those at the start.
     pub fn iter(&self) -> impl Iterator<Item = (ShardId, Position)> + '_ {
         (0..)
             .zip(&self.0)
@@ -165,17 +166,17 @@ impl fmt::Display for Positions {
     }
 }
 
-/// Watermarks that many threads raise.
+/// Per-shard watermarks that several threads can raise atomically.
 #[derive(Debug)]
 pub struct SharedPositions(Box<[AtomicU64]>);
 
 impl SharedPositions {
-    /// The start of `shards` shards.
+    /// Creates watermarks at [`Position::START`] for `shards` shards.
     pub fn start(shards: u16) -> Self {
         Self((0..shards).map(|_| AtomicU64::new(Position::START.0)).collect())
     }
 
-    /// Raises every watermark to that of `other`; shards that there are not are passed over.
+    /// Raises each watermark to at least its value in `other`. Unknown shards are ignored.
     pub fn merge(&self, other: &Positions) {
         for (shared, position) in self.0.iter().zip(&other.0) {
             if *position > Position::START {
@@ -184,7 +185,7 @@ impl SharedPositions {
         }
     }
 
-    /// The shards and their watermarks now, those at the start left out.
+    /// Iterates over the shards and their current watermarks, skipping those at the start.
     pub fn iter(&self) -> impl Iterator<Item = (ShardId, Position)> + '_ {
         (0..)
             .zip(&self.0)
@@ -192,13 +193,13 @@ impl SharedPositions {
             .filter(|(_, position)| *position > Position::START)
     }
 
-    /// The watermarks now.
+    /// Returns a copy of the current watermarks.
     pub fn get(&self) -> Positions {
         Positions(self.0.iter().map(|it| Position(it.load(Ordering::Acquire))).collect())
     }
 }
 
-/// The text is no position token.
+/// An error for text that is not a valid position token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid position: \"{0}\"")]
 pub struct PositionsParseError(String);
@@ -230,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn positions_order_as_events_happened() {
+    fn positions_sort_in_log_order() {
         let first = Position::new(LogIndex(7), 3);
         assert!(first < Position::new(LogIndex(7), 4));
         assert!(Position::end_of(LogIndex(7)) < Position::new(LogIndex(8), 0));
@@ -238,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_token_reads_back() {
+    fn position_token_round_trips() {
         let mut positions = Positions::start(16);
         positions.advance(ShardId(3), Position::new(LogIndex(9), 1));
         let token = positions.to_string();

@@ -1,4 +1,4 @@
-//! Computes everything derived again from the log.
+//! Rebuilds the event index from the log, and discards aggregate snapshots so that they are recomputed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::index::{Effect, IndexUpdate};
 use crate::log::{LogStore, RowKind, families};
 use crate::position::{LogIndex, ShardId};
 
-/// The bytes of rows that are read, and of index rows that are written, at a time.
+/// The number of bytes of log entries to read and index in one batch.
 const REBUILD_BYTES: usize = 4 << 20;
 
 /// The column families of the log's database that are derived from the log.
@@ -21,26 +21,26 @@ pub fn delete_derived(path: &Path) -> Result<(), StoreError> {
     Db::drop_families(path, &families(), &DERIVED_FAMILIES)
 }
 
-/// What a rebuild went through.
+/// The amount of log that a rebuild processed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RebuildReport {
-    /// The committed rows.
+    /// The number of committed log entries indexed.
     pub rows: u64,
-    /// The events in them.
+    /// The number of events that took effect in those entries.
     pub events: u64,
 }
 
-/// Says of a shard which row is the newest that is certainly committed, where its log alone can tell.
+/// Returns the index of a shard's last entry that is certainly committed, judging from the local store alone.
 pub type CommittedEnd<'e> = dyn Fn(&LogStore, ShardId) -> Result<Option<LogIndex>, StoreError> + 'e;
 
-/// Deletes the index and the snapshots of all shards and computes the index again from the committed rows. Snapshots come
-/// back as aggregates are used. No writer may be at work. A rebuild that is cut short leaves an index that is behind,
-/// which the next start catches up.
+/// Deletes the index and the aggregate snapshots of all shards, and rebuilds the index from the committed entries.
+/// Snapshots are recreated as aggregates are used. No log writer may be running. An interrupted rebuild leaves a
+/// partial index, which the next start completes.
 pub fn rebuild_derived(
     store: &Arc<LogStore>,
     committed: &CommittedEnd<'_>,
 ) -> Result<RebuildReport, StoreError> {
-    // Asked first: the index has a say in it.
+    // Determine the commit indexes first, because they depend on the index that is about to be deleted.
     let ends = ends(store, committed)?;
     let families = store.families();
     store.db().clear(families.index)?;
@@ -49,7 +49,7 @@ pub fn rebuild_derived(
     index_up_to(store, ends)
 }
 
-/// Computes what a crash has left of the index: that of the committed rows behind it. No writer may be at work.
+/// Indexes the committed entries that the index does not cover yet, as after a crash. No log writer may be running.
 pub fn complete_index(
     store: &Arc<LogStore>,
     committed: &CommittedEnd<'_>,
@@ -83,7 +83,7 @@ fn index_up_to(
     Ok(report)
 }
 
-/// The newest row that was noted as committed, or is in the index.
+/// Returns the higher of the recorded commit index and the last indexed entry, limited to the end of the log.
 pub fn noted_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex>, StoreError> {
     let noted = store.committed(shard)?.map(|committed| committed.index);
     let applied = store.index().applied(shard).map(|applied| applied.index);

@@ -1,5 +1,5 @@
-//! The checksum that every stored record carries: CRC-32C over its key and its value, so that a record that is
-//! damaged, or that stands at another's place, is never served.
+//! The CRC-32C checksum of stored records. It covers the key and the value, so it detects both corruption and a value
+//! stored under the wrong key.
 
 use crate::db::StoreError;
 use crate::domain::DecodeError;
@@ -11,7 +11,7 @@ impl From<DecodeError> for StoreError {
     }
 }
 
-/// The bytes that a checksum takes at the end of a value.
+/// The size of the checksum at the end of a value.
 pub const CHECKSUM_BYTES: usize = 4;
 
 /// Appends the checksum of `key` and `value` to `value`.
@@ -19,20 +19,20 @@ pub fn seal(key: &[u8], value: &mut Vec<u8>) {
     seal_from(key, value, 0);
 }
 
-/// The same for a value that stands in `bytes` from `start` to the end.
+/// Like [`seal`], for a value that occupies `bytes[start..]`.
 pub fn seal_from(key: &[u8], bytes: &mut Vec<u8>, start: usize) {
     let checksum = checksum(key, &bytes[start..]);
     bytes.extend_from_slice(&checksum.to_be_bytes());
 }
 
-/// The value without its checksum, if that is right.
+/// Verifies the checksum and returns the value without it, or `None` on a mismatch.
 pub fn unseal<'v>(key: &[u8], value: &'v [u8]) -> Option<&'v [u8]> {
     let (content, stored) = value.split_last_chunk::<CHECKSUM_BYTES>()?;
     let right = checksum(key, content) == u32::from_be_bytes(*stored);
     (right || planted::has(Bug::ChecksumUnchecked)).then_some(content)
 }
 
-/// [`unseal`], with the error that names what was read.
+/// Like [`unseal`], but a mismatch is a corruption error that names the record as `what`.
 pub fn unseal_or_corrupted<'v>(
     what: &str,
     key: &[u8],
@@ -52,7 +52,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_sealed_record_opens_only_at_its_place_and_unchanged(
+        fn checksum_detects_a_wrong_key_and_bit_flips(
             key: Vec<u8>, value: Vec<u8>, other: Vec<u8>, at: prop::sample::Index, bit in 0..8,
         ) {
             let mut sealed = value.clone();

@@ -1,12 +1,12 @@
-//! Numbers in as few bytes as they need, and a reader that trusts nothing.
+//! Variable-length integer encoding, and a bounds-checked reader for binary formats.
 //!
-//! Unsigned numbers are LEB128: seven bits a byte, low bits first. Signed numbers are zigzag-coded before, so
-//! that small negative ones are short as well. [`Reader`] walks over bytes that may be anything: it never
-//! panics and never allocates.
+//! Unsigned integers use LEB128: seven bits per byte, low bits first. Signed integers are zigzag-encoded first, so that
+//! small negative values are short too. [`Reader`] accepts untrusted input: it never panics, and allocates only for
+//! errors.
 
 use crate::domain::DecodeError;
 
-/// Appends an unsigned number.
+/// Appends an unsigned varint.
 pub fn write_unsigned(mut value: u64, out: &mut Vec<u8>) {
     while value >= 0x80 {
         out.push(low_byte(value) | 0x80);
@@ -15,12 +15,12 @@ pub fn write_unsigned(mut value: u64, out: &mut Vec<u8>) {
     out.push(low_byte(value));
 }
 
-/// Appends a signed number.
+/// Appends a zigzag-encoded signed varint.
 pub fn write_signed(value: i64, out: &mut Vec<u8>) {
     write_unsigned((value << 1 ^ value >> 63).cast_unsigned(), out);
 }
 
-/// Appends a length and that many bytes.
+/// Appends a byte string with a varint length prefix.
 pub fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     write_unsigned(u64::try_from(bytes.len()).expect("a length fits 64 bits"), out);
     out.extend_from_slice(bytes);
@@ -31,7 +31,7 @@ fn low_byte(value: u64) -> u8 {
     (value & 0x7f) as u8
 }
 
-/// Reads values from the front of a slice, each checked against what is left of it.
+/// Decodes values from the front of a byte slice, with bounds checks.
 #[derive(Clone, Debug)]
 pub struct Reader<'a> {
     what: &'static str,
@@ -39,22 +39,22 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A reader of `bytes`; its errors say that `what` was being decoded.
+    /// Creates a reader. `what` names the decoded value in error messages.
     pub fn new(what: &'static str, bytes: &'a [u8]) -> Self {
         Self { what, rest: bytes }
     }
 
-    /// How many bytes are left.
+    /// Returns the number of unread bytes.
     pub fn remaining(&self) -> usize {
         self.rest.len()
     }
 
-    /// An error about what is being decoded.
+    /// Creates a decoding error that names the value being read.
     pub fn error(&self, reason: impl Into<String>) -> DecodeError {
         DecodeError { what: self.what, reason: reason.into() }
     }
 
-    /// Refuses bytes after the end.
+    /// Fails if unread bytes remain.
     pub fn finish(self) -> Result<(), DecodeError> {
         if self.rest.is_empty() {
             Ok(())
@@ -63,7 +63,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Takes `length` bytes.
+    /// Reads `length` bytes.
     pub fn take(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
             return Err(self.error(format!("{length} bytes expected, {} left", self.rest.len())));
@@ -72,18 +72,18 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// Takes `N` bytes.
+    /// Reads `N` bytes into an array.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         Ok(self.take(N)?.try_into().expect("took N bytes"))
     }
 
-    /// Takes one byte.
+    /// Reads one byte.
     pub fn byte(&mut self) -> Result<u8, DecodeError> {
         let [byte] = self.array()?;
         Ok(byte)
     }
 
-    /// Takes an unsigned number. Only its shortest form is accepted, so that equal bytes and equal values agree.
+    /// Reads an unsigned varint. Only the shortest encoding is accepted, so that equal values have equal bytes.
     pub fn unsigned(&mut self) -> Result<u64, DecodeError> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
@@ -105,31 +105,31 @@ impl<'a> Reader<'a> {
         Err(self.error("a number has more than 64 bits"))
     }
 
-    /// Takes an unsigned number of a smaller type.
+    /// Reads an unsigned varint, and fails if it does not fit into `T`.
     pub fn unsigned_as<T: TryFrom<u64>>(&mut self) -> Result<T, DecodeError> {
         let value = self.unsigned()?;
         T::try_from(value).map_err(|_| self.error(format!("{value} is out of range")))
     }
 
-    /// Takes a signed number.
+    /// Reads a zigzag-encoded signed varint.
     pub fn signed(&mut self) -> Result<i64, DecodeError> {
         let zigzag = self.unsigned()?;
         Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
     }
 
-    /// Takes a signed number of a smaller type.
+    /// Reads a signed varint, and fails if it does not fit into `T`.
     pub fn signed_as<T: TryFrom<i64>>(&mut self) -> Result<T, DecodeError> {
         let value = self.signed()?;
         T::try_from(value).map_err(|_| self.error(format!("{value} is out of range")))
     }
 
-    /// Takes a length and that many bytes.
+    /// Reads a length-prefixed byte string.
     pub fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.unsigned_as()?;
         self.take(length)
     }
 
-    /// Takes a length and that many bytes of UTF-8.
+    /// Reads a length-prefixed UTF-8 string.
     pub fn text(&mut self) -> Result<&'a str, DecodeError> {
         let bytes = self.bytes()?;
         std::str::from_utf8(bytes).map_err(|_| self.error("a text is not UTF-8"))
@@ -144,7 +144,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn numbers_read_back(unsigned: u64, signed: i64, small in 0..300_u64) {
+        fn varints_round_trip(unsigned: u64, signed: i64, small in 0..300_u64) {
             let mut bytes = Vec::new();
             write_unsigned(unsigned, &mut bytes);
             write_signed(signed, &mut bytes);
@@ -157,7 +157,7 @@ mod tests {
         }
 
         #[test]
-        fn what_reads_is_the_shortest_form(bytes in proptest::collection::vec(any::<u8>(), 0..12)) {
+        fn only_the_shortest_encoding_is_accepted(bytes in proptest::collection::vec(any::<u8>(), 0..12)) {
             let mut reader = Reader::new("a number", &bytes);
             if let Ok(value) = reader.unsigned() {
                 let mut again = Vec::new();

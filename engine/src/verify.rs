@@ -1,11 +1,12 @@
-//! The offline check of everything that is stored: nothing is repaired, everything is looked at.
+//! Verifies a log store offline, without repairing anything.
 //!
-//! Every row of every log is read, its checksum verified, its entry and its events decoded; rows and leaders must follow
-//! each other. What the index should say is computed again and compared row by row, versions of each aggregate must be
-//! 1, 2, 3 …, and each snapshot must equal the fold of its aggregate's events. Memory does not grow with the data.
+//! Every log entry is checksummed and decoded with its events. Indexes must be consecutive, and leaders must match the
+//! leader records. The event index is recomputed and compared row by row. Each aggregate's versions must count from 1
+//! without gaps, and each snapshot must equal the state rebuilt from the events. Memory use does not grow with the
+//! indexed data.
 //!
-//! Rows behind the index are checked without it: those that a member of a cluster does not know to be committed. After a
-//! crash there may be many others, so [`crate::rebuild::complete_index`] comes first.
+//! Entries that the index does not cover are checked without it. Normally these are only the entries that a cluster
+//! member does not know to be committed. A crash can leave many more, so run [`crate::rebuild::complete_index`] first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -23,39 +24,39 @@ use crate::log::row;
 use crate::log::{LogRow, LogStore, RowKind};
 use crate::position::{LogIndex, ShardId, Version};
 
-/// The bytes of rows that are read of an archive at a time.
+/// The number of bytes of log entries to read from the archive at a time.
 const ARCHIVED_READ_BYTES: usize = 4 << 20;
 
-/// What a verification saw.
+/// The counts and problems that a verification found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyReport {
-    /// Rows of all logs.
+    /// The number of log entries in all shards.
     pub rows: u64,
-    /// Entries with events that are not void.
+    /// The number of event entries, excluding void ones.
     pub entries: u64,
-    /// Void entries.
+    /// The number of void entries, whose events never took effect.
     pub void_entries: u64,
-    /// Events of the entries.
+    /// The number of events that took effect.
     pub events: u64,
-    /// Aggregates that have events.
+    /// The number of aggregates with events.
     pub aggregates: u64,
-    /// Aggregate snapshots.
+    /// The number of aggregate snapshots.
     pub snapshots: u64,
-    /// How many problems there are.
+    /// The total number of problems.
     pub problems: u64,
-    /// The first of them.
+    /// Descriptions of the first problems.
     pub first_problems: Vec<String>,
 }
 
 impl VerifyReport {
-    /// Whether everything is as it should be.
+    /// Returns whether no problem was found.
     pub fn is_sound(&self) -> bool {
         self.problems == 0
     }
 }
 
-/// Verifies the whole store and tells the first `problems_max` problems. No writer may be at work. An error means that the
-/// storage engine itself refuses to read on.
+/// Verifies the whole store and describes the first `problems_max` problems. No log writer may be running. An error
+/// means that the storage could not be read any further.
 pub fn verify<D: Domain>(
     store: &Arc<LogStore>,
     problems_max: usize,
@@ -75,18 +76,18 @@ struct Verifier<'s> {
     report: VerifyReport,
 }
 
-/// Where the walk through one shard's log stands.
+/// The state of the scan of one shard's log.
 struct Walk {
     shard: ShardId,
     previous: Option<LogRow>,
     applied: Option<LogIndex>,
-    /// None once rows are missing or unreadable: the index cannot be computed behind them.
+    /// `None` after a missing or unreadable entry, because the index cannot be recomputed past it.
     indexer: Option<Indexer>,
-    /// Prepares whose outcome is open.
+    /// The prepares whose outcome has not been seen yet.
     prepared: BTreeSet<Prepared>,
-    /// How many events the index should name; none if that cannot be known.
+    /// The number of events that the index should contain, or `None` if it is unknown.
     indexed_events: Option<u64>,
-    /// The newest versions of aggregates that have events behind the index.
+    /// The latest version of each aggregate that has events in unindexed entries.
     unindexed: BTreeMap<Vec<u8>, Version>,
 }
 
@@ -98,7 +99,7 @@ impl Verifier<'_> {
         }
     }
 
-    /// Walks a log; says how many events the index should name, if that can be known.
+    /// Verifies a shard's log. Returns the number of events that its index should contain, if known.
     fn verify_log<D: Domain>(&mut self, shard: ShardId) -> Result<Option<u64>, StoreError> {
         let applied = self.store.index().applied(shard).map(|applied| applied.index);
         let mut walk = Walk {
@@ -133,7 +134,8 @@ impl Verifier<'_> {
         Ok(walk.indexed_events)
     }
 
-    /// Rows that were given away come first. Where nobody says where they are, it cannot be known what all add up to.
+    /// Verifies the archived entries, which precede the local ones. Without an attached archive, the index cannot be
+    /// recomputed.
     fn verify_archived<D: Domain>(&mut self, walk: &mut Walk) -> Result<(), StoreError> {
         let (shard, first) = (walk.shard, self.store.first(walk.shard));
         let mut next = LogIndex(0);
@@ -153,7 +155,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Compares where the index stands with what the rows up to there add up to.
+    /// Compares the stored progress and open prepares of the index with those recomputed from the log.
     fn verify_position(&mut self, walk: &mut Walk, events: u64) -> Result<(), StoreError> {
         let Some(indexer) = &walk.indexer else { return Ok(()) };
         if indexer.applied() != self.store.index().applied(walk.shard) {
@@ -214,7 +216,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// What a row lets happen, all of it decoded.
+    /// Resolves the events of a log entry, and checks that they decode and have consecutive versions.
     fn resolved_entry<D: Domain>(
         &self,
         shard: ShardId,
@@ -234,7 +236,7 @@ impl Verifier<'_> {
         Ok(resolved)
     }
 
-    /// Counts what happens with a row, and compares it with the index, or behind that with the rows before.
+    /// Counts an entry's events. Compares them with the index or, for an unindexed entry, with the preceding versions.
     fn verify_effect(
         &mut self,
         walk: &mut Walk,
@@ -266,14 +268,14 @@ impl Verifier<'_> {
         }
     }
 
-    /// Compares the index's rows for a log row with what they should be.
+    /// Compares the stored index rows of a log entry with the recomputed ones in `update`.
     fn verify_index(
         &mut self,
         shard: ShardId,
         row: LogIndex,
         update: &IndexUpdate,
     ) -> Result<(), StoreError> {
-        // The first is how far the index has come, which is compared at its end.
+        // Skip the first row, the progress record, which `verify_position` checks.
         for (key, value) in update.rows().skip(1).filter(|(key, _)| !is_prepared_key(key)) {
             let same = self
                 .store
@@ -286,7 +288,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Compares versions of events that are not in the index with those before.
+    /// Checks that unindexed events continue their aggregates' versions without gaps.
     fn verify_unindexed(
         &mut self,
         walk: &mut Walk,
@@ -311,7 +313,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Walks the index alone: it has no row that is not in the log, and no version is missing.
+    /// Scans the index, and checks that versions have no gaps and that it contains exactly `logged` events.
     fn verify_versions(&mut self, shard: ShardId, logged: Option<u64>) -> Result<(), StoreError> {
         let mut indexed = 0;
         let mut current: Option<(Vec<u8>, Version)> = None;
@@ -348,7 +350,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Compares each snapshot with the fold of its aggregate's events.
+    /// Compares each snapshot with the state rebuilt from its aggregate's events.
     fn verify_snapshots<D: Domain>(&mut self) -> Result<(), StoreError> {
         let store = Arc::clone(self.store);
         store.db().scan(
@@ -369,7 +371,7 @@ impl Verifier<'_> {
     }
 }
 
-/// Follows which prepares are open.
+/// Updates the set of open prepares for one two-phase commit step.
 fn note_step(prepared: &mut BTreeSet<Prepared>, index: LogIndex, step: &Step) {
     match step {
         Step::Prepare { attempt, deciding } => {

@@ -1,8 +1,8 @@
-//! The right to a database directory, taken before anything in it is looked at or mended.
+//! Checks that a database directory is not in use, before its files are inspected or repaired.
 //!
-//! The storage engine takes a lock of its own, but only when it opens the directory. That lock belongs to the process
-//! and goes with any handle of the lock file that the process closes. So whoever in this process has the directory open
-//! is remembered here, and the lock file is touched only if nobody does.
+//! RocksDB takes its own lock only when it opens the directory. That POSIX lock belongs to the process, and is released
+//! when the process closes any descriptor of the lock file. This module therefore tracks the directories that this
+//! process has open, and never touches their lock files.
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
@@ -17,12 +17,12 @@ use crate::db::StoreError;
 /// The directories that this process has open.
 static CLAIMED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
-/// A directory that is ours; given back when it is dropped.
+/// This process's exclusive claim on a directory, released on drop.
 #[derive(Debug)]
 pub(crate) struct Claim(PathBuf);
 
 impl Claim {
-    /// Makes the directory if it is missing. Fails if any process, this one included, has it open.
+    /// Claims the directory, creating it if it is missing. Fails if any process, including this one, has it open.
     pub(crate) fn new(directory: &Path) -> Result<Self, StoreError> {
         let failed =
             |error: &Error| StoreError::Io(format!("\"{}\": {error}", directory.display()));
@@ -41,7 +41,7 @@ impl Claim {
                 fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive)
                     .map_err(|_| locked())?;
             }
-            // Nobody has opened it ever.
+            // Without a lock file, the directory has never been opened.
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(failed(&error)),
         }

@@ -1,7 +1,7 @@
-//! Many rows at once: written in the order of their keys as files of their own, past memory, and taken in as a whole.
+//! Bulk loading: writes sorted rows directly to SST files, which RocksDB ingests atomically.
 //!
-//! A row that goes through memory is put in its place there, written out, and merged; of a load of millions that is
-//! most of the work. Rows that are in order already need none of it.
+//! Ordinary writes are sorted in a memtable, flushed and compacted, which dominates the cost of loading millions of
+//! rows. Rows that are already sorted can skip that work.
 
 use std::path::{Path, PathBuf};
 
@@ -9,31 +9,32 @@ use rocksdb::{DB, IngestExternalFileOptions, SstFileWriter};
 
 use crate::db::{Backend, Db, Family, StoreError};
 
-/// Files that are not merged yet, from which on no more are added: they are merged more slowly than they can be
-/// written, and each costs every read. What is written otherwise waits for the merging.
+/// The number of level-0 files at which ingestion is refused. Files can be ingested faster than they are compacted, and
+/// each one slows every read. Ordinary writes, in contrast, stall until compaction catches up.
 const UNMERGED_FILES_MAX: u64 = 32;
 
-/// The files that an ingestion may have.
+/// The maximum number of files in one ingestion.
 pub const INGESTED_FILES_MAX: usize = 2;
 
-/// Rows on their way into a family. Dropped before [`Ingestion::finish`], they are gone. There may be one at a time.
+/// A bulk load into one column family. Dropping it before [`Ingestion::finish`] discards the rows. A database allows
+/// only one at a time.
 pub struct Ingestion<'d> {
     db: &'d Db,
     raw: &'d DB,
     family: Family,
 }
 
-/// Some of the rows, in the order of their keys.
+/// A writer for one SST file of an ingestion. Rows must be added in key order.
 pub struct IngestedFile<'d> {
     path: PathBuf,
     writer: SstFileWriter<'d>,
     is_empty: bool,
 }
 
-/// A file that has all its rows.
+/// A fully written SST file that is ready for [`Ingestion::finish`].
 #[derive(Debug)]
 pub struct CompleteFile {
-    // None if it has no rows.
+    // `None` if the file has no rows.
     path: Option<PathBuf>,
 }
 
@@ -50,15 +51,15 @@ impl std::fmt::Debug for IngestedFile<'_> {
 }
 
 impl Db {
-    /// Begins to write rows of a family past memory; none if the storage engine is behind with merging, so that they
-    /// have to go the usual way.
+    /// Starts a bulk load that bypasses the memtable. Returns `None` if compaction is behind or the database is in
+    /// memory; the caller must then use ordinary writes.
     pub fn ingestion(&self, family: Family) -> Result<Option<Ingestion<'_>>, StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(None) };
         let is_behind = self.unmerged_files(raw, family) >= UNMERGED_FILES_MAX;
         Ok((!is_behind).then_some(Ingestion { db: self, raw, family }))
     }
 
-    /// Removes what a crash left of an ingestion.
+    /// Removes the temporary files of an ingestion that a crash interrupted.
     pub(crate) fn clean_up_ingestion(path: &Path) -> Result<(), StoreError> {
         for number in 0..INGESTED_FILES_MAX {
             let path = file(path, number);
@@ -73,14 +74,14 @@ impl Db {
     }
 }
 
-/// The name of a file beside those of the database.
+/// Returns the path of a temporary SST file in the database's directory.
 fn file(directory: &Path, number: usize) -> PathBuf {
     directory.join(format!("ingest.{number}.tmp"))
 }
 
 impl<'d> Ingestion<'d> {
-    /// Begins the file of a number below [`INGESTED_FILES_MAX`]. Several may be written at the same time, each with all rows
-    /// of a range of keys.
+    /// Creates file `number`, which must be below [`INGESTED_FILES_MAX`]. Files may be written concurrently, but their
+    /// key ranges must not overlap.
     pub fn file(&self, number: usize) -> Result<IngestedFile<'d>, StoreError> {
         assert!(number < INGESTED_FILES_MAX, "what a crash leaves of it has to be found");
         let path = file(self.raw.path(), number);
@@ -89,14 +90,13 @@ impl<'d> Ingestion<'d> {
         Ok(IngestedFile { path, writer, is_empty: true })
     }
 
-    /// Takes the rows of files in, as a whole or not at all. They survive a crash when this returns, and so does everything
-    /// that was written to the family before.
+    /// Ingests the files atomically. On return, their rows and all earlier writes to the column family are durable.
     pub fn finish(self, files: Vec<CompleteFile>) -> Result<(), StoreError> {
         let paths: Vec<PathBuf> = files.into_iter().filter_map(|file| file.path).collect();
         if paths.is_empty() {
             return Ok(());
         }
-        // A crash may not leave these rows without those that were written before them.
+        // Flush first, so that a crash cannot keep the ingested rows but lose earlier writes.
         self.db.flush(&[self.family])?;
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
@@ -111,19 +111,19 @@ impl<'d> Ingestion<'d> {
 }
 
 impl IngestedFile<'_> {
-    /// Writes a row, whose key comes after all before.
+    /// Writes a row. `key` must be greater than all earlier keys of the file.
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         self.is_empty = false;
         Ok(self.writer.put(key, value)?)
     }
 
-    /// Deletes a row, whose key comes after all before.
+    /// Deletes a row. `key` must be greater than all earlier keys of the file.
     pub fn delete(&mut self, key: &[u8]) -> Result<(), StoreError> {
         self.is_empty = false;
         Ok(self.writer.delete(key)?)
     }
 
-    /// Writes what is left of it, and waits for the disk.
+    /// Finishes the file and syncs it to disk.
     pub fn complete(mut self) -> Result<CompleteFile, StoreError> {
         if self.is_empty {
             return Ok(CompleteFile { path: None });

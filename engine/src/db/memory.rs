@@ -1,12 +1,11 @@
-//! A disk in memory, for simulations: what was written and not synced can be lost, and everything can fail.
+//! An in-memory disk for simulations, which can lose unsynced writes and fail any operation.
 //!
-//! It stands behind [`crate::db::Db`] in place of RocksDB and keeps its promises, so that all that is built on it runs
-//! unchanged, but on one thread, without files and with nothing that happens by itself. Of each database it keeps what
-//! is current, what was flushed of each family, and the write-ahead log since, with how much of that was synced.
-//! [`MemoryDisk::crash`] leaves what was flushed and the synced log, and as much of the rest as it is told; handles of
-//! before the crash are of no use any more.
+//! It replaces RocksDB behind [`crate::db::Db`] with the same guarantees, so the layers above run unchanged, but on one
+//! thread and without files or background work. For each database it keeps the current rows, the flushed rows of each
+//! column family, and a write-ahead log with its synced length. [`MemoryDisk::crash`] keeps the flushed rows, the
+//! synced log and a chosen part of the unsynced log, and invalidates all open handles.
 //!
-//! Snapshots share the maps with what is current, which is copied when it is written to while one is held.
+//! Snapshots share the current maps, which are copied on write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
@@ -21,7 +20,7 @@ use crate::planted::{self, Bug};
 
 type Rows = Arc<BTreeMap<Vec<u8>, Bytes>>;
 
-/// A machine's disk in memory.
+/// The simulated disk of one node.
 #[derive(Debug, Default)]
 pub struct MemoryDisk {
     state: Mutex<Disk>,
@@ -30,21 +29,21 @@ pub struct MemoryDisk {
 #[derive(Debug, Default)]
 struct Disk {
     databases: BTreeMap<PathBuf, Database>,
-    /// The paths that are open.
+    /// The paths of the open databases.
     open: BTreeSet<PathBuf>,
-    /// How often the power has failed: handles of before are dead.
+    /// The number of simulated power failures. A handle opened before the latest one is invalid.
     crashes: u64,
     faults: DiskFaults,
 }
 
-/// What the disk does wrong: how many of the next operations of a kind fail.
+/// Injected faults: how many of the next operations of each kind fail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskFaults {
-    /// Reads.
+    /// The number of reads to fail.
     pub reads: u32,
-    /// Writes.
+    /// The number of writes to fail.
     pub writes: u32,
-    /// Syncs.
+    /// The number of syncs to fail.
     pub syncs: u32,
 }
 
@@ -52,9 +51,9 @@ pub struct DiskFaults {
 struct Database {
     families: BTreeMap<String, Table>,
     log: Vec<Record>,
-    /// How many records of the log are durable.
+    /// The number of durable records in `log`.
     synced: usize,
-    /// The first record that no sync makes durable any more, because one has failed.
+    /// The index of the first record whose sync failed. Later syncs do not make it or its successors durable.
     lost: Option<usize>,
 }
 
@@ -62,7 +61,7 @@ struct Database {
 #[derive(Clone, Debug)]
 struct Record {
     changes: Vec<Change>,
-    /// How many changes there are in all, in place of a checksum: a torn record has fewer.
+    /// The number of changes originally written. It acts as a checksum, because a torn record has fewer.
     count: usize,
 }
 
@@ -72,7 +71,7 @@ struct Table {
     flushed: Rows,
 }
 
-/// A change of a batch.
+/// One operation of a write batch. The first field is the column family's name.
 #[derive(Clone, Debug)]
 pub(crate) enum Change {
     Put(String, Vec<u8>, Bytes),
@@ -90,7 +89,7 @@ impl Change {
     }
 }
 
-/// Two disks are never the same.
+/// Disks are compared by identity.
 impl PartialEq for MemoryDisk {
     fn eq(&self, other: &Self) -> bool {
         std::ptr::eq(self, other)
@@ -100,7 +99,7 @@ impl PartialEq for MemoryDisk {
 impl Eq for MemoryDisk {}
 
 impl MemoryDisk {
-    /// An empty disk.
+    /// Creates an empty disk.
     pub fn new() -> Arc<Self> {
         Arc::default()
     }
@@ -110,10 +109,12 @@ impl MemoryDisk {
         self.state.lock().faults = faults;
     }
 
-    /// The power fails. Of the batches of each database that were logged and not synced, as many survive, from the
-    /// oldest on, as `survivors` says of how many there are; if it is `torn`, half of the next one does, too. What was not
-    /// logged survives where it was flushed. What a sync has failed for is as uncertain as what was never synced, and so is all
-    /// that came later: no later sync tries again.
+    /// Simulates a power failure.
+    ///
+    /// For each database, `survivors` receives the number of unsynced batches in the write-ahead log, and returns how
+    /// many of the oldest survive. If `torn` is set, half of the next batch also reaches the disk. Unlogged writes
+    /// survive only if they were flushed. After a failed sync, its batches and all later ones count as unsynced, even
+    /// if a later sync succeeded.
     pub fn crash(&self, torn: bool, mut survivors: impl FnMut(usize) -> usize) {
         let mut disk = self.state.lock();
         disk.crashes += 1;
@@ -133,13 +134,12 @@ impl MemoryDisk {
         }
     }
 
-    /// How many batches of all databases were logged and may yet be lost.
+    /// Returns the number of logged batches, over all databases, that a crash could still lose.
     pub fn unsynced(&self) -> usize {
         self.state.lock().databases.values().map(Database::unsynced).sum()
     }
 
-    /// Writes out the memory of some family of a database, as RocksDB does whenever it likes; `pick` says which. The
-    /// write-ahead log is synced first.
+    /// Simulates a background flush of the column family that `pick` selects. Syncs the write-ahead log first.
     pub fn flush_some(&self, pick: usize) {
         let mut disk = self.state.lock();
         let count = disk.databases.values().map(|database| database.families.len()).sum::<usize>();
@@ -157,8 +157,8 @@ impl MemoryDisk {
         }
     }
 
-    /// Flips a bit of a row of the named family of the database whose path ends with `path`, wherever it is stored; `pick`
-    /// says which. None if there is no row.
+    /// Flips one bit, selected by `pick`, in every stored version of a row of `family` in the database whose path ends
+    /// with `path`. Returns the row's key, or `None` if there is nothing to corrupt.
     pub fn flip_bit(&self, path: &str, family: &str, pick: usize) -> Option<Vec<u8>> {
         let mut disk = self.state.lock();
         for (_, database) in disk.databases.iter_mut().filter(|(at, _)| at.ends_with(path)) {
@@ -176,7 +176,7 @@ impl MemoryDisk {
         None
     }
 
-    /// All rows of the named family of the database whose path ends with `path`, as they are stored.
+    /// Returns the raw rows of `family` in the database whose path ends with `path`.
     pub fn rows(&self, path: &str, family: &str) -> Vec<(Vec<u8>, Bytes)> {
         let disk = self.state.lock();
         let database = disk.databases.iter().find(|(at, _)| at.ends_with(path));
@@ -193,7 +193,7 @@ impl Database {
         self.log.len() - self.lost.map_or(self.synced, |lost| lost.min(self.synced))
     }
 
-    /// Begins with what was flushed and what a crash has left of the log; what is torn is dropped.
+    /// Restores the flushed rows and replays the surviving write-ahead log, up to the first torn record.
     fn recover(&mut self) {
         for table in self.families.values_mut() {
             table.current = Arc::clone(&table.flushed);
@@ -254,7 +254,7 @@ impl Database {
     }
 }
 
-/// An open database on a disk in memory.
+/// An open database on a [`MemoryDisk`].
 pub(crate) struct MemoryDb {
     disk: Arc<MemoryDisk>,
     path: PathBuf,
@@ -265,7 +265,7 @@ impl Drop for MemoryDb {
     fn drop(&mut self) {
         let mut disk = self.disk.state.lock();
         if disk.crashes == self.crashes {
-            // An orderly end writes memory out.
+            // A clean shutdown flushes all column families.
             if let Some(database) = disk.databases.get_mut(&self.path) {
                 let everything = database.log.len();
                 database.synced = everything;
@@ -405,7 +405,7 @@ impl MemoryDb {
     }
 }
 
-/// One state of all families.
+/// A consistent snapshot of all column families.
 pub(crate) struct MemorySnapshot(BTreeMap<String, Rows>);
 
 impl MemorySnapshot {

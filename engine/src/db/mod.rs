@@ -1,30 +1,27 @@
-//! The storage engine behind the log and all that is derived from it: this folder is the only place that knows
-//! RocksDB. Nothing of it shows in a signature, so another engine could stand here.
+//! The key-value storage under the log and all derived data. Only this module uses RocksDB, and no RocksDB type appears
+//! in its public signatures.
 //!
-//! # What a caller gets
+//! # Writes
 //!
-//! [`Db`] is a directory with a few ordered maps of bytes to bytes, its families. A [`WriteBatch`] over any of
-//! them is applied as a whole or not at all. With [`Durability::Wal`] a batch is also in the write-ahead log,
-//! and [`Db::sync_wal`] makes all batches so written durable at once (group commit); with
-//! [`Durability::NoWal`] it survives a crash only once its family was flushed, which is enough for what can be
-//! computed again. Memory is bounded by [`DbOptions`].
+//! A [`Db`] is a directory of column families, which are ordered maps from bytes to bytes. A [`WriteBatch`] is applied
+//! atomically across families. With [`Durability::Wal`], a batch also goes to the write-ahead log, and [`Db::sync_wal`]
+//! makes all such batches durable at once (group commit). With [`Durability::NoWal`], it survives a crash only after
+//! its family is flushed, which suffices for data that can be rebuilt. [`DbOptions`] limits memory use.
 //!
-//! # Consistent reads over several families
+//! # Consistent reads
 //!
-//! [`Db::snapshot`] gives a [`DbSnapshot`]: owned, shared between threads, without a lifetime, holding one
-//! state of all families for as long as it lives. RocksDB keeps the old row versions that a snapshot can still
-//! see, so a snapshot should live as long as a statement, not as long as a session. How this is done without
-//! `unsafe` although RocksDB's own snapshot borrows the database is told in `db/snapshot.rs`.
+//! [`Db::snapshot`] returns a [`DbSnapshot`], an owned, thread-safe view of all families at one point in time. RocksDB
+//! retains the old row versions that a snapshot can see, so hold a snapshot for a statement and not for a session.
+//! `db/snapshot.rs` explains how it avoids `unsafe` although RocksDB's snapshot borrows the database.
 //!
-//! Long reads go through a [`Cursor`]: it fetches rows chunk by chunk and holds nothing
-//! between two chunks but the snapshot and the last key. [`Db::scan`] and [`DbSnapshot::scan`] visit rows in
-//! place, without copying them.
+//! Long reads use a [`Cursor`], which fetches rows in chunks and holds only the snapshot and the last key in between.
+//! [`Db::scan`] and [`DbSnapshot::scan`] visit rows without copying them.
 //!
-//! # Damage
+//! # Corruption
 //!
-//! A torn tail of the write-ahead log, what a crash leaves behind, is cut off when the directory is opened
-//! (`db/wal.rs`). Damage anywhere else is an error when it is met: every block read is verified, and the records of the log
-//! carry a checksum of their own above that ([`crate::record`]).
+//! A crash can leave a torn tail in the write-ahead log, which is truncated when the directory is opened (`db/wal.rs`).
+//! Any other corruption is an error for the read that finds it. RocksDB verifies every block that it reads, and log
+//! records have an additional checksum ([`crate::record`]).
 
 mod claim;
 mod damage;
@@ -67,31 +64,31 @@ pub use self::snapshot::{Cursor, DbSnapshot, Rows};
 pub use self::wal::TornTail;
 pub use self::walk::{Visit, Walk, WalkPrefixes};
 
-/// This machine's storage failed, or what it holds cannot be trusted.
+/// A failure of this node's storage, or stored data that cannot be used.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Bytes were read that were not written; nothing of them is served.
+    /// The bytes read differ from the bytes written. The corrupt data is not returned.
     #[error("stored data is corrupted: {0}")]
     Corrupted(String),
-    /// The disk or the storage engine failed. After a failed write or sync nothing more is acknowledged.
+    /// The disk or RocksDB failed. After a failed write or sync, no further write is acknowledged.
     #[error("storage failed: {0}")]
     Io(String),
-    /// Another process holds the directory.
+    /// Another process has the directory locked.
     #[error("the data directory \"{0}\" is in use by another process")]
     Locked(String),
-    /// The directory was written by another version, or is none of ours.
+    /// The directory was written by an incompatible version, or is not a Rotabase directory.
     #[error("{0}")]
     Incompatible(String),
 }
 
 impl StoreError {
-    /// Whether a write failed because there was no room for it.
+    /// Returns whether a write failed because the disk is full.
     pub fn is_disk_full(&self) -> bool {
         matches!(self, Self::Io(reason) if reason.contains("No space left on device"))
     }
 }
 
-/// For whoever knows disks, and no store.
+/// For callers that only handle I/O errors.
 impl From<StoreError> for std::io::Error {
     fn from(error: StoreError) -> Self {
         let kind = match error {
@@ -113,63 +110,65 @@ impl From<rocksdb::Error> for StoreError {
     }
 }
 
-/// One ordered map of a [`Db`]; a cheap handle, valid for the database that gave it.
+/// A cheap handle to a column family, valid only for the [`Db`] that returned it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Family(u16);
 
-/// What is left of a write after a crash.
+/// Determines when a write becomes safe from crashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// In the write-ahead log: survives a killed process at once, and a power cut after [`Db::sync_wal`].
+    /// Uses the write-ahead log. The write survives a process crash immediately, and a power failure after
+    /// [`Db::sync_wal`].
     Wal,
-    /// In memory until its family is flushed: for what can be rebuilt.
+    /// Skips the write-ahead log. The write is only in memory until its column family is flushed, so use this for data
+    /// that can be rebuilt.
     NoWal,
 }
 
-/// Which way a scan goes.
+/// The key order of a scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
-    /// From the lower bound up.
+    /// Ascending, from the lower bound.
     Forward,
-    /// From below the upper bound down.
+    /// Descending, from the last key below the upper bound.
     Backward,
 }
 
-/// The rows of one family with `lower <= key < upper`; no upper bound means all from `lower` on.
+/// The rows of one column family with `lower <= key < upper`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyRange {
-    /// The family.
+    /// The column family.
     pub family: Family,
-    /// The least key.
+    /// The inclusive lower bound.
     pub lower: Vec<u8>,
-    /// The key above the greatest.
+    /// The exclusive upper bound, or `None` if the range is unbounded.
     pub upper: Option<Vec<u8>>,
 }
 
 impl KeyRange {
-    /// All rows of a family.
+    /// Returns the range of all rows of a column family.
     pub fn all(family: Family) -> Self {
         Self { family, lower: Vec::new(), upper: None }
     }
 
-    /// The rows with `lower <= key < upper`.
+    /// Returns the range with `lower <= key < upper`.
     pub fn new(family: Family, lower: impl Into<Vec<u8>>, upper: impl Into<Vec<u8>>) -> Self {
         Self { family, lower: lower.into(), upper: Some(upper.into()) }
     }
 
-    /// The rows from `lower` on.
+    /// Returns the range with `lower <= key`.
     pub fn from(family: Family, lower: impl Into<Vec<u8>>) -> Self {
         Self { family, lower: lower.into(), upper: None }
     }
 
-    /// The rows whose keys start with `prefix`.
+    /// Returns the range of keys that start with `prefix`.
     pub fn prefix(family: Family, prefix: impl Into<Vec<u8>>) -> Self {
         let lower = prefix.into();
         Self { family, upper: after_prefix(&lower), lower }
     }
 }
 
-/// The least key above all keys that start with `prefix`; none if there is no such key.
+/// Returns the smallest key greater than all keys that start with `prefix`, or `None` if there is no such key.
 pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|byte| *byte != u8::MAX)?;
     let mut after = prefix[..=last].to_vec();
@@ -180,14 +179,14 @@ pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
 /// An open database directory.
 pub struct Db {
     families: Vec<FamilyOptions>,
-    /// Those of the storage engine, in the order of the families.
+    /// The RocksDB options of each column family, in the order of `families`.
     tuned: Vec<Options>,
     pub(crate) backend: Backend,
-    /// How much of the write-ahead log is known to be durable.
+    /// The durable lengths of the write-ahead log files, as last recorded.
     pub(crate) noted: Mutex<Note>,
     torn_tail: Option<TornTail>,
     reserve: Option<Arc<Reserve>>,
-    /// Whether files are not merged now, for want of room.
+    /// Whether compaction is paused for lack of disk space.
     rests: AtomicBool,
     /// The first corruption found.
     damage: OnceLock<String>,
@@ -196,15 +195,15 @@ pub struct Db {
     /// The files that were recorded as corrupt at the open. Their column families are not compacted.
     corrupt: Vec<CorruptFile>,
     scan_guard: ScanGuard,
-    /// Given back after the storage engine has closed the directory, hence last.
+    /// Declared last, so that the claim is released after RocksDB has closed the directory.
     _claim: Option<Claim>,
 }
 
-/// What keeps the rows.
+/// The storage implementation behind a [`Db`].
 pub(crate) enum Backend {
-    /// Closing waits for running background work; nothing else of ours is needed then.
+    /// RocksDB. Dropping it waits for running background jobs, which need no other field of the [`Db`].
     Directory(DB),
-    /// For simulations.
+    /// An in-memory database for simulations.
     Memory(MemoryDb),
 }
 
@@ -215,8 +214,8 @@ impl std::fmt::Debug for Db {
 }
 
 impl Db {
-    /// Opens the directory, creating it and its families where they are missing. At most one process can have
-    /// it open: the second gets [`StoreError::Locked`].
+    /// Opens the directory, and creates it and its column families if they are missing. Returns [`StoreError::Locked`]
+    /// if it is already open.
     pub fn open(
         path: &Path,
         families: &[FamilyOptions],
@@ -301,17 +300,17 @@ impl Db {
         }
     }
 
-    /// What was cut off the write-ahead log when the directory was opened.
+    /// Returns the torn tail that was truncated from the write-ahead log at the open, if any.
     pub fn torn_tail(&self) -> Option<&TornTail> {
         self.torn_tail.as_ref()
     }
 
-    /// Whether there is a database in the directory.
+    /// Returns whether the directory contains a database.
     pub fn exists(path: &Path) -> bool {
         path.join("CURRENT").exists()
     }
 
-    /// Whether there is one where these options would open it.
+    /// Like [`Db::exists`], but checks the in-memory disk if `options` has one.
     pub(crate) fn exists_with(path: &Path, options: &DbOptions) -> bool {
         match &options.memory {
             Some(disk) => MemoryDb::exists(disk, path),
@@ -319,7 +318,7 @@ impl Db {
         }
     }
 
-    /// The handle of a family that the database was opened with.
+    /// Returns the handle of a column family. Panics if the database was not opened with it.
     pub fn family(&self, name: &str) -> Family {
         let at = self
             .families
@@ -333,7 +332,7 @@ impl Db {
         self.families[usize::from(family.0)].name()
     }
 
-    /// The handle of a family of `raw`, which is the directory of this database.
+    /// Returns RocksDB's handle of a column family. `raw` must be this database's backend.
     pub(crate) fn handle<'d>(&self, raw: &'d DB, family: Family) -> &'d ColumnFamily {
         raw.cf_handle(self.name(family)).expect("families are never dropped while open")
     }
@@ -355,7 +354,7 @@ impl Db {
         self.get_with(family, key, Bytes::copy_from_slice)
     }
 
-    /// Reads one row in place.
+    /// Reads one row and passes its value to `read` without copying it.
     pub fn get_with<R>(
         &self,
         family: Family,
@@ -373,7 +372,7 @@ impl Db {
         }
     }
 
-    /// Whether a row exists, if that is known without reading the disk.
+    /// Returns whether a row exists, or `None` if finding out would need a disk read.
     pub fn exists_in_memory(&self, family: Family, key: &[u8]) -> Result<Option<bool>, StoreError> {
         let raw = match &self.backend {
             Backend::Directory(raw) => raw,
@@ -388,7 +387,7 @@ impl Db {
         }
     }
 
-    /// Reads rows of one family; the answers are in the order of `keys`. Faster when `keys` ascend.
+    /// Reads several rows of one column family and returns the values in the order of `keys`. Sorted keys are faster.
     pub fn multi_get<K: AsRef<[u8]>>(
         &self,
         family: Family,
@@ -422,7 +421,7 @@ impl Db {
             .collect()
     }
 
-    /// An empty batch for this database.
+    /// Creates an empty batch for this database.
     pub fn batch(self: &Arc<Self>) -> WriteBatch {
         let changes = match &self.backend {
             Backend::Directory(_) => Changes::Directory(rocksdb::WriteBatch::default()),
@@ -431,7 +430,7 @@ impl Db {
         WriteBatch { db: Arc::clone(self), changes }
     }
 
-    /// Applies a batch, as a whole or not at all. Does not wait for the disk.
+    /// Applies a batch atomically, without syncing it to disk.
     pub fn write(&self, batch: WriteBatch, durability: Durability) -> Result<(), StoreError> {
         assert!(
             std::ptr::eq(self, Arc::as_ptr(&batch.db)),
@@ -451,7 +450,7 @@ impl Db {
         }
     }
 
-    /// Makes every batch written with [`Durability::Wal`] so far durable. Writers go on meanwhile.
+    /// Makes all earlier [`Durability::Wal`] writes durable. Concurrent writes are not blocked.
     pub fn sync_wal(&self) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => raw.flush_wal(true).map_err(|error| self.note_damage(error)),
@@ -459,7 +458,8 @@ impl Db {
         }
     }
 
-    /// Makes every write to `families` so far durable, with or without write-ahead log, by writing out memory.
+    /// Flushes the memtables of `families`. This makes all earlier writes to them durable, with or without the
+    /// write-ahead log.
     pub fn flush(&self, families: &[Family]) -> Result<(), StoreError> {
         for family in families {
             match &self.backend {
@@ -472,8 +472,8 @@ impl Db {
         Ok(())
     }
 
-    /// Begins to write out the memory of `families` if they have as many bytes there together, and does not wait for
-    /// it: for a good moment to have less to do after a crash, and to give memory back.
+    /// Starts a background flush of `families` if their active memtables hold at least `bytes_min` bytes in total. A
+    /// flush shortens crash recovery and frees memory.
     pub fn begin_flush(&self, families: &[Family], bytes_min: u64) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         let in_memory =
@@ -483,14 +483,14 @@ impl Db {
         }
         let mut options = FlushOptions::default();
         options.set_wait(false);
-        // All of them: the write-ahead log is kept for as long as one needs it.
+        // Flush every family, because a write-ahead log file is kept as long as any family needs it.
         families
             .iter()
             .try_for_each(|family| raw.flush_cf_opt(self.handle(raw, *family), &options))
             .map_err(|error| self.note_damage(error))
     }
 
-    /// Deletes all rows of a family and gives their space back.
+    /// Deletes all rows of a column family and reclaims their disk space.
     pub fn clear(self: &Arc<Self>, family: Family) -> Result<(), StoreError> {
         let Some((last, _)) = self.first(&KeyRange::all(family), Direction::Backward)? else {
             return Ok(());
@@ -504,27 +504,27 @@ impl Db {
         Ok(())
     }
 
-    /// Gives back the files that hold nothing but the rows from `first` to `last`, both included, which were deleted; what
-    /// shares a file with others goes when that is merged.
+    /// Deletes the table files that lie entirely within `first..=last`. The caller must have deleted these rows. Rows
+    /// that share a file with other keys are reclaimed by a later compaction.
     pub fn free_rows(&self, family: Family, first: &[u8], last: &[u8]) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         Ok(raw.delete_file_in_range_cf(self.handle(raw, family), first, last)?)
     }
 
-    /// Rewrites a family in its densest form; takes as long as reading it.
+    /// Fully compacts a column family. The time taken is proportional to its size.
     pub fn compact(&self, family: Family) {
         if let Backend::Directory(raw) = &self.backend {
             raw.compact_range_cf(self.handle(raw, family), None::<&[u8]>, None::<&[u8]>);
         }
     }
 
-    /// One state of all families, for as long as it is held.
+    /// Takes a consistent snapshot of all column families.
     pub fn snapshot(self: &Arc<Self>) -> DbSnapshot {
         DbSnapshot::new(Arc::clone(self))
     }
 }
 
-/// Changes to rows of one database that take effect together, in the order in which they were added.
+/// Changes to one database that are applied atomically, in the order in which they were added.
 pub struct WriteBatch {
     db: Arc<Db>,
     changes: Changes,
@@ -556,7 +556,7 @@ impl WriteBatch {
         }
     }
 
-    /// Deletes a row, if it is there.
+    /// Deletes a row if it exists.
     pub fn delete(&mut self, family: Family, key: &[u8]) {
         match (&self.db.backend, &mut self.changes) {
             (Backend::Directory(raw), Changes::Directory(changes)) => {
@@ -569,8 +569,8 @@ impl WriteBatch {
         }
     }
 
-    /// Deletes the rows with `lower <= key < upper`. Many of these slow reads down until compaction: for
-    /// ranges, not for rows.
+    /// Deletes the rows with `lower <= key < upper`. Many range deletions slow down reads until compaction, so do not
+    /// use this for single rows.
     pub fn delete_range(&mut self, family: Family, lower: &[u8], upper: &[u8]) {
         match (&self.db.backend, &mut self.changes) {
             (Backend::Directory(raw), Changes::Directory(changes)) => {
@@ -585,7 +585,7 @@ impl WriteBatch {
         }
     }
 
-    /// The number of changes.
+    /// Returns the number of changes.
     pub fn len(&self) -> usize {
         match &self.changes {
             Changes::Directory(changes) => changes.len(),
@@ -593,12 +593,12 @@ impl WriteBatch {
         }
     }
 
-    /// Whether nothing is changed.
+    /// Returns whether the batch has no changes.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// The bytes of memory that the batch takes, roughly.
+    /// Returns the approximate memory size of the batch in bytes.
     pub fn bytes(&self) -> usize {
         match &self.changes {
             Changes::Directory(changes) => changes.size_in_bytes(),
@@ -607,7 +607,7 @@ impl WriteBatch {
     }
 }
 
-/// The families that the directory holds; none if there is no database in it.
+/// Lists the column families in the directory. The list is empty if there is no database.
 fn stored_families(path: &Path) -> Result<Vec<String>, StoreError> {
     if !Db::exists(path) {
         return Ok(Vec::new());

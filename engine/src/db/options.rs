@@ -1,5 +1,5 @@
-//! How the storage engine is set up: what costs memory is bounded, what could lose data silently is off.
-//! Values without a remark are RocksDB's defaults.
+//! Configures RocksDB with bounded memory use and without options that can silently lose data. Options that are not set
+//! here keep RocksDB's defaults.
 
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ChecksumType, DBCompactionStyle,
@@ -10,36 +10,36 @@ use std::sync::Arc;
 
 use crate::db::{KeyRange, MemoryDisk, Reserve, after_prefix};
 
-/// The version of the storage engine's library, and whether it is the system's or was compiled for this program.
+/// The version of the RocksDB library, and whether it is the system's or the bundled one.
 pub const ROCKSDB_VERSION: &str = env!("ROTABASE_ROCKSDB");
 
-/// What all families of a database share.
+/// Options that apply to all column families of a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DbOptions {
-    /// The bytes of memory for blocks read from disk.
+    /// The capacity of the block cache in bytes.
     pub cache_bytes: usize,
-    /// The bytes of memory, over all families, for rows that are not yet in a file.
+    /// The total memtable size of all column families, in bytes.
     pub write_buffer_bytes: usize,
-    /// Threads for flushing and compaction.
+    /// The number of threads for flushes and compactions.
     pub background_jobs: i32,
-    /// The most files held open.
+    /// The maximum number of open files.
     pub open_files_max: i32,
-    /// Deletes families that are stored but not asked for, as for tables of another version; otherwise
-    /// opening is refused.
+    /// Whether to drop stored column families that the caller did not list, such as tables of another version. If
+    /// false, such families make the open fail.
     pub drop_unknown_families: bool,
-    /// A disk in memory that stands for the directory: for simulations.
+    /// An in-memory disk to use instead of the file system, for simulations.
     pub memory: Option<Arc<MemoryDisk>>,
-    /// The part of the disk that stays free, for whoever asks whether there is room.
+    /// The disk space reserve that writes are counted against. Callers check it before they write.
     pub reserve: Option<Arc<Reserve>>,
 }
 
-/// The bytes of block cache if nothing else is asked for.
+/// The default capacity of the block cache in bytes.
 pub const BLOCK_CACHE_BYTES_DEFAULT: usize = 64 << 20;
 
-/// The bytes of write buffers if nothing else is asked for.
+/// The default total memtable size in bytes.
 pub const WRITE_BUFFER_BYTES_DEFAULT: usize = 64 << 20;
 
-/// The open files if nothing else is asked for.
+/// The default maximum number of open files.
 pub const OPEN_FILES_DEFAULT: i32 = 512;
 
 impl Default for DbOptions {
@@ -56,7 +56,7 @@ impl Default for DbOptions {
     }
 }
 
-/// One family and what it is used for.
+/// The name and access pattern of a column family.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FamilyOptions {
     name: String,
@@ -67,7 +67,7 @@ pub struct FamilyOptions {
 }
 
 impl FamilyOptions {
-    /// A family that is mostly read in ranges.
+    /// Creates options for a column family that is mostly read by range scans.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -78,14 +78,14 @@ impl FamilyOptions {
         }
     }
 
-    /// Adds a filter that answers reads of absent keys without the disk, for ten bits a row.
+    /// Adds a Bloom filter of ten bits per row, so that most lookups of absent keys need no disk read.
     #[must_use]
     pub fn bloom(mut self) -> Self {
         self.bloom = true;
         self
     }
 
-    /// Lets the filter also answer forward scans within a prefix of that many bytes.
+    /// Adds a Bloom filter that also covers forward scans within a key prefix of length `bytes`.
     #[must_use]
     pub fn prefix(mut self, bytes: usize) -> Self {
         self.bloom = true;
@@ -93,22 +93,22 @@ impl FamilyOptions {
         self
     }
 
-    /// Says that keys mostly ascend and rows are hardly ever changed: a log.
+    /// Tunes the column family for a log, whose keys mostly ascend and whose rows rarely change.
     #[must_use]
     pub fn append_only(mut self) -> Self {
         self.append_only = true;
         self
     }
 
-    /// Lets more files gather before they are merged, so that each row is rewritten less often: for what is loaded in
-    /// large pieces whose keys stand anywhere. Reads of absent keys should then have a filter.
+    /// Uses universal compaction with a higher level-0 trigger, so that each row is rewritten less often. This suits
+    /// bulk loads of scattered keys. Add a Bloom filter if absent keys are looked up.
     #[must_use]
     pub fn merged_late(mut self) -> Self {
         self.merged_late = true;
         self
     }
 
-    /// The bytes that one merging may write, of so many that the family has.
+    /// Returns the maximum output size of one compaction, given the column family's size in `bytes`.
     pub(crate) fn merged_bytes_max(&self, bytes: u64) -> u64 {
         if self.merged_late { bytes } else { bytes.min(MERGED_BYTES_MAX) }
     }
@@ -118,12 +118,12 @@ impl FamilyOptions {
         self.merged_late
     }
 
-    /// The family's name.
+    /// Returns the column family's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether all keys of `range` have one prefix, so that the prefix filter can answer for them.
+    /// Returns whether all keys of `range` share one prefix, so that the prefix Bloom filter applies.
     pub(crate) fn is_within_prefix(&self, range: &KeyRange) -> bool {
         let (Some(bytes), Some(upper)) = (self.prefix, &range.upper) else { return false };
         let Some(prefix) = range.lower.get(..bytes) else { return false };
@@ -131,7 +131,7 @@ impl FamilyOptions {
     }
 }
 
-/// What the families of one database share in memory.
+/// The block cache that all column families of a database share.
 pub(crate) struct Shared {
     cache: Cache,
 }
@@ -144,14 +144,14 @@ pub(crate) fn database_options(options: &DbOptions) -> Options {
     let mut database = Options::default();
     database.create_if_missing(true);
     database.create_missing_column_families(true);
-    // A torn tail is dropped, damage before it fails the open. The default would silently drop all that
-    // comes after the damage.
+    // Drop a torn tail, but fail the open on earlier corruption. The default mode would silently drop all records after
+    // the corruption.
     database.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     database.set_recycle_log_file_num(0);
     database.set_paranoid_checks(true);
-    // fdatasync: the size of a file is metadata that it does sync.
+    // `fdatasync` suffices, because it also syncs the file's size.
     database.set_use_fsync(false);
-    // manual_wal_flush has lost data (facebook/rocksdb#3599); one writer thread gains nothing from the others.
+    // `manual_wal_flush` has lost data (facebook/rocksdb#3599). The other options do not help a single writer thread.
     database.set_manual_wal_flush(false);
     database.set_enable_pipelined_write(false);
     database.set_unordered_write(false);
@@ -160,7 +160,7 @@ pub(crate) fn database_options(options: &DbOptions) -> Options {
     database.set_max_background_jobs(options.background_jobs);
     database.set_max_open_files(options.open_files_max);
     database.set_max_total_wal_size(WAL_BYTES_MAX);
-    // It flushes early instead of stalling writers: a stalled log stalls elections.
+    // This limit triggers early flushes instead of write stalls. A stalled log would block Raft elections.
     database.set_db_write_buffer_size(options.write_buffer_bytes);
     database.set_keep_log_file_num(2);
     database.set_max_log_file_size(1 << 20);
@@ -170,16 +170,17 @@ pub(crate) fn database_options(options: &DbOptions) -> Options {
     database
 }
 
-/// The write-ahead log that is kept before the laziest family is flushed: bounds the time of an open.
+/// The write-ahead log size at which the column families with the oldest unflushed data are flushed. It bounds the
+/// recovery time.
 const WAL_BYTES_MAX: u64 = 256 << 20;
 
-/// The largest single memtable; the shared bound usually flushes earlier.
+/// The maximum size of one memtable. The database-wide limit usually triggers a flush earlier.
 const MEMTABLE_BYTES_MAX: usize = 32 << 20;
 
-/// What one merging writes at most where files are of levels: RocksDB's `max_compaction_bytes`.
+/// The maximum size of one levelled compaction: RocksDB's default `max_compaction_bytes`.
 const MERGED_BYTES_MAX: u64 = 25 * (64 << 20);
 
-/// The files that gather before they are merged, of a family that is merged late: those of eight ingestions.
+/// The number of level-0 files that triggers a universal compaction: eight full ingestions.
 const MERGED_LATE_FILES: i32 = 16;
 
 pub(crate) fn family_options(
@@ -196,8 +197,8 @@ pub(crate) fn family_options(
     table.set_cache_index_and_filter_blocks(true);
     table.set_cache_index_and_filter_blocks_with_high_priority(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
-    // In pieces, of which only a small top level is kept: one piece a file would be a megabyte, too large for a
-    // shard of the cache, and be read anew for each row.
+    // Partition indexes and filters, and pin only their small top level. An unpartitioned block would take a megabyte
+    // per file, exceed a cache shard, and be reread for every row.
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     table.set_partition_filters(true);
     table.set_metadata_block_size(4 << 10);
@@ -212,7 +213,7 @@ pub(crate) fn family_options(
         MEMTABLE_BYTES_MAX.min(options.write_buffer_bytes / 2).max(64 << 10),
     );
     tuned.set_max_write_buffer_number(4);
-    // Files that have just been flushed, too: while they are written the log's syncs wait for the same disk.
+    // Compress flushed files too, because writing them competes with the log's syncs for the disk.
     tuned.set_compression_type(DBCompressionType::Lz4);
     if let Some(bytes) = family.prefix {
         tuned.set_prefix_extractor(SliceTransform::create_fixed_prefix(bytes));
@@ -223,15 +224,15 @@ pub(crate) fn family_options(
         tuned.set_memtable_prefix_bloom_ratio(0.05);
     }
     if family.merged_late {
-        // Files of about one size with each other: a little that is new does not rewrite all that is old.
+        // Universal compaction merges files of similar size, so a little new data does not rewrite all old data.
         tuned.set_compaction_style(DBCompactionStyle::Universal);
         tuned.set_level_zero_file_num_compaction_trigger(MERGED_LATE_FILES);
-        // Who writes a lot at once is not held up by merging that has just begun.
+        // Raise the level-0 stall thresholds so that a new compaction does not throttle bulk writes.
         tuned.set_level_zero_slowdown_writes_trigger(3 * MERGED_LATE_FILES);
         tuned.set_level_zero_stop_writes_trigger(6 * MERGED_LATE_FILES);
     }
     if family.append_only {
-        // A write stall stops the elections of all shards, too; better too many files for a while.
+        // A write stall would block the elections of all shards, so tolerate more level-0 files.
         tuned.set_level_zero_slowdown_writes_trigger(40);
         tuned.set_level_zero_stop_writes_trigger(80);
     }

@@ -1,8 +1,10 @@
-//! Whether there is room for more: writes end while a part of the disk is still free, since a write that fails leaves
-//! nothing that can be trusted, and what was taken has yet to be flushed, merged, and read at the next start.
+//! Tracks free disk space, so that writes are rejected before the disk is full.
 //!
-//! How much is free is measured now and then, by whoever calls [`Reserve::measure`]; what databases write in between is
-//! subtracted. Whoever asks reads one number.
+//! A failed write leaves the store unusable, and accepted writes still need space for flushes, compactions and
+//! recovery. A part of the disk, the reserve, therefore stays free.
+//!
+//! The owner calls [`Reserve::measure`] periodically, and databases subtract their writes in between. Checking for
+//! space reads one atomic counter.
 
 use std::fmt::Debug;
 use std::io;
@@ -13,47 +15,48 @@ use parking_lot::Mutex;
 
 use crate::db::Db;
 
-/// The bytes that stay free where nothing else is said, unless the disk is small.
+/// The default size of the reserve in bytes. Small disks get a smaller reserve.
 pub const RESERVE_BYTES_DEFAULT: u64 = 1 << 30;
 
-/// Of a small disk, one part in so many stays free.
+/// The default reserve is at most the disk's size divided by this number.
 const RESERVE_PART: u64 = 20;
 
-/// Writes are taken again once there is more than the reserve by one part of it in so many.
+/// Writes resume once the free space exceeds the reserve by the reserve's size divided by this number.
 const RETURN_PART: u64 = 16;
 
-/// The bytes of a file system.
+/// The size and free space of a file system.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// All of them.
+    /// The total size in bytes.
     pub total: u64,
-    /// Those that this process may still write.
+    /// The number of bytes available to this process.
     pub free: u64,
 }
 
-/// A file system that can be asked.
+/// A file system that reports its free space.
 pub trait Disk: Debug + Send + Sync {
-    /// Its bytes now.
+    /// Returns the current size and free space.
     fn space(&self) -> io::Result<DiskSpace>;
 }
 
-/// The part of a disk that stays free, and whether it is begun.
+/// The disk space that is kept free, and an estimate of the space available beyond it.
 #[derive(Debug)]
 pub struct Reserve {
     disk: Arc<dyn Disk>,
-    /// As it was asked for.
+    /// The configured size of the reserve in bytes, or `None` for the default.
     wanted: Option<u64>,
-    /// The bytes that may be written until the reserve is begun; below zero, how far it is used up.
+    /// The number of bytes that may be written before the reserve is reached. A negative value is the amount of the
+    /// reserve in use.
     left: AtomicI64,
-    /// As it was measured last.
+    /// The free bytes at the last measurement.
     free: AtomicU64,
     bytes: AtomicU64,
     is_full: AtomicBool,
-    /// What is in the memory of these has yet to be written.
+    /// The databases whose unflushed memtables count as used space.
     databases: Mutex<Vec<Weak<Db>>>,
 }
 
-/// Two are never the same.
+/// Reserves are compared by identity.
 impl PartialEq for Reserve {
     fn eq(&self, other: &Self) -> bool {
         std::ptr::eq(self, other)
@@ -63,7 +66,8 @@ impl PartialEq for Reserve {
 impl Eq for Reserve {}
 
 impl Reserve {
-    /// The reserve of a disk: `wanted` bytes, or [`RESERVE_BYTES_DEFAULT`] and less of a small disk. It is measured.
+    /// Creates a reserve of `wanted` bytes and measures the disk. The default is [`RESERVE_BYTES_DEFAULT`], but at most
+    /// 5% of the disk.
     pub fn new(disk: Arc<dyn Disk>, wanted: Option<u64>) -> io::Result<Arc<Self>> {
         let reserve = Self {
             disk,
@@ -78,33 +82,34 @@ impl Reserve {
         Ok(Arc::new(reserve))
     }
 
-    /// Whether only the reserve is left: nothing new is to be written.
+    /// Returns whether only the reserve is left, so that new writes must be rejected.
     pub fn is_full(&self) -> bool {
         self.left.load(Ordering::Relaxed) <= 0
     }
 
-    /// Whether half of the reserve is used up as well: what others decided has to wait, too.
+    /// Returns whether half of the reserve is used too, so that even entries replicated from other nodes must wait.
     pub fn is_spent(&self) -> bool {
         let half = signed(self.bytes.load(Ordering::Relaxed) / 2);
         self.left.load(Ordering::Relaxed) <= -half
     }
 
-    /// The bytes that stay free.
+    /// Returns the size of the reserve in bytes.
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// The bytes that were free when that was measured last.
+    /// Returns the free bytes at the last measurement.
     pub fn free_bytes(&self) -> u64 {
         self.free.load(Ordering::Relaxed)
     }
 
-    /// So many bytes are about to be written.
+    /// Subtracts an upcoming write of `bytes` from the available space.
     pub(crate) fn spend(&self, bytes: usize) {
         self.left.fetch_sub(i64::try_from(bytes).unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
-    /// Looks how much is free. Says whether the disk is full now, if that has changed.
+    /// Measures the free space, and pauses or resumes compactions. Returns whether the disk is full if that has
+    /// changed, and `None` otherwise.
     pub fn measure(&self) -> io::Result<Option<bool>> {
         let DiskSpace { total, free } = self.disk.space()?;
         let bytes = self.wanted.unwrap_or(RESERVE_BYTES_DEFAULT.min(total / RESERVE_PART));
@@ -116,7 +121,7 @@ impl Reserve {
         let unwritten: u64 = databases.iter().map(|db| db.unwritten_bytes()).sum();
         let left = signed(free) - signed(bytes) - signed(unwritten);
         let was_full = self.is_full.load(Ordering::Relaxed);
-        // One that was full is so until there is a little more: otherwise it would be full every other moment.
+        // Hysteresis: a full disk stays full until there is a margin, so that the state does not flap.
         let is_full = left <= if was_full { signed(bytes / RETURN_PART) } else { 0 };
         self.free.store(free, Ordering::Relaxed);
         self.bytes.store(bytes, Ordering::Relaxed);
@@ -128,13 +133,13 @@ impl Reserve {
         Ok((was_full != is_full).then_some(is_full))
     }
 
-    /// Counts what a database has in memory as taken.
+    /// Registers a database, so that its unflushed memtables count as used space.
     pub(crate) fn watch(&self, db: &Arc<Db>) {
         self.databases.lock().push(Arc::downgrade(db));
     }
 }
 
-/// No disk has as many bytes as that could not hold.
+/// Converts a byte count to `i64`. No real disk is large enough to saturate it.
 fn signed(bytes: u64) -> i64 {
     i64::try_from(bytes).unwrap_or(i64::MAX)
 }
@@ -153,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_end_before_the_disk_does_and_come_back() {
+    fn writes_stop_at_the_reserve_and_resume_with_hysteresis() {
         let disk = Arc::new(Told(AtomicU64::new(1000)));
         let reserve = Reserve::new(Arc::<Told>::clone(&disk), None).unwrap();
         assert_eq!((reserve.bytes(), reserve.free_bytes()), (100, 1000), "a twentieth");

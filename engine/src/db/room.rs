@@ -1,6 +1,7 @@
-//! How much room a database takes, and what it does where there is little left: files are merged only as long as the
-//! result would fit, since the storage engine writes it before it deletes what it was made of, and does not go on after
-//! it has failed.
+//! Reports the size of a database, and pauses compaction when disk space is low.
+//!
+//! A compaction writes its output before it deletes its input, and RocksDB stops accepting writes if it fails.
+//! Compactions therefore run only while their output would fit.
 
 use std::sync::atomic::Ordering;
 
@@ -9,7 +10,7 @@ use rocksdb::DB;
 use crate::db::{Backend, Db, Family, KeyRange, StoreError};
 
 impl Db {
-    /// Roughly how many bytes a family takes on disk and in memory.
+    /// Returns the approximate size of a column family in bytes, including its memtables.
     pub fn family_bytes(&self, family: Family) -> u64 {
         match &self.backend {
             Backend::Directory(raw) => {
@@ -20,25 +21,25 @@ impl Db {
         }
     }
 
-    /// Roughly how many bytes a range takes on disk; what is in memory only does not count.
+    /// Returns the approximate size of a key range on disk in bytes, excluding memtables.
     pub fn range_bytes(&self, range: &KeyRange) -> u64 {
         let Backend::Directory(raw) = &self.backend else { return 0 };
-        // No key of ours is as long as this.
+        // This bound is longer than any real key.
         let upper = range.upper.clone().unwrap_or_else(|| vec![u8::MAX; 64]);
         let asked = rocksdb::Range::new(&range.lower, &upper);
         let sizes = raw.get_approximate_sizes_cf(self.handle(raw, range.family), &[asked]);
         sizes.iter().sum()
     }
 
-    /// The bytes that the cache of blocks read from disk holds, and how many it may.
+    /// Returns the usage and the capacity of the block cache in bytes.
     pub fn block_cache_bytes(&self) -> (u64, u64) {
         let Backend::Directory(raw) = &self.backend else { return (0, 0) };
-        // All families share it, but not the one that each database has and nobody uses.
+        // All column families share the cache, except RocksDB's unused default family.
         let property = |name| self.property(raw, Family(0), name);
         (property("rocksdb.block-cache-usage"), property("rocksdb.block-cache-capacity"))
     }
 
-    /// Roughly how many rows a family has.
+    /// Returns the estimated number of rows in a column family.
     pub fn family_rows(&self, family: Family) -> u64 {
         match &self.backend {
             Backend::Directory(raw) => self.property(raw, family, "rocksdb.estimate-num-keys"),
@@ -50,16 +51,16 @@ impl Db {
         raw.property_int_value_cf(self.handle(raw, family), name).ok().flatten().unwrap_or(0)
     }
 
-    /// Whether only the reserve of the disk is left; false where nobody has set one.
+    /// Returns whether only the disk's reserve is left. Always false without a reserve.
     pub fn is_full(&self) -> bool {
         self.reserve.as_ref().is_some_and(|reserve| reserve.is_full())
     }
 
-    /// Roughly the bytes that are in memory and will be written to files.
+    /// Returns the approximate number of bytes in memtables that have yet to be flushed.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let Backend::Directory(raw) = &self.backend else { return 0 };
         let bytes = |family| {
-            // Memory is taken for a family before it has any rows.
+            // An empty memtable already has memory allocated, which must not count.
             let rows = self.property(raw, family, "rocksdb.num-entries-active-mem-table")
                 + self.property(raw, family, "rocksdb.num-entries-imm-mem-tables");
             if rows == 0 {
@@ -71,7 +72,8 @@ impl Db {
         self.all_families().map(bytes).sum()
     }
 
-    /// Merges files or lets that rest, as there are so many bytes `left` above the reserve.
+    /// Pauses or resumes automatic compaction, depending on whether the largest possible output fits into `left`, the
+    /// free bytes above the reserve.
     pub(crate) fn merge_while_there_is_room(&self, left: i64) {
         let Backend::Directory(raw) = &self.backend else { return };
         let merged = |family: Family| {
@@ -80,7 +82,7 @@ impl Db {
         };
         let needed = self.all_families().map(merged).max().unwrap_or(0);
         let rested = self.rests.load(Ordering::Relaxed);
-        // A little more before it goes on: the result of one merging would end the next.
+        // Require a margin to resume, or the output of one compaction would pause the next.
         let needed = if rested { needed + needed / 8 } else { needed };
         let rests = i64::try_from(needed).unwrap_or(i64::MAX) > left;
         if rested == rests {
@@ -91,7 +93,7 @@ impl Db {
             Ok(raw
                 .set_options_cf(self.handle(raw, family), &[("disable_auto_compactions", value)])?)
         };
-        // It is tried again as long as it fails.
+        // If setting the option fails, the next measurement retries it.
         let is_intact =
             |family: &Family| self.corrupt.iter().all(|it| it.family != self.name(*family));
         if self.all_families().filter(is_intact).try_for_each(set).is_ok() {

@@ -69,7 +69,8 @@ impl Db {
         raw.raw_iterator_cf_opt(handle, options())
     }
 
-    /// Returns the error that an iterator has met, or has dropped, on its way through `range` to its current position.
+    /// Returns any error that an iterator has reported or dropped between the start of `range` and its current
+    /// position.
     pub(super) fn finish_scan(
         &self,
         raw: &DB,

@@ -1,11 +1,12 @@
-//! Consistent reads: snapshots and cursors that own what they need.
+//! Owned snapshots and cursors for consistent reads.
 //!
-//! RocksDB's snapshot borrows the database, so a struct that holds both refers to itself, which safe Rust
-//! does not have, except in one place: the state of an `async` block. [`DbSnapshot`] keeps the database and
-//! its snapshot in one such block, the keeper. Nothing here waits or runs concurrently: the keeper is polled by
-//! hand, and each poll makes it hand out read options that name the snapshot. It never ends, so the snapshot
-//! lives exactly as long as the keeper. Alternatives refused: a thread that holds the snapshot costs two context
-//! switches a read, and leaking the database would never release its lock.
+//! RocksDB's snapshot borrows the database, so a struct that holds both is self-referential. Safe Rust allows that only
+//! in the state of an `async` block. [`DbSnapshot`] therefore keeps both in such a block, the keeper. The keeper is
+//! polled manually and never waits or runs concurrently. Each poll yields read options bound to the snapshot. The block
+//! never completes, so the snapshot lives exactly as long as the keeper.
+//!
+//! The alternatives are worse: a thread that holds the snapshot costs two context switches per read, and a leaked
+//! database never releases its lock.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -22,7 +23,7 @@ use crate::db::memory::MemorySnapshot;
 use crate::db::walk::walk_singly;
 use crate::db::{Backend, Db, Direction, Family, KeyRange, StoreError, Visit, Walk};
 
-/// One state of all families of a database. Cloning shares it; it is released with the last clone.
+/// A consistent snapshot of all column families. Clones share it, and dropping the last clone releases it.
 #[derive(Clone)]
 pub struct DbSnapshot(Arc<PinnedDb>);
 
@@ -33,7 +34,7 @@ struct PinnedDb {
 
 enum PinnedRows {
     Directory {
-        /// Reads of single rows go at the database directly, with options that name the snapshot.
+        /// Read options bound to the snapshot, so that point lookups need not lock the keeper.
         point: ReadOptions,
         keeper: Mutex<Keeper>,
     },
@@ -58,7 +59,7 @@ impl DbSnapshot {
         Self(Arc::new(PinnedDb { rows, db }))
     }
 
-    /// The database that it is a state of.
+    /// Returns the database that the snapshot was taken of.
     pub fn db(&self) -> &Arc<Db> {
         &self.0.db
     }
@@ -68,7 +69,7 @@ impl DbSnapshot {
         self.get_with(family, key, Bytes::copy_from_slice)
     }
 
-    /// Reads one row in place.
+    /// Reads one row and passes its value to `read` without copying it.
     pub fn get_with<R>(
         &self,
         family: Family,
@@ -89,7 +90,7 @@ impl DbSnapshot {
         }
     }
 
-    /// Reads rows of one family; the answers are in the order of `keys`. Faster when `keys` ascend.
+    /// Reads several rows of one column family and returns the values in the order of `keys`. Sorted keys are faster.
     pub fn multi_get<K: AsRef<[u8]>>(
         &self,
         family: Family,
@@ -103,7 +104,7 @@ impl DbSnapshot {
         }
     }
 
-    /// Visits those of the keys that exist, each with its number; `keys` ascend.
+    /// Calls `visit` with the index and value of each key that exists. `keys` must be sorted.
     pub fn walk<K: AsRef<[u8]>>(
         &self,
         family: Family,
@@ -139,13 +140,13 @@ impl DbSnapshot {
         }
     }
 
-    /// A cursor over the rows of `range`.
+    /// Returns a cursor over the rows of `range`.
     pub fn cursor(&self, range: KeyRange, direction: Direction) -> Cursor {
         Cursor { snapshot: self.clone(), range, direction, done: false }
     }
 }
 
-/// The database and its snapshot, suspended; see the module's documentation.
+/// A suspended future that owns the database and its RocksDB snapshot. See the module documentation.
 struct Keeper {
     state: Pin<Box<dyn Future<Output = ()> + Send>>,
     handed_out: Arc<Mutex<Option<ReadOptions>>>,
@@ -175,7 +176,7 @@ impl Keeper {
     }
 }
 
-/// Returns to whoever polls, once.
+/// Returns a future that is pending at its first poll and ready at its second.
 fn suspend() -> impl Future<Output = ()> {
     let mut suspended = false;
     poll_fn(
@@ -185,20 +186,20 @@ fn suspend() -> impl Future<Output = ()> {
     )
 }
 
-/// Reads a range chunk by chunk under a snapshot. Between two chunks it holds no more than the snapshot and a
-/// key, so it can wait in a session for as long as it likes, at the price of one seek a chunk.
+/// Reads a key range of a snapshot in chunks. Between chunks it holds only the snapshot and a key, so a session may
+/// keep it idle indefinitely. Each chunk costs one seek.
 #[derive(Clone, Debug)]
 pub struct Cursor {
     snapshot: DbSnapshot,
-    /// What is left to read.
+    /// The range that has not been read yet.
     range: KeyRange,
     direction: Direction,
     done: bool,
 }
 
 impl Cursor {
-    /// Fills `out`, which is emptied first, with the next rows: at most `rows_max` of them, and no further row
-    /// once they take `bytes_max`. Nothing in it means that the range is exhausted.
+    /// Replaces the contents of `out` with the next rows. The chunk ends after `rows_max` rows, or once it has reached
+    /// `bytes_max`. An empty chunk means that the range is exhausted.
     pub fn next_chunk(
         &mut self,
         rows_max: usize,
@@ -234,11 +235,11 @@ impl Cursor {
     }
 }
 
-/// Keys and values in one buffer: a chunk of a scan, or rows on their way into a batch.
+/// Key-value pairs packed into one buffer, such as a chunk of a scan or the rows for a write batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rows {
     buffer: Vec<u8>,
-    /// For each row where its key and its value end.
+    /// The end offsets of each row's key and value in `buffer`.
     ends: Vec<(usize, usize)>,
 }
 
@@ -251,40 +252,40 @@ impl Rows {
         self.ends.push((key_end, self.buffer.len()));
     }
 
-    /// Empties it and keeps its memory.
+    /// Removes all rows and keeps the allocated capacity.
     pub fn clear(&mut self) {
         self.buffer.clear();
         self.ends.clear();
     }
 
-    /// The number of rows.
+    /// Returns the number of rows.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// Whether there is no row.
+    /// Returns whether there are no rows.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
 
-    /// The bytes of the keys and values.
+    /// Returns the total size of the keys and values in bytes.
     pub fn bytes(&self) -> usize {
         self.buffer.len()
     }
 
-    /// The row `at`, from 0.
+    /// Returns the key and value of the row at index `at`.
     pub fn get(&self, at: usize) -> Option<(&[u8], &[u8])> {
         let (key_end, value_end) = *self.ends.get(at)?;
         let start = if at == 0 { 0 } else { self.ends[at - 1].1 };
         Some((&self.buffer[start..key_end], &self.buffer[key_end..value_end]))
     }
 
-    /// The last row.
+    /// Returns the key and value of the last row.
     pub fn last(&self) -> Option<(&[u8], &[u8])> {
         self.get(self.len().checked_sub(1)?)
     }
 
-    /// The rows in order.
+    /// Iterates over the rows in insertion order.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         (0..self.len()).map(|at| self.get(at).expect("below the number of rows"))
     }

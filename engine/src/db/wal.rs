@@ -1,14 +1,15 @@
-//! The end of the write-ahead log: what was durable has to be there, and a write that a crash has torn is cut off.
+//! Checks at startup that RocksDB's write-ahead log (WAL) has lost no durable data, and truncates a torn last write.
 //!
-//! The storage engine cannot tell a log that has lost its end from one that never was longer, nor a torn last write
-//! from damage. So [`Db::note_durable`] notes, in a file beside the log's, how long each of them was before a sync
-//! that has ended. [`recover`] compares before the storage engine reads them:
+//! RocksDB cannot detect a truncated WAL, nor distinguish a torn last write from corruption. [`Db::note_durable`]
+//! therefore records the synced length of each WAL file in a separate file, the note. [`recover`] compares the files
+//! with the note before RocksDB reads them:
 //!
-//! - A file that ends, or cannot be read, before that length is damaged, and the database does not open.
-//! - What cannot be read behind it counts as torn by a crash. Damage to the last second before one looks the same.
+//! - A file that ends or is unreadable before its recorded length is corrupt, and the open fails.
+//! - Unreadable data after that length counts as a torn write. Corruption of the last second's writes before a crash
+//!   looks the same.
 //!
-//! A directory without the note was written by a version that kept none. There an unreadable end is a torn write if
-//! nothing behind it can be read.
+//! Older versions wrote no note. In their directories, unreadable data counts as a torn write if no readable record
+//! follows it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,33 +20,33 @@ use std::path::{Path, PathBuf};
 use crate::db::{Backend, Db, StoreError};
 use crate::record;
 
-/// The file that holds the note.
+/// The name of the file that records the durable WAL lengths.
 const NOTE_FILE: &str = "DURABLE";
 
-/// Where the next note is written until it is whole.
+/// The temporary file that a new note is written to before it is renamed.
 const NEXT_NOTE_FILE: &str = "DURABLE.dbtmp";
 
-/// The format of the note, and of all that older programs would misread: they look at the note before they change
-/// anything, and refuse a directory with another one.
+/// The format version of the note. It also guards any other change that older versions would misread, because they
+/// check it before modifying the directory and reject an unknown value.
 const NOTE_FORMAT: u8 = 1;
 
-/// The log is written in blocks of this size; no piece of a record crosses their borders.
+/// The block size of RocksDB's WAL format. A record fragment never crosses a block boundary.
 const BLOCK_BYTES: usize = 32 << 10;
 
-/// Checksum, length and type of a piece.
+/// The size of a fragment header: checksum, length and type.
 const HEADER_BYTES: usize = 7;
 
-/// The same with the number of the file, in files that are used again.
+/// The size of a fragment header in recycled WAL files, which adds the file number.
 const NUMBERED_HEADER_BYTES: usize = 11;
 
-/// The end of the log that was cut off at the opening, since a crash had torn it.
+/// An incomplete write that a crash left at the end of the write-ahead log, and that was truncated at the open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TornTail {
-    /// The file's name.
+    /// The name of the truncated file.
     pub file: String,
-    /// The bytes that are left.
+    /// The file's length after truncation, in bytes.
     pub kept_bytes: u64,
-    /// The bytes that were cut off, those of later files included.
+    /// The number of bytes removed, including the contents of later files.
     pub cut_bytes: u64,
 }
 
@@ -59,24 +60,25 @@ impl fmt::Display for TornTail {
     }
 }
 
-/// The files of the log, by number, and the bytes of each.
+/// The length in bytes of each WAL file, by file number.
 type Lengths = BTreeMap<u64, u64>;
 
-/// What is known to be durable.
+/// The contents of the `DURABLE` file: the lengths of the WAL files that are known to be synced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Note {
     lengths: Lengths,
-    /// Whether all that the log says was in other files, too: after an orderly end nobody has to read it.
+    /// Whether all WAL records had also been flushed to table files, as after a clean shutdown. Recovery can then skip
+    /// reading the WAL.
     is_flushed: bool,
 }
 
 impl Db {
-    /// Makes the write-ahead log durable and notes how far that is; `is_flushed` says that every family was written
-    /// out. Does nothing if the log is as it was.
+    /// Syncs the WAL and records the lengths of its files. `is_flushed` states that every column family has been
+    /// flushed. Does nothing if the note is up to date.
     pub(crate) fn note_durable(&self, is_flushed: bool) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         let mut noted = self.noted.lock();
-        // Measured before the sync: what comes meanwhile may miss it.
+        // Measure before the sync, which may not cover concurrent writes.
         let note = Note { lengths: lengths(raw.path())?, is_flushed };
         if noted.lengths == note.lengths && noted.is_flushed >= is_flushed {
             return Ok(());
@@ -88,7 +90,7 @@ impl Db {
     }
 }
 
-/// Compares the log with what was noted of it, and cuts off what a crash has torn.
+/// Checks the WAL files against their recorded durable lengths, and truncates a torn tail.
 pub(crate) fn recover(directory: &Path) -> Result<Option<TornTail>, StoreError> {
     let stored = lengths(directory)?;
     let note = Note::read(directory)?;
@@ -128,9 +130,11 @@ pub(crate) fn recover(directory: &Path) -> Result<Option<TornTail>, StoreError> 
 }
 
 impl Note {
-    /// A file goes once all that it says stands elsewhere. Of several, the storage engine deletes the newest first, so that a
-    /// crash may leave older ones; but the newest of all stays until there is a newer. One that was lost between others
-    /// leaves a hole in a shard's log, which whoever reads it sees.
+    /// Fails if a WAL file is shorter than its recorded length, or is missing although RocksDB cannot have deleted it.
+    ///
+    /// RocksDB deletes a file once its records are flushed. It deletes obsolete files newest first, so a crash may
+    /// leave older ones, but it keeps the current file until a newer one exists. A file lost between two others leaves
+    /// a gap in a shard's log, which readers detect.
     fn refuse_shortened(&self, directory: &Path, stored: &Lengths) -> Result<(), StoreError> {
         let newest = stored.keys().next_back().copied().unwrap_or(0);
         for (number, durable) in &self.lengths {
@@ -170,7 +174,7 @@ impl Note {
         }
     }
 
-    /// Replaces the note as a whole: a crash leaves the one before, which is true as well.
+    /// Replaces the note atomically. A crash leaves the previous note, which is still valid.
     fn write(&self, directory: &Path) -> Result<(), StoreError> {
         let next = directory.join(NEXT_NOTE_FILE);
         let write = || {
@@ -202,11 +206,11 @@ impl Note {
     }
 }
 
-/// How much of a file can be read.
+/// The result of checking the records of a WAL file.
 struct Readable {
-    /// The end of its last whole record.
+    /// The end offset of the last complete record.
     bytes: u64,
-    /// Whether there are pieces that can be read behind one that cannot.
+    /// Whether a valid fragment follows an invalid one.
     has_more: bool,
 }
 
@@ -233,7 +237,7 @@ impl Readable {
         }
     }
 
-    /// Reads the pieces of a block that begins at `start`; false if one of them cannot be read.
+    /// Reads the fragments of the block at file offset `start`. Returns false if one is invalid.
     fn read_block(&mut self, block: &[u8], start: u64) -> bool {
         let mut at = 0;
         while block.len() - at >= HEADER_BYTES {
@@ -246,7 +250,7 @@ impl Readable {
                 self.bytes = start + u64::try_from(at).expect("small");
             }
         }
-        // What is left of a block is too short for a piece, and filled with zeros.
+        // The rest of the block is too short for a fragment, and RocksDB pads it with zeros.
         let rest = &block[at..];
         if self.bytes == start + u64::try_from(at).expect("small") && rest.iter().all(|it| *it == 0)
         {
@@ -256,13 +260,13 @@ impl Readable {
     }
 }
 
-/// A piece of a record, or a whole one.
+/// A fragment of a WAL record, or an unfragmented record.
 struct Piece {
     bytes: usize,
     ends_record: bool,
 }
 
-/// The piece at the beginning of `bytes`, if it is whole and as it was written.
+/// Parses the fragment at the start of `bytes`. Returns `None` if it is incomplete or corrupt.
 fn piece(bytes: &[u8]) -> Option<Piece> {
     let (header, _) = bytes.split_first_chunk::<HEADER_BYTES>()?;
     let [c0, c1, c2, c3, l0, l1, kind] = *header;
@@ -296,7 +300,7 @@ fn lengths(directory: &Path) -> Result<Lengths, StoreError> {
         let Some(number) = number.and_then(|number| number.parse().ok()) else { continue };
         match entry.metadata() {
             Ok(metadata) => lengths.insert(number, metadata.len()),
-            // The storage engine has just deleted it.
+            // RocksDB deleted the file after it was listed.
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => return Err(failed(&entry.path(), &error)),
         };
@@ -322,7 +326,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_crash_may_come_while_files_are_deleted() {
+    fn only_obsolete_wal_files_may_be_missing_after_a_crash() {
         let noted = Note { lengths: [(95, 7), (96, 7), (97, 7)].into(), is_flushed: false };
         let opens = |stored: &[(u64, u64)]| {
             noted.refuse_shortened(Path::new(""), &stored.iter().copied().collect()).is_ok()

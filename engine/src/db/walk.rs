@@ -1,8 +1,8 @@
-//! Reads of many rows in place: walks from key to key and scans of ranges.
+//! Zero-copy reads of many rows: range scans, and walks, which look up sorted keys with one iterator.
 //!
-//! What is visited is borrowed from the storage engine and copied by nobody. [`Db::walk`] is for keys that are known
-//! and stand close, as those of a batch do; [`Db::scan`] for a range. Snapshots ([`crate::db::DbSnapshot`]) read by the
-//! same functions, with options that name them. None of them may know what the rows mean.
+//! Visitors borrow keys and values from RocksDB. Use [`Db::walk`] for known keys that are close together, such as those
+//! of a batch, and [`Db::scan`] for a range. A [`crate::db::DbSnapshot`] calls the same functions with its own read
+//! options.
 
 use std::ops::ControlFlow;
 
@@ -11,28 +11,28 @@ use rocksdb::{DB, DBRawIterator, ReadOptions};
 
 use crate::db::{Backend, Db, Direction, Family, KeyRange, StoreError, after_prefix};
 
-/// What a scan calls for each row.
+/// The callback of a scan, which receives each row's key and value.
 pub type Visit<'v> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'v;
 
-/// What a walk calls for each key that exists, with its number and its value.
+/// The callback of a walk, which receives the index and value of each requested key that exists.
 pub type Walk<'v> = dyn FnMut(usize, &[u8]) -> ControlFlow<()> + 'v;
 
-/// The same for rows whose keys begin with one of several prefixes.
+/// The callback of a prefix walk, which receives the index of the matching prefix, the key and the value.
 pub type WalkPrefixes<'v> = dyn FnMut(usize, &[u8], &[u8]) -> ControlFlow<()> + 'v;
 
-/// From so many keys on, a walk goes through a good part of a table: it reads ahead, past the cache of blocks, which is
-/// for what is read again.
+/// A walk of at least this many keys covers much of a table. It uses readahead and does not fill the block cache, to
+/// avoid evicting frequently read blocks.
 const LONG_WALK_KEYS: usize = 4096;
 
-/// The bytes that such a walk reads at once.
+/// The readahead size of a long walk.
 const READ_AHEAD_BYTES: usize = 256 << 10;
 
-/// A walk jumps when it has stepped over so many rows on the way to the next key: about what a jump costs.
+/// The number of rows that a walk steps over before it seeks to the next key. A seek costs about as much.
 const WALK_STEPS_MAX: usize = 16;
 
 impl Db {
-    /// Visits those of the keys that exist, each with its number; `keys` ascend. Walks from row to row and jumps where
-    /// the next key is far, so that keys which stand close, or are absent together, cost next to nothing.
+    /// Calls `visit` with the index and value of each key that exists. `keys` must be sorted. The iterator steps to
+    /// nearby keys and seeks to distant ones, so neighbouring keys and runs of absent keys are cheap.
     pub fn walk<K: AsRef<[u8]>>(
         &self,
         family: Family,
@@ -86,8 +86,8 @@ impl Db {
         })
     }
 
-    /// Visits the rows whose keys begin with one of the prefixes, each with the number of the prefix; `prefixes` ascend,
-    /// and none begins with another. Walks as [`Db::walk`] does.
+    /// Visits the rows that match one of `prefixes`, passing the index of the prefix. The prefixes must be sorted, and
+    /// none may be a prefix of another. Steps and seeks like [`Db::walk`].
     pub fn walk_prefixes<K: AsRef<[u8]>>(
         &self,
         family: Family,
@@ -140,7 +140,7 @@ impl Db {
         self.finish_scan(raw, &rows, (family, Direction::Forward), range)
     }
 
-    /// Visits the rows of `range` as they are now, until `visit` breaks.
+    /// Visits the current rows of `range` until `visit` breaks.
     pub fn scan(
         &self,
         range: &KeyRange,
@@ -197,7 +197,7 @@ impl Db {
         self.finish_scan(raw, &rows, (range.family, direction), || range.clone())
     }
 
-    /// The first row of `range` in `direction`.
+    /// Returns the first row of `range` in `direction`.
     pub fn first(
         &self,
         range: &KeyRange,
@@ -212,7 +212,7 @@ impl Db {
     }
 }
 
-/// Sets options for a walk to so many keys.
+/// Enables readahead and disables cache filling if a walk has many `keys`.
 fn read_past_cache(options: &mut ReadOptions, keys: usize) {
     if keys >= LONG_WALK_KEYS {
         options.fill_cache(false);
@@ -220,7 +220,7 @@ fn read_past_cache(options: &mut ReadOptions, keys: usize) {
     }
 }
 
-/// A walk where each key costs the same wherever it stands: `read` visits what a key has, if it exists.
+/// Implements a walk with one lookup per key. `read` visits a key's data, or returns `None` if the key is absent.
 pub(crate) fn walk_singly<K: AsRef<[u8]>>(
     keys: &[K],
     mut read: impl FnMut(usize, &[u8]) -> Result<Option<ControlFlow<()>>, StoreError>,
@@ -233,7 +233,7 @@ pub(crate) fn walk_singly<K: AsRef<[u8]>>(
     Ok(())
 }
 
-/// Goes on to the first row whose key is not below `key`: step by step, unless it is far.
+/// Advances to the first row at or after `key`, by stepping if it is near and by seeking otherwise.
 fn advance(rows: &mut DBRawIterator<'_>, key: &[u8]) {
     for _ in 0..WALK_STEPS_MAX {
         if rows.key().is_none_or(|row| row >= key) {

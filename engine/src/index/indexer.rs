@@ -1,4 +1,4 @@
-//! Computes the index from committed rows, and holds what it computed until that is written.
+//! Computes index rows from committed log entries, and buffers them until they are written.
 
 use rustc_hash::FxHashMap;
 
@@ -13,61 +13,62 @@ use crate::log::{Leader, LogRow, RowKind};
 use crate::position::{LogIndex, ShardId};
 use crate::{record, varint};
 
-/// What a committed row turned out to be.
+/// The effect of applying a committed log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// No events happen with it.
+    /// No events take effect with this entry.
     None,
-    /// Its events have happened: its own, or those of its prepare.
+    /// Events take effect: the entry's own, or those of the prepare that it commits.
     Events,
-    /// It was decided on an entry that was lost before it: its events have not happened, and never will.
+    /// The entry is void: the leader computed it on top of an earlier entry that was lost, so its events never take
+    /// effect.
     Void,
 }
 
-/// Computes the index of one shard from its committed rows, one after the other.
+/// Computes the index of one shard from its committed log entries, in order.
 #[derive(Debug)]
 pub struct Indexer {
     shard: ShardId,
     applied: Option<Applied>,
     rows: Rows,
-    /// Keys whose rows go.
+    /// The keys of the index rows to delete.
     deleted: Vec<Vec<u8>>,
 }
 
-/// Rows of the index, ready to be written behind the log's.
+/// A batch of index changes, to be written after the log entries that it covers.
 #[derive(Debug)]
 pub struct IndexUpdate {
     shard: ShardId,
     applied: Applied,
     rows: Rows,
-    /// The numbers of the rows in order of their keys.
+    /// The indices into `rows`, sorted by key.
     order: Vec<usize>,
-    /// Keys whose rows go: prepares that have their outcome.
+    /// The keys of the rows to delete: prepares whose outcome has been logged.
     deleted: Vec<Vec<u8>>,
 }
 
 impl IndexUpdate {
-    /// The shard.
+    /// Returns the shard that the update belongs to.
     pub fn shard(&self) -> ShardId {
         self.shard
     }
 
-    /// How far the index has come with it.
+    /// Returns the progress of the index after this update.
     pub fn applied(&self) -> Applied {
         self.applied
     }
 
-    /// The rows to write in order of their keys, how far they reach among them.
+    /// Returns the rows to write in key order, including the progress row.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
         self.order.iter().map(|at| self.row(*at))
     }
 
-    /// The keys whose rows are deleted, after the rows were written.
+    /// Returns the keys to delete after the rows have been written.
     pub(crate) fn deleted(&self) -> impl Iterator<Item = &[u8]> {
         self.deleted.iter().map(Vec::as_slice)
     }
 
-    /// The rows from the key `from` on.
+    /// Returns the rows in key order, starting at the key `from`.
     pub(super) fn rows_from(&self, from: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
         let start = self.order.partition_point(|at| self.row(*at).0 < from);
         self.order[start..].iter().map(|at| self.row(*at))
@@ -77,32 +78,33 @@ impl IndexUpdate {
         self.rows.get(at).expect("a row of this update")
     }
 
-    /// The memory that the update takes.
+    /// Returns the approximate memory size of the update in bytes.
     pub fn bytes(&self) -> usize {
         self.rows.bytes() + self.order.len() * ROW_OVERHEAD_BYTES
     }
 }
 
-/// What a row of an update costs in memory beside its key and value.
+/// The memory overhead of each row of an update, in addition to its key and value.
 const ROW_OVERHEAD_BYTES: usize = 24;
 
 impl Indexer {
-    /// Goes on after what was applied.
+    /// Creates an indexer that resumes after `applied`.
     pub fn new(shard: ShardId, applied: Option<Applied>) -> Self {
         Self { shard, applied, rows: Rows::default(), deleted: Vec::new() }
     }
 
-    /// How far it has come.
+    /// Returns the progress after the last applied entry.
     pub fn applied(&self) -> Option<Applied> {
         self.applied
     }
 
-    /// The bytes that [`Indexer::take`] would give.
+    /// Returns the size in bytes of the rows buffered for [`Indexer::take`].
     pub fn bytes(&self) -> usize {
         self.rows.bytes()
     }
 
-    /// Looks at the next committed row. `resolved` is what it holds, if it is of [`RowKind::Events`].
+    /// Applies the next committed log entry. `resolved` is its decoded content, and must be given exactly for
+    /// [`RowKind::Events`].
     pub fn apply(&mut self, row: &LogRow, resolved: Option<&Resolved>) -> Effect {
         assert!(
             self.applied.is_none_or(|applied| applied.index.0 + 1 == row.index.0),
@@ -119,8 +121,8 @@ impl Indexer {
             None => Effect::None,
             Some(resolved) if resolved.entry.sequence == before.entries => {
                 applied.entries += 1;
-                // The events of a transaction carry a time that others may have overtaken. A name may lie ahead of all times,
-                // and is not to be given again.
+                // Keep the maximum, because a transaction's events may be older than earlier entries. An attempt id may
+                // be ahead of all entry timestamps and must never be reused.
                 let name = resolved.entry.step.attempt().map_or(Timestamp(0), Attempt::timestamp);
                 applied.timestamp = before.timestamp.max(resolved.entry.timestamp).max(name);
                 self.note_step(row.index, &resolved.entry.step);
@@ -144,7 +146,7 @@ impl Indexer {
         effect
     }
 
-    /// What the rows since the last call bring; none if there never was a row.
+    /// Takes the changes buffered since the last call. Returns `None` if no entry has ever been applied.
     pub fn take(&mut self) -> Option<IndexUpdate> {
         let applied = self.applied?;
         let key = applied_key(self.shard);
@@ -193,7 +195,7 @@ impl Indexer {
     }
 }
 
-/// The ordinals of an entry's events, those of one aggregate together and in order.
+/// Returns the ordinals of an entry's events, grouped by aggregate and ascending within each group.
 fn ordinals_by_aggregate<'e>(entry: &'e Entry) -> Vec<usize> {
     let mut numbers: FxHashMap<&[u8], usize> = FxHashMap::default();
     let mut last: Option<(&[u8], usize)> = None;
@@ -211,7 +213,7 @@ fn ordinals_by_aggregate<'e>(entry: &'e Entry) -> Vec<usize> {
     places.into_iter().map(|(_, ordinal)| ordinal).collect()
 }
 
-/// Whether two events are of one aggregate.
+/// Returns whether two events belong to the same aggregate.
 fn is_of_one(entry: &Entry, left: usize, right: usize) -> bool {
     entry.events.at(left).aggregate == entry.events.at(right).aggregate
 }
@@ -222,7 +224,7 @@ fn are_consecutive(entry: &Entry, ordinals: &[usize]) -> bool {
         .all(|pair| entry.events.at(pair[0]).version.next() == entry.events.at(pair[1]).version)
 }
 
-/// Whether the versions of each aggregate in the entry follow each other.
+/// Returns whether each aggregate's events in the entry have consecutive versions.
 pub(crate) fn has_consecutive_versions(entry: &Entry) -> bool {
     let ordinals = ordinals_by_aggregate(entry);
     let mut groups = ordinals.chunk_by(|left, right| is_of_one(entry, *left, *right));

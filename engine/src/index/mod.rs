@@ -1,28 +1,29 @@
-//! Where an aggregate's events stand in its shard's log: the way back from an identity to its history.
+//! The event index, which maps an aggregate and version to the location of its events in the shard's log.
 //!
-//! The index is derived: it is computed from committed rows in order ([`Indexer`]), written behind them, and can be
-//! deleted and computed again at any time. How far it has come ([`Applied`]) is written in the same batch, so it
-//! is always the exact index of a prefix of the log.
+//! The [`Indexer`] derives the index from committed log entries in order. It is written after them, and can be deleted
+//! and rebuilt at any time. Its progress ([`Applied`]) is written in the same batch, so it always matches a prefix of
+//! the log exactly.
 //!
-//! One row says where the events of one aggregate in one log entry stand. A load of a million legs into a thousand
-//! flights therefore costs a thousand rows an entry at most, not one row an event.
+//! One row locates all events of one aggregate in one log entry. Loading a million legs into a thousand flights
+//! therefore writes at most a thousand rows per entry, and not one row per event.
 //!
 //! ```text
-//! key    shard u16 . 0                                   how far the index has come
-//!        shard u16 . 1 . index u64                       an entry that is void
-//!        shard u16 . 2 . length u8 . aggregate . version u64   events from that version on
-//!        shard u16 . 3 . attempt . index u64             a prepare whose outcome is open
-//!        shard u16 . 4 . attempt                         what was decided of a transaction
-//! value  of the first      index, term, node, entries, timestamp u64 each . index + 1 of the newest membership row u64
-//!        of events         log index . for each run of neighbours: ordinals skipped, ordinals in it; all varints
-//!        of a prepare      the deciding shard u16
-//!        of a decision     its log index u64
+//! key    shard u16 . 0                                         progress of the index
+//!        shard u16 . 1 . index u64                             a void entry
+//!        shard u16 . 2 . length u8 . aggregate . version u64   events starting at that version
+//!        shard u16 . 3 . attempt . index u64                   a prepare without an outcome
+//!        shard u16 . 4 . attempt                               the decision of a transaction
+//! value  progress   index, term, node, entries, timestamp u64 each . index + 1 of the newest membership entry u64
+//!        events     log index . for each range of adjacent events: ordinals skipped, ordinals included; all varints
+//!        prepare    the deciding shard u16
+//!        decision   its log index u64
 //! ```
-//! and CRC-32C u32 over key and value. The aggregate's length comes before it, so that no key of one is a prefix
-//! of a key of another.
 //!
-//! Updates are visible from the moment they are submitted: those that are not yet written stand in memory
-//! ([`Index::remember`]), as the log's newest rows do.
+//! Each value ends with a CRC-32C of the key and the value. The aggregate id is length-prefixed, so that no key of one
+//! aggregate is a prefix of another aggregate's key.
+//!
+//! Updates are visible as soon as they are submitted. [`Index::remember`] keeps them in memory until they are written,
+//! as the log does with its newest entries.
 
 mod indexer;
 mod row;
@@ -48,72 +49,72 @@ use crate::position::{LogIndex, ShardId, Version};
 use crate::record;
 use crate::varint::Reader;
 
-/// How far a shard's committed rows have been looked at, and what they add up to.
+/// The progress of a shard's index: the last applied log entry and the state accumulated up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// The newest row that was looked at.
+    /// The index of the last applied log entry.
     pub index: LogIndex,
-    /// Its leader.
+    /// The leader that created that entry.
     pub leader: Leader,
-    /// How many entries there are that a leader decided and that are not void.
+    /// The number of applied event entries, excluding void ones.
     pub entries: u64,
-    /// The latest time of them, and of the names of their transactions.
+    /// The latest timestamp among those entries and their transaction attempt ids.
     pub timestamp: Timestamp,
-    /// The newest row that says who the shard's replicas are.
+    /// The index of the latest Raft membership entry.
     pub membership: Option<LogIndex>,
 }
 
-/// A prepare whose outcome is open.
+/// A two-phase commit prepare whose outcome has not been logged yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Prepared {
-    /// The attempt.
+    /// The transaction attempt that the prepare belongs to.
     pub attempt: Attempt,
-    /// Its log entry.
+    /// The index of the prepare's log entry.
     pub index: LogIndex,
-    /// The shard whose log says whether it commits.
+    /// The shard whose log holds the commit decision.
     pub deciding: ShardId,
 }
 
-/// The events of one aggregate in one log entry.
+/// The location of one aggregate's events in one log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Run {
-    /// The version of the first; the others follow it.
+    /// The version of the first event. The other versions are consecutive.
     pub first: Version,
-    /// The entry.
+    /// The index of the log entry.
     pub index: LogIndex,
-    /// Where they stand in it, in order of their versions: ascending ranges.
+    /// The events' ordinals within the entry, as ascending ranges in version order.
     pub ordinals: Vec<Range<usize>>,
 }
 
 impl Run {
-    /// How many events they are.
+    /// Returns the number of events.
     pub fn len(&self) -> u64 {
         self.ordinals.iter().map(|range| u64::try_from(range.len()).expect("below 2^20")).sum()
     }
 
-    /// Whether there are none; never so in a stored run.
+    /// Returns whether the run has no events. A stored run is never empty.
     pub fn is_empty(&self) -> bool {
         self.ordinals.is_empty()
     }
 
-    /// The version after the last.
+    /// Returns the version after that of the last event.
     pub fn end(&self) -> Version {
         Version(self.first.0 + self.len())
     }
 
-    /// The versions and the ordinals.
+    /// Iterates over the version and ordinal of each event.
     pub fn events(&self) -> impl Iterator<Item = (Version, usize)> {
         (self.first.0..).map(Version).zip(self.ordinals.iter().cloned().flatten())
     }
 }
 
-/// What is called for each row that is read.
+/// A callback that receives the key and value of each index row.
 type VisitRow<'v> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError> + 'v;
 
-/// What is called for each run of each aggregate.
+/// A callback that receives an aggregate id and one of its runs, or the error from decoding the run.
 pub(crate) type VisitRun<'v> = dyn FnMut(&[u8], Result<Run, StoreError>) -> ControlFlow<()> + 'v;
 
-/// The index of all shards of a store.
+/// The event index of all shards of a store.
 #[derive(Debug)]
 pub struct Index {
     db: Arc<Db>,
@@ -121,17 +122,17 @@ pub struct Index {
     shards: Vec<Mutex<Recent>>,
 }
 
-/// What is known of one shard's index without reading it.
+/// The in-memory state of one shard's index.
 #[derive(Debug, Default)]
 struct Recent {
     applied: Option<Applied>,
-    /// Updates that were submitted and are not yet written, in order.
+    /// Updates that are submitted but not yet written, oldest first.
     updates: VecDeque<Arc<IndexUpdate>>,
 }
 
 impl Recent {
-    /// The rows with `prefix`, from the key `from` on. In the order of their keys, since later updates only add
-    /// later versions.
+    /// Returns the unwritten rows with `prefix`, starting at the key `from`. They are in key order, because later
+    /// updates only add later versions.
     fn rows<'r>(
         &'r self,
         prefix: &'r [u8],
@@ -159,17 +160,18 @@ impl Index {
         self.shards.get(usize::from(shard.0)).expect("a shard of this store")
     }
 
-    /// How far the shard's index has come, what was submitted included.
+    /// Returns the progress of the shard's index, including submitted updates that are not yet written.
     pub fn applied(&self, shard: ShardId) -> Option<Applied> {
         self.shard(shard).lock().applied
     }
 
-    /// An indexer that goes on where the shard's index stands.
+    /// Returns an indexer that resumes after the shard's last applied entry.
     pub fn indexer(&self, shard: ShardId) -> Indexer {
         Indexer::new(shard, self.applied(shard))
     }
 
-    /// The entries of a shard whose events have not happened; a handful, after failed leaders.
+    /// Returns the shard's void entries, whose events never take effect. Only leader failures cause them, so there are
+    /// few.
     pub fn void_entries(&self, shard: ShardId) -> Result<Vec<LogIndex>, StoreError> {
         let prefix = [shard.0.to_be_bytes().as_slice(), &[VOID]].concat();
         let mut voids = Vec::new();
@@ -182,7 +184,7 @@ impl Index {
         Ok(voids)
     }
 
-    /// The prepares of a shard whose outcome is open, as far as they are written: a handful, after a crash.
+    /// Returns the shard's prepares that have no outcome, ignoring unwritten updates. A crash leaves only a few.
     pub fn prepared(&self, shard: ShardId) -> Result<Vec<Prepared>, StoreError> {
         let prefix = [shard.0.to_be_bytes().as_slice(), &[PREPARED]].concat();
         let mut prepared = Vec::new();
@@ -203,7 +205,7 @@ impl Index {
         outcome.map(|()| prepared)
     }
 
-    /// The log entry that says what was decided of an attempt; none if nothing was.
+    /// Returns the index of the log entry with the attempt's commit or abort decision, or `None` if it is undecided.
     pub fn decision(
         &self,
         shard: ShardId,
@@ -220,12 +222,12 @@ impl Index {
         Ok(decision)
     }
 
-    /// The version of the aggregate's newest event; 0 if it has none.
+    /// Returns the version of the aggregate's newest event, or 0 if it has no events.
     pub fn version(&self, shard: ShardId, aggregate: &[u8]) -> Result<Version, StoreError> {
         Ok(self.newest_run(shard, aggregate)?.map_or(Version(0), |run| Version(run.end().0 - 1)))
     }
 
-    /// Where the aggregate's newest events stand.
+    /// Returns the location of the aggregate's newest events.
     pub fn newest_run(&self, shard: ShardId, aggregate: &[u8]) -> Result<Option<Run>, StoreError> {
         let prefix = events_prefix(shard, aggregate);
         let range = KeyRange::prefix(self.families.index, prefix.clone());
@@ -241,7 +243,7 @@ impl Index {
         stored.map(|(key, value)| decode_run(&key, &value)).transpose()
     }
 
-    /// Whether the aggregate is known to have no events, without reading the disk.
+    /// Returns true if the aggregate is known to have no events without a disk read.
     pub fn is_known_absent(&self, shard: ShardId, aggregate: &[u8]) -> Result<bool, StoreError> {
         let first = events_key(shard, aggregate, Version(1));
         if self.shard(shard).lock().rows(&first, &first).next().is_some() {
@@ -250,8 +252,8 @@ impl Index {
         Ok(self.db.exists_in_memory(self.families.index, &first)? == Some(false))
     }
 
-    /// Visits, in order, where the events of the aggregate with versions above `after` stand, until `visit` breaks.
-    /// The first run may begin at or below `after`.
+    /// Visits the runs that hold the aggregate's events with versions above `after`, in order, until `visit` breaks.
+    /// The first run may start at or below `after`.
     pub fn runs(
         &self,
         shard: ShardId,
@@ -261,7 +263,8 @@ impl Index {
     ) -> Result<(), StoreError> {
         let prefix = events_prefix(shard, aggregate);
         let from = if after.0 == 0 {
-            // The filter answers this without the disk for an aggregate that does not exist, as most do in a load.
+            // In a bulk load most aggregates are new. The Bloom filter answers this lookup for them without a disk
+            // read.
             let first = events_key(shard, aggregate, Version(1));
             let exists = self.shard(shard).lock().rows(&first, &first).next().is_some()
                 || self.db.get_with(self.families.index, &first, |_| ())?.is_some();
@@ -276,7 +279,7 @@ impl Index {
         self.rows_from(shard, &prefix, from, &mut |key, value| {
             let run = decode_run(key, value)?;
             let end = run.end();
-            // A run that was written meanwhile is met twice.
+            // Skip runs that end too early, and duplicates of a run that was written during the scan.
             if end.0 <= after.0 + 1 || run.first < next {
                 return Ok(ControlFlow::Continue(()));
             }
@@ -285,7 +288,7 @@ impl Index {
         })
     }
 
-    /// The key of the run that holds `version`, or from which it is reached.
+    /// Returns the key of the last stored run that starts at or before `version`, or else the key of version 1.
     fn start_of_run(
         &self,
         shard: ShardId,
@@ -300,8 +303,8 @@ impl Index {
         Ok(stored.map_or_else(|| events_key(shard, aggregate, Version(1)), |(key, _)| key.to_vec()))
     }
 
-    /// Visits verified rows from `from` on, while they start with `prefix`: the stored ones, then those that were
-    /// not yet written a moment before.
+    /// Visits the rows with `prefix`, starting at the key `from`: first the stored rows, then those that were unwritten
+    /// when the call began.
     fn rows_from(
         &self,
         shard: ShardId,
@@ -309,7 +312,8 @@ impl Index {
         from: Vec<u8>,
         visit: &mut VisitRow<'_>,
     ) -> Result<(), StoreError> {
-        // First those in memory: a row that is written between the two steps is then seen twice, not missed.
+        // Copy the in-memory rows first, so that a row written between the two steps may be seen twice but is never
+        // missed.
         let recent: Vec<(Vec<u8>, Vec<u8>)> = {
             let recent = self.shard(shard).lock();
             recent.rows(prefix, &from).map(|(key, value)| (key.to_vec(), value.to_vec())).collect()
@@ -337,7 +341,7 @@ impl Index {
         Ok(())
     }
 
-    /// Makes a submitted update visible.
+    /// Makes a submitted update visible to readers before it is written.
     pub(crate) fn remember(&self, update: &Arc<IndexUpdate>) {
         let mut recent = self.shard(update.shard()).lock();
         assert!(
@@ -348,7 +352,7 @@ impl Index {
         recent.updates.push_back(Arc::clone(update));
     }
 
-    /// Lets go of an update that is written: the oldest of its shard.
+    /// Drops a written update from memory. It must be the oldest update of its shard.
     pub(crate) fn forget(&self, update: &Arc<IndexUpdate>) {
         let oldest = self.shard(update.shard()).lock().updates.pop_front();
         assert!(
@@ -357,14 +361,14 @@ impl Index {
         );
     }
 
-    /// Forgets everything, as the family was emptied.
+    /// Clears the in-memory state after the index's column family was emptied.
     pub(crate) fn reset(&self) {
         for shard in &self.shards {
             *shard.lock() = Recent::default();
         }
     }
 
-    /// Visits all runs of a shard by aggregate and version: verification walks them.
+    /// Visits all runs of a shard in order of aggregate and version, for verification.
     pub(crate) fn all_runs(
         &self,
         shard: ShardId,

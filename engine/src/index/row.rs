@@ -1,4 +1,4 @@
-//! The rows of the index: their keys and values, as the module above describes them.
+//! Encodes and decodes the keys and values of the index. The parent module documents the layout.
 
 use crate::db::{Db, StoreError};
 use crate::domain::DecodeError;
@@ -35,7 +35,7 @@ pub(super) fn decision_key(shard: ShardId, attempt: Attempt) -> Vec<u8> {
     [shard.0.to_be_bytes().as_slice(), &[DECISION], attempt.0.as_bytes()].concat()
 }
 
-/// Whether the key is of a prepare, whose row goes with its outcome.
+/// Returns whether the key belongs to a prepare, whose row is deleted when the outcome is applied.
 pub(crate) fn is_prepared_key(key: &[u8]) -> bool {
     key.get(2) == Some(&PREPARED)
 }
@@ -64,7 +64,7 @@ pub(super) fn events_key(shard: ShardId, aggregate: &[u8], version: Version) -> 
     key
 }
 
-/// The aggregate in a key of its events.
+/// Extracts the aggregate id from an events key.
 pub(super) fn aggregate_of(key: &[u8]) -> Option<&[u8]> {
     key.get(4..key.len().checked_sub(8)?)
 }

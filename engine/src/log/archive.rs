@@ -1,6 +1,6 @@
-//! The oldest rows of a log may lie elsewhere: they are read from there as if they were here.
+//! Deletes archived log entries locally, and reads them back from the archive transparently.
 //!
-//! Of each shard a first index is kept ([`LogStore::first`]); rows before it were given away once they were in the archive.
+//! Each shard records its first local index ([`LogStore::first`]). Earlier entries are only in the archive.
 
 use std::fmt::Debug;
 use std::ops::Range;
@@ -11,9 +11,9 @@ use crate::db::{Durability, StoreError};
 use crate::position::{LogIndex, ShardId};
 use crate::record;
 
-/// Where rows are read that are no longer in the directory.
+/// A source of log entries that are no longer stored locally.
 pub trait LogArchive: Debug + Send + Sync {
-    /// The rows of `range`, at least one of them, and more until they take `bytes_max`.
+    /// Reads entries from the start of `range` until they reach `bytes_max`. Must return at least one entry.
     fn read(
         &self,
         shard: ShardId,
@@ -40,22 +40,23 @@ fn unavailable(error: StoreError) -> StoreError {
 }
 
 impl LogStore {
-    /// Says where rows are that were given away. Counts once.
+    /// Sets the archive from which deleted entries are read. Only the first call has an effect.
     pub fn attach_archive(&self, archive: Arc<dyn LogArchive>) {
         let _ = self.archive.set(archive);
     }
 
-    /// The index of the first row that is in the directory.
+    /// Returns the index of the shard's first locally stored entry.
     pub fn first(&self, shard: ShardId) -> LogIndex {
         self.shard(shard).lock().first
     }
 
-    /// Whether some rows are in the archive only.
+    /// Returns whether some entries exist only in the archive.
     pub fn has_archived(&self) -> bool {
         self.shards().any(|shard| self.first(shard) > LogIndex(0))
     }
 
-    /// Gives the rows before `first` away, which have to be in the archive, committed, and indexed. The newest row stays.
+    /// Deletes the local entries before `first`, which must be archived, committed and indexed. The last durable entry
+    /// is always kept.
     pub fn give_away(&self, shard: ShardId, first: LogIndex) -> Result<(), StoreError> {
         let before = self.first(shard);
         let newest = self.marks(shard).durable.unwrap_or_default();
@@ -73,7 +74,7 @@ impl LogStore {
         }
         self.flush()?;
         let mut batch = self.db.batch();
-        // A version that knows of no archive refuses the directory instead of missing rows.
+        // Raise the format, so that versions without archive support reject the directory instead of missing entries.
         let (key, value) = meta::identity_record(&self.identity, ARCHIVED_FORMAT);
         batch.put(self.families.meta, &key, &value);
         let key = meta::key(shard, meta::FIRST);
@@ -168,10 +169,10 @@ impl LogStore {
     }
 }
 
-/// A log that becomes another database's keeps all that it has.
+/// Changing a store's identity while keeping its log.
 impl LogStore {
-    /// Makes the directory that of another database, in one step: its name changes, and records of its past that `removed`
-    /// names go. `origin` is kept as a record of the first shard.
+    /// Atomically sets the cluster ID, deletes the metadata records named in `removed` from every shard, and stores
+    /// `origin` as the [`ORIGIN`] record of shard 0.
     pub fn rename(
         &self,
         cluster: uuid::Uuid,
@@ -197,5 +198,5 @@ impl LogStore {
     }
 }
 
-/// The record of the databases that one was made of.
+/// The name of the metadata record that lists the databases from which this one descends.
 pub const ORIGIN: &str = "origin";

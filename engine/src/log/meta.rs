@@ -1,14 +1,13 @@
-//! The few records beside the log's rows: whose directory it is, and for each shard its vote, what is known to be
-//! committed, and where its leaders changed.
+//! The log's metadata records: the store's identity, and each shard's vote, commit index and leader changes.
 //!
 //! ```text
 //! key    0xFFFF . "identity"                format u32 . cluster 16 bytes . shards u16
 //!        shard u16 . "committed"            index u64 . term u64 . node u64
-//!        shard u16 . "leader/" . index u64  term u64 . node u64: the leader of the rows from that index on
-//!        shard u16 . "first"                     index u64: rows before it are in the archive
+//!        shard u16 . "leader/" . index u64  term u64 . node u64: the leader of the entries starting at that index
+//!        shard u16 . "first"                index u64: earlier entries are only in the archive
 //!        shard u16 . "entry0"               index u64 . log entry: entry 0, once it is archived
 //!        shard u16 . "membership"           index u64 . log entry: the newest archived membership entry
-//!        shard u16 . other name             the replication layer's, as the vote
+//!        shard u16 . other name             a record of the replication layer, such as the vote
 //! value  as above, followed by CRC-32C u32 over key and value
 //! ```
 
@@ -27,7 +26,7 @@ use crate::varint::Reader;
 /// The format of the data directory that this version reads and writes.
 pub const STORE_FORMAT: u32 = 1;
 
-/// That of a directory whose oldest rows are in an archive, which earlier versions cannot read.
+/// The format of a directory whose oldest entries are only in an archive. Versions without archive support reject it.
 pub const ARCHIVED_FORMAT: u32 = 2;
 
 const STORE_WIDE: u16 = u16::MAX;
@@ -40,25 +39,26 @@ pub(crate) const FIRST: &[u8] = b"first";
 const ENTRY_ZERO: &[u8] = b"entry0";
 const MEMBERSHIP: &[u8] = b"membership";
 
-/// Whose data a directory holds; written when it is created and never changed.
+/// Identifies the database that a directory belongs to. It is set at creation, and only restore, promotion or recovery
+/// changes the cluster ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The cluster.
+    /// The cluster ID.
     pub cluster: Uuid,
     /// The number of shards, fixed when the cluster was created.
     pub shards: u16,
 }
 
-/// The newest row of a shard that is known to be committed.
+/// The last log entry of a shard that is known to be committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Committed {
-    /// Its index.
+    /// The entry's index.
     pub index: LogIndex,
-    /// Its leader.
+    /// The leader that created the entry.
     pub leader: Leader,
 }
 
-/// The name under which [`Committed`] is kept.
+/// Returns the name of the metadata record that stores [`Committed`].
 pub(crate) fn committed_name() -> &'static str {
     COMMITTED
 }
@@ -81,7 +81,7 @@ impl Committed {
     }
 }
 
-/// The key of a shard's record.
+/// Returns the key of a shard's metadata record.
 pub(crate) fn key(shard: ShardId, name: &[u8]) -> Vec<u8> {
     [shard.0.to_be_bytes().as_slice(), name].concat()
 }
@@ -91,36 +91,36 @@ pub(super) fn retained_key(shard: ShardId, index: LogIndex) -> Vec<u8> {
     key(shard, if index == LogIndex(0) { ENTRY_ZERO } else { MEMBERSHIP })
 }
 
-/// The key of the record that says who led from `first` on.
+/// Returns the key of the record for a leader whose first entry is at `first`.
 pub(crate) fn leader_key(shard: ShardId, first: LogIndex) -> Vec<u8> {
     [shard.0.to_be_bytes().as_slice(), LEADER, &first.0.to_be_bytes()].concat()
 }
 
-/// Whether a key is that of such a record.
+/// Returns whether `key` belongs to a leader record.
 pub(crate) fn is_leader_key(key: &[u8]) -> bool {
     key.get(2..).is_some_and(|name| name.starts_with(LEADER))
 }
 
-/// Whether a key is that of what a shard knows to be committed.
+/// Returns whether `key` belongs to a shard's [`Committed`] record.
 pub(crate) fn is_committed_key(key: &[u8]) -> bool {
     key.get(2..) == Some(COMMITTED.as_bytes())
 }
 
-/// The value of that record, without its checksum.
+/// Encodes the value of a leader record, without its checksum.
 pub(crate) fn leader_value(leader: Leader) -> Vec<u8> {
     let mut value = Vec::with_capacity(20);
     leader.write(&mut value);
     value
 }
 
-/// Reads and verifies a record.
+/// Reads a metadata record and verifies its checksum.
 pub(crate) fn read(db: &Db, family: Family, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
     let Some(value) = db.get(family, key)? else { return Ok(None) };
     let content = record::unseal_or_corrupted("a record of the store's own", key, &value)?;
     Ok(Some(value.slice_ref(content)))
 }
 
-/// Where the leaders of a shard's rows changed: the first index of each, in order.
+/// Reads a shard's leaders in log order, each with the index of its first entry.
 pub(crate) fn read_leaders(
     db: &Db,
     family: Family,
@@ -144,14 +144,14 @@ fn read_leader(key: &[u8], prefix: usize, value: &[u8]) -> Result<(LogIndex, Lea
     Ok((LogIndex(first), Leader::read(&mut Reader::new("a leader", content))?))
 }
 
-/// The first row of a shard that is in the directory.
+/// Reads the index of a shard's first locally stored entry.
 pub(crate) fn read_first(db: &Db, family: Family, shard: ShardId) -> Result<LogIndex, StoreError> {
     let Some(value) = read(db, family, &key(shard, FIRST))? else { return Ok(LogIndex(0)) };
     let mut reader = Reader::new("the first index of a log", &value);
     Ok(LogIndex(u64::from_be_bytes(reader.array()?)))
 }
 
-/// The key and the value of the identity record.
+/// Encodes the key and value of the identity record.
 pub(crate) fn identity_record(identity: &Identity, format: u32) -> (Vec<u8>, Vec<u8>) {
     let key = key(ShardId(STORE_WIDE), IDENTITY);
     let mut value = format.to_be_bytes().to_vec();

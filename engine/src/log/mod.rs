@@ -1,21 +1,18 @@
-//! The logs of all shards of one machine, in one database: the record of what has happened.
+//! The event store: the Raft logs of all shards of a node, in one database.
 //!
-//! A shard's log is a sequence of [`LogRow`]s with consecutive indexes. Rows are appended, and the end of a log
-//! that is not committed can be cut off again when another leader's rows replace it; nothing else ever changes.
-//! All writing goes through [`LogWriter`](crate::writer::LogWriter); this module is what it writes into and what
-//! everyone reads from.
+//! A shard's log is a sequence of entries ([`LogRow`]) with consecutive indexes. Entries are appended and never
+//! modified. An uncommitted suffix can be truncated when another leader's entries replace it. Appends and truncations
+//! go through the [`LogWriter`](crate::writer::LogWriter), and readers use [`LogStore`] directly.
 //!
-//! # Three marks
+//! # Watermarks
 //!
-//! Of each shard, `written <= last` and `durable <= written`. A row up to `last` was accepted and is readable; up
-//! to `written` it is in the storage engine and survives the process; up to `durable` it survives a power cut.
-//! Rows that are not yet written are read from memory, and so are the newest others as far as
-//! [`LogOptions::tail_bytes_max`] goes.
+//! Each shard has three watermarks, with `durable <= written <= last`. Entries up to `last` are accepted and readable.
+//! Entries up to `written` are in RocksDB and survive a process crash. Entries up to `durable` also survive a power
+//! failure. Unwritten entries are read from memory, and so are recent written ones, up to
+//! [`LogOptions::tail_bytes_max`].
 //!
-//! # What it must never know
-//!
-//! What rows mean: it stores and verifies them. It makes no promise on what is committed, it only remembers
-//! what it was told ([`Committed`]).
+//! The log does not decide which entries are committed. It only stores the commit index that the replication layer
+//! reports ([`Committed`]).
 
 mod archive;
 pub(crate) mod meta;
@@ -43,24 +40,24 @@ pub use self::meta::{ARCHIVED_FORMAT, Committed, Identity, STORE_FORMAT};
 pub(crate) use self::open::families;
 pub use self::row::{Leader, LogRow, RowKind};
 
-/// The bytes of new rows that are kept in memory for all shards together, if nothing else is asked for.
+/// The default size of the in-memory cache of recent entries, in bytes for all shards together.
 pub const TAIL_BYTES_DEFAULT: usize = 64 << 20;
 
-/// The memory that is written out when nothing else is to be done. Families take some of it before they have any rows.
+/// The minimum memtable size for a flush while the store is idle. Even empty memtables count toward it.
 const RESTED_BYTES_MIN: u64 = 8 << 20;
 
-/// How a log store is opened.
+/// Options for opening a [`LogStore`].
 #[derive(Clone, Debug)]
 pub struct LogOptions {
-    /// What to write into a new directory; without it only an existing one is opened.
+    /// The identity to give a new store. With `None`, the store must already exist.
     pub create: Option<Identity>,
-    /// The cluster that the directory must belong to.
+    /// The cluster ID that an existing store must have.
     pub cluster: Option<uuid::Uuid>,
-    /// The number of shards that it must have.
+    /// The number of shards that an existing store must have.
     pub shards: Option<u16>,
-    /// The bytes of written rows that stay in memory, over all shards.
+    /// The maximum bytes of written entries cached in memory, for all shards together.
     pub tail_bytes_max: usize,
-    /// The storage engine's memory.
+    /// The options of the underlying database.
     pub db: DbOptions,
 }
 
@@ -76,7 +73,7 @@ impl Default for LogOptions {
     }
 }
 
-/// The logs of a machine's shards, with the index and the snapshots derived from them.
+/// The logs of a node's shards, with the index and the aggregate snapshots derived from them.
 #[derive(Debug)]
 pub struct LogStore {
     db: Arc<Db>,
@@ -84,11 +81,11 @@ pub struct LogStore {
     identity: Identity,
     shards: Vec<Mutex<ShardLog>>,
     index: Index,
-    /// Where rows are that were given away.
+    /// The source of archived entries that were deleted locally.
     archive: OnceLock<Arc<dyn LogArchive>>,
 }
 
-/// The families of the log's database.
+/// The column families of the log's database.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Families {
     pub(crate) log: Family,
@@ -97,70 +94,71 @@ pub(crate) struct Families {
     pub(crate) snapshots: Family,
 }
 
-/// Roughly what something takes.
+/// The approximate size of a column family.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
-    /// Its bytes, on disk and of what is not written out yet.
+    /// The size in bytes, on disk and in memtables.
     pub bytes: u64,
-    /// Its rows.
+    /// The estimated number of rows.
     pub rows: u64,
 }
 
-/// What the parts of a log's directory take.
+/// The approximate sizes of the parts of a log store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogSizes {
-    /// The log.
+    /// The log entries.
     pub log: Size,
-    /// Where the events of each aggregate stand in it.
+    /// The event index.
     pub index: Size,
-    /// The snapshots of aggregates.
+    /// The aggregate snapshots.
     pub snapshots: Size,
 }
 
-/// What is known of one shard's log without reading it.
+/// The in-memory state of one shard's log.
 #[derive(Debug)]
 struct ShardLog {
-    /// Rows before it are in the archive.
+    /// The first locally stored index. Earlier entries are only in the archive.
     first: LogIndex,
     last: Option<LogIndex>,
     written: Option<LogIndex>,
     durable: Option<LogIndex>,
-    /// The first index of each leader's rows, in order.
+    /// Each leader with the index of its first entry, in log order.
     leaders: Vec<(LogIndex, Leader)>,
     tail: Tail,
-    /// Counts truncations: what was accepted before one says nothing about the rows after it.
+    /// The number of truncations. A write accepted in an earlier epoch must not advance the watermarks, because its
+    /// entries may have been replaced.
     epoch: u64,
 }
 
-/// How far one shard's log has come.
+/// The watermarks of one shard's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogMarks {
-    /// The newest row.
+    /// The index of the last accepted entry.
     pub last: Option<LogIndex>,
-    /// The newest row that survives the process.
+    /// The index of the last entry that survives a process crash.
     pub written: Option<LogIndex>,
-    /// The newest row that survives a power cut.
+    /// The index of the last entry that survives a power failure.
     pub durable: Option<LogIndex>,
 }
 
-/// A change of a shard's log that was accepted and has to be written.
+/// A change to a shard's log that was accepted in memory and must still be written.
 #[derive(Debug)]
 pub(crate) enum LogChange {
-    /// Rows that follow the shard's newest.
+    /// Appends entries to the shard's log.
     Append {
         shard: ShardId,
         epoch: u64,
         rows: Vec<LogRow>,
-        /// The leaders that are new with these rows, and their first index.
+        /// The leaders that first appear in `rows`, each with the index of its first entry.
         new_leaders: Vec<(LogIndex, Leader)>,
     },
-    /// Rows that are cut off, and leaders that have none any more.
+    /// Deletes a suffix of the log, and the records of leaders that have no entries left.
     Truncate { shard: ShardId, rows: Range<LogIndex>, leaders: Vec<LogIndex> },
-    /// A record of the replication layer, as the vote.
+    /// Writes a metadata record of the replication layer, such as the Raft vote.
     Meta { key: Vec<u8>, value: Vec<u8> },
 }
 
-/// How far a shard's log is written once a change of it is.
+/// The watermark that a shard's log reaches once an append is written.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Mark {
     shard: ShardId,
@@ -168,21 +166,21 @@ pub(crate) struct Mark {
     index: LogIndex,
 }
 
-/// Cutting off more rows than this deletes a range: one tombstone instead of many.
+/// A truncation of more entries than this uses one range deletion instead of a tombstone per entry.
 const TRUNCATE_ROWS_SINGLY_MAX: u64 = 256;
 
 impl LogStore {
-    /// Where the events of aggregates stand.
+    /// Returns the event index.
     pub fn index(&self) -> &Index {
         &self.index
     }
 
-    /// Whose directory it is.
+    /// Returns the store's cluster ID and shard count.
     pub fn identity(&self) -> Identity {
         self.identity
     }
 
-    /// All shards.
+    /// Iterates over the ids of all shards.
     pub fn shards(&self) -> impl Iterator<Item = ShardId> + use<> {
         (0..self.identity.shards).map(ShardId)
     }
@@ -199,24 +197,24 @@ impl LogStore {
         self.shards.get(usize::from(shard.0)).expect("a shard of this store")
     }
 
-    /// The marks of a shard's log.
+    /// Returns the watermarks of a shard's log.
     pub fn marks(&self, shard: ShardId) -> LogMarks {
         let log = self.shard(shard).lock();
         LogMarks { last: log.last, written: log.written, durable: log.durable }
     }
 
-    /// Rows with this index or a greater one are read without touching the disk.
+    /// Returns the first index from which entries are read from memory.
     pub fn in_memory_from(&self, shard: ShardId) -> LogIndex {
         self.shard(shard).lock().tail.start()
     }
 
-    /// The newest row's index and leader.
+    /// Returns the index and leader of the last entry.
     pub fn last(&self, shard: ShardId) -> Option<(LogIndex, Leader)> {
         let log = self.shard(shard).lock();
         Some((log.last?, log.leaders.last()?.1))
     }
 
-    /// The leader of the row at `index`, without reading the row.
+    /// Returns the leader of the entry at `index`, without reading the entry.
     pub fn leader_at(&self, shard: ShardId, index: LogIndex) -> Option<Leader> {
         let log = self.shard(shard).lock();
         if log.last < Some(index) {
@@ -226,28 +224,29 @@ impl LogStore {
         Some(log.leaders[after.checked_sub(1)?].1)
     }
 
-    /// What of it is damaged, as far as a read has met it.
+    /// Describes the first corruption found in the store, if any.
     pub fn damage(&self) -> Option<&str> {
         self.db.damage()
     }
 
-    /// Reads a record of the replication layer, as the vote, that the writer was given before.
+    /// Reads a metadata record of the replication layer, such as the Raft vote.
     pub fn meta(&self, shard: ShardId, name: &str) -> Result<Option<Bytes>, StoreError> {
         meta::read(&self.db, self.families.meta, &meta::key(shard, name.as_bytes()))
     }
 
-    /// The newest row that was noted as committed. It may lag behind what is.
+    /// Returns the last entry recorded as committed. The real commit index may be higher.
     pub fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError> {
         let Some(value) = self.meta(shard, meta::committed_name())? else { return Ok(None) };
         Ok(Some(Committed::decode(&value)?))
     }
 
-    /// Roughly the bytes of the logs of all shards on disk.
+    /// Returns the approximate size of all shards' logs in bytes.
     pub fn bytes(&self) -> u64 {
         self.db.family_bytes(self.families.log)
     }
 
-    /// What the log, its index and the snapshots of aggregates take, with the little that is noted beside the log.
+    /// Returns the approximate sizes of the log, the index and the aggregate snapshots. The log's bytes include its
+    /// metadata.
     pub fn sizes(&self) -> LogSizes {
         let Families { log, meta, index, snapshots } = self.families;
         let size = |family| Size {
@@ -259,23 +258,23 @@ impl LogStore {
         LogSizes { log: of_log, index: size(index), snapshots: size(snapshots) }
     }
 
-    /// Whether there is no room for more commands.
+    /// Returns whether the disk is too full to accept commands.
     pub fn is_full(&self) -> bool {
         self.db.is_full()
     }
 
-    /// The bytes that the cache of blocks read from disk holds, and how many it may.
+    /// Returns the usage and the capacity of the block cache in bytes.
     pub fn block_cache_bytes(&self) -> (u64, u64) {
         self.db.block_cache_bytes()
     }
 
-    /// Roughly the bytes of the log of each shard on disk; what is in memory only does not count.
+    /// Returns the approximate size of one shard's log on disk in bytes, excluding memtables.
     pub fn shard_bytes(&self, shard: ShardId) -> u64 {
         let range = row::key_range(self.families.log, shard, LogIndex(0), LogIndex(u64::MAX));
         self.db.range_bytes(&range)
     }
 
-    /// Makes everything written so far durable, derived data included: for an orderly end.
+    /// Makes all earlier writes durable, including derived data, as for a clean shutdown.
     pub fn flush(&self) -> Result<(), StoreError> {
         let Families { log, meta, index, snapshots } = self.families;
         self.db.sync_wal()?;
@@ -283,24 +282,23 @@ impl LogStore {
         self.db.note_durable(true)
     }
 
-    /// Notes how much of the log is durable, so that a later loss of any of it is found when the directory is opened.
+    /// Syncs the write-ahead log and records its length, so that the next open detects any loss of that data.
     pub fn note_durable(&self) -> Result<(), StoreError> {
         self.db.note_durable(false)
     }
 
-    /// What a crash had torn, and was cut off when the directory was opened.
+    /// Returns the torn tail that was truncated from the write-ahead log at the open, if any.
     pub fn torn_tail(&self) -> Option<&TornTail> {
         self.db.torn_tail()
     }
 
-    /// Begins to write out what would take a moment to read or compute again after a crash, without waiting for it:
-    /// for when nothing else is to be done.
+    /// Starts a background flush to shorten crash recovery. Call it when the store is idle.
     pub(crate) fn begin_flush(&self) -> Result<(), StoreError> {
         let Families { log, meta, index, snapshots } = self.families;
         self.db.begin_flush(&[log, meta, index, snapshots], RESTED_BYTES_MIN)
     }
 
-    /// Takes rows into the log; they are readable when this returns.
+    /// Appends entries in memory, where they are readable at once. Returns the change to write.
     pub(crate) fn accept_append(&self, shard: ShardId, rows: Vec<LogRow>) -> LogChange {
         let mut log = self.shard(shard).lock();
         let mut new_leaders = Vec::new();
@@ -319,7 +317,8 @@ impl LogStore {
         LogChange::Append { shard, epoch: log.epoch, rows, new_leaders }
     }
 
-    /// Cuts the log off behind `keep`, or wholly; the rows are gone when this returns.
+    /// Removes the entries after `keep`, or all entries if it is `None`. Readers see the truncation at once. Returns
+    /// the change to write.
     pub(crate) fn accept_truncate(&self, shard: ShardId, keep: Option<LogIndex>) -> LogChange {
         let mut log = self.shard(shard).lock();
         let from = keep.map_or(LogIndex(0), |keep| LogIndex(keep.0 + 1));
@@ -334,8 +333,8 @@ impl LogStore {
         LogChange::Truncate { shard, rows: from..to, leaders }
     }
 
-    /// Adds an accepted change to a batch. Once that is written, the log is as far as the mark says. `encoded` is memory
-    /// to encode rows in.
+    /// Adds an accepted change to `batch`. For an append, returns the watermark that the log reaches once the batch is
+    /// written. `encoded` is a scratch buffer.
     pub(crate) fn put(
         &self,
         change: &LogChange,
@@ -381,7 +380,7 @@ impl LogStore {
         }
     }
 
-    /// Notes that the rows up to a mark are in the storage engine.
+    /// Records that the entries up to `mark` are written to RocksDB.
     pub(crate) fn mark_written(&self, mark: Mark) {
         let mut log = self.shard(mark.shard).lock();
         if log.epoch == mark.epoch {
@@ -390,7 +389,7 @@ impl LogStore {
         }
     }
 
-    /// Notes that the rows up to a mark survive a power cut.
+    /// Records that the entries up to `mark` are synced to disk.
     pub(crate) fn mark_durable(&self, mark: Mark) {
         let mut log = self.shard(mark.shard).lock();
         if log.epoch == mark.epoch {

@@ -7,7 +7,7 @@ use crate::entry::Step;
 use crate::env::Timestamp;
 use crate::position::{LogIndex, ShardId};
 
-/// The most entries with events that are compared per shard. Only concurrent transactions are out of timestamp order.
+/// The maximum number of event entries compared per shard. Only concurrent transactions are out of timestamp order.
 const COMPARED_ENTRIES_MAX: usize = 1024;
 
 impl LogStore {

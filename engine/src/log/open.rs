@@ -1,4 +1,4 @@
-//! Opening the logs of a machine: whose directory it is, and what each shard's log holds.
+//! Opens a log store: checks the directory's identity and loads the state of each shard's log.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::index::Index;
 use crate::position::{LogIndex, SHARDS_MAX, ShardId};
 
 impl LogStore {
-    /// Opens the directory, or creates it if [`LogOptions::create`] says as what.
+    /// Opens the store, or creates it if it is missing and [`LogOptions::create`] is set.
     pub fn open(path: &Path, options: &LogOptions) -> Result<Arc<Self>, StoreError> {
         let exists = Db::exists_with(path, &options.db);
         if !exists {
@@ -41,7 +41,8 @@ impl LogStore {
         Ok(Arc::new(store))
     }
 
-    /// Applied rows that the log does not have would be purged by a replication layer that trusts the index.
+    /// Fails if the index covers entries that the log lacks. Raft trusts the applied index and would purge the log up
+    /// to it.
     fn refuse_index_ahead_of_log(&self, shard: ShardId) -> Result<(), StoreError> {
         let (applied, last) =
             (self.index.applied(shard).map(|it| it.index), self.marks(shard).last);
@@ -54,7 +55,7 @@ impl LogStore {
     }
 }
 
-/// The families of the log's database.
+/// Returns the options of the log store's column families.
 pub(crate) fn families() -> [FamilyOptions; 4] {
     [
         FamilyOptions::new("log").append_only(),
@@ -100,7 +101,8 @@ impl ShardLog {
     }
 }
 
-/// A directory with anything but a database in it is somebody else's.
+/// Checks that a new store may be created at `path`. Fails if creation is disabled or the directory contains unrelated
+/// files.
 fn refuse_foreign_directory(path: &Path, options: &LogOptions) -> Result<(), StoreError> {
     let shown = path.display();
     if options.create.is_none() {
@@ -120,7 +122,7 @@ fn refuse_foreign_directory(path: &Path, options: &LogOptions) -> Result<(), Sto
     for entry in entries {
         let name = entry.map_err(|error| StoreError::Io(error.to_string()))?.file_name();
         let name = name.to_string_lossy();
-        // What an attempt to create a database leaves behind when it dies early.
+        // An interrupted attempt to create a database may have left these files.
         let ours = ["LOCK", "LOG", "IDENTITY", "lost+found"].contains(&&*name)
             || ["MANIFEST-", "LOG.old.", "OPTIONS-"].iter().any(|it| name.starts_with(it))
             || name.ends_with(".dbtmp");

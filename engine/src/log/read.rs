@@ -1,4 +1,4 @@
-//! Reading rows of a shard's log: the newest from memory, all others from the storage engine, verified.
+//! Reads log entries from memory, RocksDB or the archive, and verifies stored entries.
 
 use std::ops::{ControlFlow, Range};
 
@@ -8,7 +8,7 @@ use crate::db::{Direction, StoreError};
 use crate::position::{LogIndex, ShardId};
 
 impl LogStore {
-    /// Reads the row at `index`, verified; none if the log ends before it.
+    /// Reads and verifies the entry at `index`. Returns `None` if the log ends before it.
     pub fn get(&self, shard: ShardId, index: LogIndex) -> Result<Option<LogRow>, StoreError> {
         if index < self.first(shard) {
             return Ok(self.read_archived(shard, index..LogIndex(index.0 + 1), 1)?.pop());
@@ -28,7 +28,7 @@ impl LogStore {
             .db
             .get_with(self.families.log, &key, |value| LogRow::decode(shard, &key, value))?;
         if row.is_none() && self.shard(shard).lock().epoch == epoch {
-            // It may have been given away meanwhile.
+            // The entry may have been moved to the archive concurrently.
             let is_archived = index < self.first(shard);
             let missing = || Err(self.db.note_damage(hole(shard, index)));
             return if is_archived { self.get(shard, index) } else { missing() };
@@ -36,8 +36,8 @@ impl LogStore {
         row.transpose().map_err(|error| self.db.note_damage(error))
     }
 
-    /// Reads the rows of `range` in order, verified, and stops after the row with which they take `bytes_max`; of
-    /// a log that ends before the range does, those that there are. A gap is an error.
+    /// Reads and verifies the entries of `range` in order. Stops at the end of the log, or after the entry that reaches
+    /// `bytes_max`. A gap is an error.
     pub fn read(
         &self,
         shard: ShardId,
@@ -48,7 +48,7 @@ impl LogStore {
             let first = self.first(shard);
             if range.start >= first {
                 match self.read_here(shard, range.clone(), bytes_max) {
-                    // They were given away meanwhile.
+                    // The entries were moved to the archive during the read, so retry.
                     Err(_) if range.start < self.first(shard) => continue,
                     read => return read,
                 }
@@ -63,7 +63,7 @@ impl LogStore {
         }
     }
 
-    /// The same for rows that are in the directory.
+    /// Like [`LogStore::read`], for locally stored entries.
     fn read_here(
         &self,
         shard: ShardId,
@@ -86,11 +86,11 @@ impl LogStore {
             let read = self.read_stored(shard, stored.clone(), bytes_max);
             let log = self.shard(shard).lock();
             if log.epoch != epoch {
-                // Rows were replaced meanwhile: what was read may be of two logs.
+                // A concurrent truncation may have mixed old and new entries in the result, so retry.
                 continue;
             }
             let (mut rows, bytes) = match read {
-                // Rows that were given away meanwhile are not missed.
+                // Entries that were archived during the read do not indicate corruption.
                 Err(error) if range.start < log.first => return Err(error),
                 read => read.map_err(|error| self.db.note_damage(error))?,
             };
@@ -101,7 +101,7 @@ impl LogStore {
         }
     }
 
-    /// Rows from the storage engine alone, and the bytes they take.
+    /// Reads entries from RocksDB only, and returns them with their total size in bytes.
     fn read_stored(
         &self,
         shard: ShardId,
@@ -140,8 +140,8 @@ impl LogStore {
         Ok((rows, bytes))
     }
 
-    /// Within `from..=to`, the last row of each leader, in order: the last one given is the row at `to`, or the
-    /// newest row if the log ends before.
+    /// Returns each leader's last entry within `from..=to`, in order. The final item is the entry at `to`, or the last
+    /// entry if the log ends earlier.
     pub fn last_of_each_leader(
         &self,
         shard: ShardId,

@@ -1,7 +1,7 @@
-//! One row of a shard's log as it is stored.
+//! The storage format of a log entry.
 //!
 //! ```text
-//! key    shard u16 . index u64                                  both big-endian, so that rows sort as they were written
+//! key    shard u16 . index u64                                  big-endian, so that keys sort in log order
 //! value  format u8 . kind u8 . term u64 . node u64 . payload . CRC-32C u32 over key and value
 //! ```
 
@@ -13,32 +13,32 @@ use crate::position::{LogIndex, ShardId};
 use crate::record::{self, CHECKSUM_BYTES};
 use crate::varint::Reader;
 
-/// The format of a row's value.
+/// The format version of a stored entry.
 const ROW_FORMAT: u8 = 1;
 
 const HEADER_BYTES: usize = 1 + 1 + 8 + 8;
 
-/// The bytes that a row costs in memory beside its payload, roughly.
+/// The approximate memory overhead of an entry in addition to its payload.
 const ROW_OVERHEAD_BYTES: usize = 96;
 
-/// Who led the shard when a row was proposed. With the index it identifies the row: two logs with the same leader
-/// at the same index agree up to it.
+/// The Raft leader that proposed an entry. Two logs with the same leader at the same index are identical up to that
+/// index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Leader {
-    /// The term; never decreases along a log.
+    /// The Raft term, which never decreases along a log.
     pub term: u64,
-    /// The replica that led in the term.
+    /// The id of the node that was leader in this term.
     pub node: u64,
 }
 
 impl Leader {
-    /// Appends sixteen bytes that sort as leaders do.
+    /// Appends a 16-byte encoding that preserves the sort order.
     pub(crate) fn write(self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.term.to_be_bytes());
         out.extend_from_slice(&self.node.to_be_bytes());
     }
 
-    /// Reads what [`Leader::write`] wrote.
+    /// Decodes the output of [`Leader::write`].
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             term: u64::from_be_bytes(reader.array()?),
@@ -47,37 +47,37 @@ impl Leader {
     }
 }
 
-/// What a row is there for.
+/// The type of a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowKind {
-    /// Nothing: a new leader's first row.
+    /// The empty entry with which a new leader starts its term.
     Blank,
     /// Events: the payload is an encoded [`crate::entry::Entry`].
     Events,
-    /// The shard's replicas: the payload is the replication layer's.
+    /// A Raft membership change. The replication layer defines the payload.
     Membership,
 }
 
-/// A row of a shard's log.
+/// An entry of a shard's Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogRow {
-    /// Its place.
+    /// The entry's index in the log.
     pub index: LogIndex,
-    /// Who proposed it.
+    /// The leader that proposed the entry.
     pub leader: Leader,
-    /// What it is there for.
+    /// The entry's type.
     pub kind: RowKind,
-    /// What it says.
+    /// The encoded content, whose format depends on `kind`.
     pub payload: Bytes,
 }
 
 impl LogRow {
-    /// The memory that the row takes, roughly.
+    /// Returns the approximate memory size of the entry in bytes.
     pub fn bytes(&self) -> usize {
         self.payload.len() + ROW_OVERHEAD_BYTES
     }
 
-    /// Replaces `out` by the stored value.
+    /// Encodes the entry as the stored value for `key`, replacing the contents of `out`.
     pub(crate) fn encode(&self, key: &[u8], out: &mut Vec<u8>) {
         out.clear();
         out.reserve(HEADER_BYTES + self.payload.len() + CHECKSUM_BYTES);
@@ -92,7 +92,7 @@ impl LogRow {
         record::seal(key, out);
     }
 
-    /// Reads a stored row and verifies it.
+    /// Decodes a stored entry and verifies its checksum and shard.
     pub(crate) fn decode(shard: ShardId, key: &[u8], value: &[u8]) -> Result<Self, StoreError> {
         let damaged = |why: &str| {
             let index = decode_key(key)
@@ -128,7 +128,7 @@ impl LogRow {
     }
 }
 
-/// The key of a row.
+/// Returns the storage key of a log entry.
 pub(crate) fn key(shard: ShardId, index: LogIndex) -> [u8; 10] {
     let mut key = [0; 10];
     key[..2].copy_from_slice(&shard.0.to_be_bytes());
@@ -136,7 +136,7 @@ pub(crate) fn key(shard: ShardId, index: LogIndex) -> [u8; 10] {
     key
 }
 
-/// What [`key`] wrote.
+/// Decodes the output of [`key`].
 pub(crate) fn decode_key(key: &[u8]) -> Option<(ShardId, LogIndex)> {
     let (shard, index) = key.split_first_chunk()?;
     Some((
@@ -145,7 +145,7 @@ pub(crate) fn decode_key(key: &[u8]) -> Option<(ShardId, LogIndex)> {
     ))
 }
 
-/// The rows of a shard with `from <= index < to`.
+/// Returns the key range of a shard's entries with `from <= index < to`.
 pub(crate) fn key_range(family: Family, shard: ShardId, from: LogIndex, to: LogIndex) -> KeyRange {
     KeyRange::new(family, key(shard, from), key(shard, to))
 }
@@ -157,7 +157,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_row_reads_back_only_unchanged(
+        fn log_entry_round_trips_and_detects_bit_flips(
             shard: u16, index: u64, term: u64, node: u64, payload: Vec<u8>, at: prop::sample::Index, bit in 0..8,
         ) {
             let row = LogRow { index: LogIndex(index), leader: Leader { term, node }, kind: RowKind::Events, payload: payload.into() };
@@ -171,7 +171,7 @@ mod tests {
         }
 
         #[test]
-        fn keys_sort_as_shards_and_indexes_do(left: (u16, u64), right: (u16, u64)) {
+        fn keys_sort_by_shard_and_index(left: (u16, u64), right: (u16, u64)) {
             let key_of = |(shard, index)| key(ShardId(shard), LogIndex(index));
             prop_assert_eq!(key_of(left).cmp(&key_of(right)), left.cmp(&right));
             prop_assert_eq!(decode_key(&key_of(left)), Some((ShardId(left.0), LogIndex(left.1))));

@@ -1,16 +1,16 @@
-//! The newest rows of a shard's log, in memory: readable from the moment they were accepted, before they are
-//! written, and read again while they are new, which is when followers and the applier want them.
+//! Keeps the newest entries of a shard's log in memory. This makes entries readable before they are written, and saves
+//! disk reads for replication and for applying them.
 
 use std::collections::VecDeque;
 
 use crate::log::row::LogRow;
 use crate::position::LogIndex;
 
-/// The rows of a log from [`Tail::start`] on, without gaps. Rows that are not yet written always stay; written
-/// ones leave from the front when the tail is over its bound.
+/// The contiguous suffix of a log that starts at [`Tail::start`]. Unwritten entries are never evicted. Written entries
+/// are evicted oldest first when the tail exceeds its size limit.
 #[derive(Debug)]
 pub(crate) struct Tail {
-    /// The index of the first row, or of the next one if there is none.
+    /// The index of the first entry, or of the next entry to be appended if the tail is empty.
     start: LogIndex,
     rows: VecDeque<LogRow>,
     bytes: usize,
@@ -18,12 +18,12 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// An empty tail of a log whose next row has the index `next`.
+    /// Creates an empty tail for a log whose next entry has index `next`.
     pub(crate) fn new(next: LogIndex, bytes_max: usize) -> Self {
         Self { start: next, rows: VecDeque::new(), bytes: 0, bytes_max }
     }
 
-    /// All rows with this index or a greater one are in memory.
+    /// Returns the first index from which all entries are in memory.
     pub(crate) fn start(&self) -> LogIndex {
         self.start
     }
@@ -37,7 +37,7 @@ impl Tail {
         self.rows.push_back(row);
     }
 
-    /// Drops the rows from `from` on.
+    /// Removes the entries at and after `from`.
     pub(crate) fn truncate(&mut self, from: LogIndex) {
         while self.rows.back().is_some_and(|row| row.index >= from) {
             self.bytes -= self.rows.pop_back().expect("there is a last row").bytes();
@@ -47,7 +47,7 @@ impl Tail {
         }
     }
 
-    /// Lets go of rows up to `written`, the oldest first, while the tail is over its bound.
+    /// Evicts entries up to `written`, oldest first, while the tail exceeds its size limit.
     pub(crate) fn evict(&mut self, written: LogIndex) {
         while self.bytes > self.bytes_max
             && self.rows.front().is_some_and(|row| row.index <= written)
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_that_are_not_written_are_never_evicted() {
+    fn unwritten_entries_are_never_evicted() {
         let mut tail = Tail::new(LogIndex(5), 0);
         (5..10).for_each(|index| tail.push(row(index)));
         tail.evict(LogIndex(6));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_that_replace_truncated_ones_are_read_from_the_tail() {
+    fn entries_appended_after_a_truncation_are_read_from_the_tail() {
         let mut tail = Tail::new(LogIndex(5), 0);
         (5..10).for_each(|index| tail.push(row(index)));
         tail.evict(LogIndex(9));

@@ -1,4 +1,4 @@
-//! Aggregates: wherever a state comes from, it is the fold of the aggregate's events.
+//! Tests that an aggregate's state matches its events, whether it comes from the cache, a snapshot or the log.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ const NAMES: [&str; 6] = ["a", "ab", "b", "ba", "c", "\u{1}"];
 enum Step {
     Add(Vec<(usize, i64)>),
     Load(usize),
-    /// Borrows the state, and gives it back or not.
+    /// Borrows the state, and returns it to the cache if the flag is set.
     Lend(usize, bool),
     Write,
     Reopen,
@@ -34,9 +34,9 @@ fn any_step() -> impl Strategy<Value = Step> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
-    /// With a cache that holds nearly nothing, a little, and everything; with index rows written and not.
+    /// Covers an empty, a small and a large cache, with written and unwritten index rows.
     #[test]
-    fn a_loaded_aggregate_is_the_fold_of_its_events(
+    fn loaded_aggregate_matches_its_events(
         steps in proptest::collection::vec(any_step(), 1..60), cache_bytes in prop_oneof![Just(0), Just(700), Just(1 << 20)],
     ) {
         let directory = tempfile::tempdir().unwrap();
@@ -81,7 +81,7 @@ proptest! {
                 prop_assert_eq!(shard.store.index().version(SHARD, name.as_bytes()).unwrap(), Version(count));
             }
         }
-        // Each version above any other is found once, in order.
+        // From every starting version, the index returns each later version once, in order.
         for (name, expected) in &model {
             let count = u64::try_from(expected.len()).unwrap();
             for after in 0..=count {
@@ -97,7 +97,7 @@ proptest! {
 }
 
 #[test]
-fn a_passivated_aggregate_comes_back_from_its_snapshot() {
+fn evicted_aggregate_is_snapshotted_and_reloaded() {
     let directory = tempfile::tempdir().unwrap();
     let mut shard = Shard::open(directory.path(), 0);
     let many: Vec<(&str, i64)> = (0..100).map(|number| ("busy", number)).collect();
@@ -116,7 +116,7 @@ fn a_passivated_aggregate_comes_back_from_its_snapshot() {
     let raw = crate::support::open_raw(directory.path());
     let key = [[0, 1].as_slice(), b"busy"].concat();
     assert!(raw.get(raw.family("snapshots"), &key).unwrap().is_some());
-    // A damaged snapshot is as good as none.
+    // A corrupt snapshot is ignored, and the state is rebuilt from the log.
     let mut batch = raw.batch();
     batch.put(raw.family("snapshots"), &key, b"damaged");
     raw.write(batch, rotabase_engine::db::Durability::Wal).unwrap();
@@ -129,11 +129,11 @@ fn a_passivated_aggregate_comes_back_from_its_snapshot() {
 }
 
 #[test]
-fn what_was_decided_on_a_lost_entry_has_not_happened() {
+fn entry_that_depends_on_a_lost_entry_is_void() {
     let directory = tempfile::tempdir().unwrap();
     let mut shard = Shard::open(directory.path(), 1 << 20);
     shard.add(&[("a", 1)]);
-    // The entry of sequence 1 was lost, so this one is void, and the next takes its place.
+    // The entry with sequence 1 was lost, so the one with sequence 2 is void. The next entry reuses sequence 1.
     assert_eq!(shard.commit(entry(2, &[("a", 3, 30)])), Effect::Void);
     assert_eq!(shard.commit(entry(1, &[("a", 2, 20)])), Effect::Events);
     assert_eq!(*shard.aggregates.load(&"a".to_owned()).unwrap().state, [1, 20]);
@@ -144,7 +144,7 @@ fn what_was_decided_on_a_lost_entry_has_not_happened() {
 }
 
 #[test]
-fn a_state_that_the_leader_has_folded_is_taken_over() {
+fn cache_accepts_only_newer_states_from_the_leader() {
     let directory = tempfile::tempdir().unwrap();
     let mut shard = Shard::open(directory.path(), 1 << 20);
     shard.aggregates.put(&"a".to_owned(), vec![1, 2], Version(2));

@@ -1,4 +1,4 @@
-//! Torn and flipped bytes: dropped where a crash can leave them, found everywhere else, never served.
+//! Tests that torn writes are truncated, and that any other corruption is detected and never returned as data.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ fn rows() -> Vec<LogRow> {
         .collect()
 }
 
-/// A directory as a killed process leaves it: rows written and synced one by one, nothing flushed.
+/// Creates a directory as a killed process leaves it: each entry is written and synced, but nothing is flushed.
 fn killed(to: &Path) {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
@@ -48,7 +48,7 @@ fn written_length(bytes: &[u8]) -> usize {
     bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
 
-/// What a store opened on `path` has; asserts that it is the rows up to somewhere.
+/// Opens the store and returns its number of entries. Asserts that they are a prefix of those written.
 fn rows_left(path: &Path) -> Result<usize, StoreError> {
     let store = LogStore::open(path, &options())?;
     let read = store.read(SHARD, LogIndex(0)..LogIndex(ROWS), usize::MAX)?;
@@ -57,7 +57,7 @@ fn rows_left(path: &Path) -> Result<usize, StoreError> {
 }
 
 #[test]
-fn a_torn_tail_is_dropped_and_nothing_before_it() {
+fn recovery_drops_only_the_torn_tail() {
     let directory = tempfile::tempdir().unwrap();
     killed(&directory.path().join("killed"));
     let mut lefts = Vec::new();
@@ -77,7 +77,7 @@ fn a_torn_tail_is_dropped_and_nothing_before_it() {
 }
 
 #[test]
-fn a_flipped_byte_of_the_write_ahead_log_is_found_unless_it_is_its_torn_tail() {
+fn wal_corruption_is_detected_unless_it_is_in_the_last_record() {
     let directory = tempfile::tempdir().unwrap();
     killed(&directory.path().join("killed"));
     let wal = newest_file(&directory.path().join("killed"), "log");
@@ -97,7 +97,7 @@ fn a_flipped_byte_of_the_write_ahead_log_is_found_unless_it_is_its_torn_tail() {
     }
 }
 
-/// A directory as a killed process leaves it that had noted how much is durable after `noted` rows.
+/// Like `killed`, but records the durable WAL length after `noted` entries.
 fn killed_after_a_note(to: &Path, noted: usize) {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
@@ -120,7 +120,7 @@ fn corruption(path: &Path) -> String {
 }
 
 #[test]
-fn a_write_ahead_log_that_lost_what_was_durable_is_refused() {
+fn open_fails_if_the_wal_lost_durable_data() {
     let directory = tempfile::tempdir().unwrap();
     let noted = directory.path().join("noted");
     killed_after_a_note(&noted, 30);
@@ -128,7 +128,7 @@ fn a_write_ahead_log_that_lost_what_was_durable_is_refused() {
     let bytes = std::fs::read(&wal).unwrap();
     let length_of_30 = bytes.len() * 30 / 40;
 
-    // Shortened by about half of what was durable; the same with one byte changed in the middle; and gone.
+    // Three faults: the WAL loses half of its durable part, has a flipped byte in it, or is missing.
     std::fs::write(&wal, &bytes[..length_of_30 / 2]).unwrap();
     assert!(corruption(&noted).contains("has lost its end"));
     assert!(corruption(&noted).contains("has lost its end"), "a second start says the same");
@@ -137,20 +137,20 @@ fn a_write_ahead_log_that_lost_what_was_durable_is_refused() {
     assert!(corruption(&noted).contains("cannot be read from byte"));
     std::fs::remove_file(&wal).unwrap();
     assert!(corruption(&noted).contains("it is missing"));
-    // Nothing was changed by looking: put back, it opens.
+    // The failed opens changed nothing, so the store opens once the file is restored.
     std::fs::write(&wal, &bytes).unwrap();
     assert_eq!(rows_left(&noted).unwrap(), 40);
 }
 
 #[test]
-fn a_torn_last_write_is_cut_off_and_told() {
+fn torn_last_write_is_truncated_and_reported() {
     let directory = tempfile::tempdir().unwrap();
     for (name, noted) in [("noted", 30), ("not noted", usize::MAX)] {
         let path = directory.path().join(name);
         killed_after_a_note(&path, noted);
         let wal = newest_file(&path, "log");
         let whole = std::fs::read(&wal).unwrap();
-        // The file has grown, and what was to be written there has not come.
+        // Simulate a file that was extended but whose new data never reached the disk.
         std::fs::write(&wal, [whole.as_slice(), &[0xA5; 5_000]].concat()).unwrap();
         let store = LogStore::open(&path, &options()).unwrap();
         let torn = store.torn_tail().expect("it tells").clone();
@@ -161,9 +161,9 @@ fn a_torn_last_write_is_cut_off_and_told() {
     }
 }
 
-/// Files whose rows stand elsewhere go, and a crash may come before that is noted.
+/// RocksDB deletes flushed WAL files, and a crash may occur before the `DURABLE` file is updated.
 #[test]
-fn a_note_may_name_files_that_are_gone() {
+fn durable_file_may_list_deleted_wal_files() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = stepped(&store);
@@ -183,7 +183,7 @@ fn a_note_may_name_files_that_are_gone() {
 }
 
 #[test]
-fn a_flipped_byte_of_a_table_file_is_found() {
+fn table_file_corruption_is_detected() {
     let directory = tempfile::tempdir().unwrap();
     let flushed = directory.path().join("flushed");
     {
@@ -193,7 +193,7 @@ fn a_flipped_byte_of_a_table_file_is_found() {
         step(&writer);
         store.flush().unwrap();
     }
-    // The log's file is the largest.
+    // The largest table file holds the log.
     let tables = || std::fs::read_dir(&flushed).unwrap().map(|entry| entry.unwrap().path());
     let tables = tables().filter(|path| path.extension().is_some_and(|it| it == "sst"));
     let log = tables.max_by_key(|path| path.metadata().unwrap().len()).unwrap();
@@ -205,7 +205,7 @@ fn a_flipped_byte_of_a_table_file_is_found() {
         flip(&path.join(log.file_name().unwrap()), at);
         match rows_left(&path) {
             Err(_) => found += 1,
-            // A byte that no read needs, as of the file's statistics: then every row is right.
+            // No read needs the flipped byte, which may be in the file's statistics. All entries must then be intact.
             Ok(left) => assert_eq!(left, usize::try_from(ROWS).unwrap()),
         }
     }
@@ -219,7 +219,7 @@ fn flip(path: &Path, at: usize) {
 }
 
 #[test]
-fn a_row_that_changed_below_the_storage_engine_is_not_served() {
+fn entry_checksum_detects_corruption_that_rocksdb_misses() {
     let directory = tempfile::tempdir().unwrap();
     {
         let store = open(directory.path());

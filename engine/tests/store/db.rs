@@ -1,4 +1,4 @@
-//! The storage engine behind its narrow interface.
+//! Tests the key-value interface that wraps RocksDB.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -26,7 +26,7 @@ fn put(db: &Arc<Db>, family: &str, key: &[u8], value: &[u8]) {
 }
 
 #[test]
-fn a_snapshot_shows_one_state_of_all_families_and_outlives_other_handles() {
+fn snapshot_is_consistent_across_families_and_outlives_the_db_handle() {
     let directory = tempfile::tempdir().unwrap();
     let db = open(directory.path(), &["legs", "rotations"], false).unwrap();
     let (legs, rotations) = (db.family("legs"), db.family("rotations"));
@@ -78,7 +78,7 @@ fn a_snapshot_is_read_from_several_threads() {
 }
 
 #[test]
-fn a_directory_is_open_once() {
+fn directory_cannot_be_opened_twice() {
     let directory = tempfile::tempdir().unwrap();
     let db = open(directory.path(), &["legs"], false).unwrap();
     let error = open(directory.path(), &["legs"], false).unwrap_err();
@@ -91,7 +91,7 @@ fn a_directory_is_open_once() {
 }
 
 #[test]
-fn families_of_another_version_are_refused_or_dropped_as_asked() {
+fn unknown_column_families_are_rejected_or_dropped_as_configured() {
     let directory = tempfile::tempdir().unwrap();
     drop(open(directory.path(), &["legs.1"], false).unwrap());
     assert!(matches!(open(directory.path(), &["legs.2"], false), Err(StoreError::Incompatible(_))));
@@ -100,7 +100,7 @@ fn families_of_another_version_are_refused_or_dropped_as_asked() {
 }
 
 #[test]
-fn a_cleared_family_is_empty_and_others_are_not() {
+fn clear_empties_only_one_column_family() {
     let directory = tempfile::tempdir().unwrap();
     let db = open(directory.path(), &["legs", "rotations"], false).unwrap();
     for key in 0..=u8::MAX {
@@ -113,7 +113,7 @@ fn a_cleared_family_is_empty_and_others_are_not() {
 }
 
 #[test]
-fn the_key_after_a_prefix_is_the_least_above_it() {
+fn after_prefix_returns_the_exclusive_upper_bound() {
     assert_eq!(after_prefix(b"ab"), Some(b"ac".to_vec()));
     assert_eq!(after_prefix(&[1, 0xFF]), Some(vec![2]));
     assert_eq!(after_prefix(&[0xFF, 0xFF]), None);
@@ -127,9 +127,9 @@ fn key() -> impl Strategy<Value = Vec<u8>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Chunks of any size, in both directions, with and without the prefix filter.
+    /// Covers various chunk sizes in both directions, with and without the prefix filter.
     #[test]
-    fn a_cursor_gives_what_a_sorted_map_gives(
+    fn cursor_matches_a_sorted_map(
         stored in proptest::collection::btree_map(key(), any::<u8>(), 0..40),
         later in proptest::collection::btree_map(key(), any::<u8>(), 0..40),
         lower in key(), upper in proptest::option::of(key()), prefix: bool, backward: bool, rows_max in 1..6_usize,
@@ -177,9 +177,9 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
-    /// Some rows are merged, some ingested above them, some in memory.
+    /// Mixes rows written before an ingestion, ingested rows, and later rows that are still in the memtable.
     #[test]
-    fn walks_find_what_look_ups_and_scans_find(
+    fn key_and_prefix_walks_match_a_sorted_map(
         merged in prop::collection::btree_map(0u16..600, any::<u8>(), 0..300),
         ingested in prop::collection::btree_map(0u16..600, any::<Option<u8>>(), 1..100),
         in_memory in prop::collection::btree_map(0u16..600, any::<u8>(), 0..20),
@@ -246,7 +246,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_ingested_survives_with_all_that_was_written_before() {
+fn ingestion_makes_its_rows_and_earlier_writes_durable() {
     let directory = tempfile::tempdir().unwrap();
     let db = open(directory.path(), &["legs"], false).unwrap();
     let legs = db.family("legs");
@@ -257,12 +257,12 @@ fn what_is_ingested_survives_with_all_that_was_written_before() {
     let mut file = ingestion().file(0).unwrap();
     file.put(b"a", b"ingested").unwrap();
     ingestion().finish(vec![file.complete().unwrap()]).unwrap();
-    // One is begun and left.
+    // Start a second ingestion and abandon it.
     ingestion().file(1).unwrap().put(b"c", b"left").unwrap();
     let mut batch = db.batch();
     batch.put(legs, b"b", b"after");
     db.write(batch, Durability::NoWal).unwrap();
-    // What is on disk now is all that a crash leaves.
+    // Simulate a crash by copying the files that are on disk now.
     let crashed = tempfile::tempdir().unwrap();
     for entry in std::fs::read_dir(directory.path()).unwrap() {
         let entry = entry.unwrap();

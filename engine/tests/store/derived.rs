@@ -1,4 +1,4 @@
-//! What is derived equals what the log says: after a rebuild, after a crash, and under verification.
+//! Tests that the index and snapshots match the log after a rebuild or a crash, and that verification finds mismatches.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -35,7 +35,7 @@ fn fill(path: &Path, entries: &[Vec<(u8, i64)>], void_after: usize) {
             shard.commit(entry(1000, &[("void", 1, 1)]));
         }
     }
-    // Not committed: it must not be indexed.
+    // Append an uncommitted entry, which must not be indexed.
     let last = shard.store.last(SHARD).unwrap().0.0;
     append(&shard.writer, SHARD, vec![row(last + 1, 2, "blank")]);
     shard.writer.shutdown();
@@ -45,7 +45,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn what_is_rebuilt_equals_what_was_kept_up_to_date(
+    fn rebuilt_index_equals_the_incrementally_maintained_one(
         entries in proptest::collection::vec(proptest::collection::vec((0..5_u8, any::<i64>()), 1..30), 1..30),
         void_after in 0..30_usize,
     ) {
@@ -69,7 +69,7 @@ proptest! {
 }
 
 #[test]
-fn an_index_that_a_crash_lost_is_caught_up_from_the_log() {
+fn index_lost_in_a_crash_is_rebuilt_from_the_log() {
     let directory = tempfile::tempdir().unwrap();
     let killed = directory.path().join("killed");
     let mut shard = Shard::open(&directory.path().join("live"), 1 << 20);
@@ -85,7 +85,7 @@ fn an_index_that_a_crash_lost_is_caught_up_from_the_log() {
     let store = open(&killed);
     assert_eq!(store.index().applied(SHARD), None, "the index is not in the write-ahead log");
     assert_eq!(store.committed(SHARD).unwrap().unwrap().index.0, 19);
-    // Whatever is stored is looked at, whether the index has it or not.
+    // Verification also covers entries that are not indexed.
     let unindexed = verify::<Counters>(&store, 10).unwrap();
     assert!(unindexed.is_sound(), "{unindexed:?}");
     let RebuildReport { rows, events } = complete_index(&store, &noted_end).unwrap();
@@ -100,7 +100,7 @@ fn an_index_that_a_crash_lost_is_caught_up_from_the_log() {
 }
 
 #[test]
-fn verification_finds_what_was_tampered_with() {
+fn verification_detects_modified_and_missing_derived_rows() {
     let find = |family: &'static str, change: fn(&mut Vec<u8>)| {
         let directory = tempfile::tempdir().unwrap();
         let many: Vec<(u8, i64)> = (0..300).map(|number| (1, number)).collect();

@@ -88,7 +88,7 @@ fn scans_report_a_corrupt_block_at_a_file_boundary() {
 }
 
 #[test]
-fn scans_report_it_in_a_family_with_range_deletions() {
+fn scans_report_a_corrupt_block_in_a_family_with_range_deletions() {
     let directory = tempfile::tempdir().unwrap();
     corrupt(&create(directory.path()));
     let db = open(directory.path());

@@ -1,4 +1,4 @@
-//! Whose directory it is.
+//! Tests the checks of a data directory's cluster ID, shard count and format.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ fn another_clusters_directory_is_refused() {
 }
 
 #[test]
-fn a_directory_of_somebody_else_is_left_alone() {
+fn directory_with_unrelated_files_is_rejected_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("thesis.txt"), "chapter one").unwrap();
     let text = refusal(directory.path(), &options());
@@ -47,7 +47,7 @@ fn a_directory_of_somebody_else_is_left_alone() {
 }
 
 #[test]
-fn a_missing_database_is_created_only_when_asked_for() {
+fn missing_database_is_created_only_with_the_create_option() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("data");
     let text = refusal(&path, &LogOptions { create: None, ..options() });
@@ -76,7 +76,7 @@ fn a_directory_of_another_format_is_refused() {
 }
 
 #[test]
-fn a_directory_of_a_later_version_is_refused_and_left_as_it_is() {
+fn directory_of_a_later_version_is_rejected_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     drop(open(directory.path()));
     let mut note = vec![2, 1];

@@ -1,4 +1,4 @@
-//! The log against a model: whatever was accepted is read, whatever was written survives.
+//! Tests the log against a model: accepted entries are readable, and written entries survive a process crash.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ enum Step {
     Vote(u8),
     Write,
     Sync,
-    /// The process dies: what was not written is gone.
+    /// Simulates a process crash, which loses unwritten changes.
     Crash,
     Shutdown,
 }
@@ -39,7 +39,7 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What the store holds: the rows and the two records of one shard.
+/// The expected contents of one shard: its entries, commit index and vote.
 #[derive(Clone, Debug, Default)]
 struct Model {
     rows: Vec<LogRow>,
@@ -132,7 +132,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn the_log_is_what_was_accepted_and_after_a_crash_what_was_written(
+    fn log_matches_the_model_across_truncations_and_crashes(
         steps in proptest::collection::vec((any_step(), 0..30_u64, 0..30_u64, prop_oneof![Just(1), Just(500), Just(1 << 20)]), 1..60),
     ) {
         let directory = tempfile::tempdir().unwrap();
@@ -172,7 +172,7 @@ proptest! {
 }
 
 #[test]
-fn a_range_is_read_across_what_is_written_and_what_is_not() {
+fn range_read_spans_written_and_unwritten_entries() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = stepped(&store);
@@ -189,7 +189,7 @@ fn a_range_is_read_across_what_is_written_and_what_is_not() {
 }
 
 #[test]
-fn a_missing_row_is_an_error_not_an_end() {
+fn gap_in_the_log_is_an_error() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = stepped(&store);

@@ -1,4 +1,4 @@
-//! The store from outside: the log against a model, crashes and damage, group commit, aggregates, rebuild.
+//! Integration tests of the log store: a model of the log, crashes, corruption, group commit, aggregates and rebuilds.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,4 +1,4 @@
-//! Logs with damaged files, made anew with rows from elsewhere.
+//! Tests the repair of corrupt logs with entries from another node.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ const ROWS: u64 = 600;
 
 fn rows(shard: ShardId) -> Vec<LogRow> {
     let payload = |index: u64| {
-        // What does not get much smaller fills several blocks.
+        // Use poorly compressible payloads, so that the log spans several blocks.
         let mix = |at: u64| (at + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15 ^ index).to_be_bytes();
         (0..30 + u64::from(shard.0)).flat_map(mix).collect::<Vec<u8>>()
     };
@@ -22,7 +22,7 @@ fn rows(shard: ShardId) -> Vec<LogRow> {
 
 const SHARDS: [ShardId; 3] = [ShardId(0), ShardId(1), ShardId(2)];
 
-/// The logs as another machine has them; asked for a row, it gives a few.
+/// Simulates another node whose logs have this many entries. It returns at most 50 per request.
 struct Others(u64);
 
 impl Missing for Others {
@@ -54,7 +54,7 @@ fn all(path: &Path, shard: ShardId) -> Vec<LogRow> {
 }
 
 #[test]
-fn a_log_is_whole_again_wherever_its_file_was_damaged() {
+fn repair_restores_a_log_with_a_corrupt_table_file() {
     let directory = tempfile::tempdir().unwrap();
     let sound = directory.path().join("sound");
     written(&sound);
@@ -77,7 +77,7 @@ fn a_log_is_whole_again_wherever_its_file_was_damaged() {
         std::fs::write(&file, bytes).unwrap();
         let report = match mend(&damaged, &mended, &options().db, &mut Others(ROWS)) {
             Ok(report) => report,
-            // The storage engine does not know a file whose end is damaged.
+            // RocksDB cannot open a table file with a corrupt footer.
             Err(StoreError::Corrupted(_)) if at + 100 > length => continue,
             Err(error) => panic!("damaged at {at} of {length}: {error}"),
         };
@@ -89,7 +89,8 @@ fn a_log_is_whole_again_wherever_its_file_was_damaged() {
     }
     assert!(fetched.iter().filter(|rows| **rows > 0).count() > 8, "{fetched:?}");
     assert!(fetched.iter().any(|rows| (1..ROWS).contains(rows)), "a part is enough: {fetched:?}");
-    // Who follows others is given the rest by them later: its log ends where it cannot be read.
+    // If the source has no entries, the repaired log ends at the corruption. A follower receives the rest through
+    // replication.
     let damaged = directory.path().join("0");
     let ended = directory.path().join("ended");
     let report = mend(&damaged, &ended, &options().db, &mut Others(0)).unwrap();
@@ -97,7 +98,7 @@ fn a_log_is_whole_again_wherever_its_file_was_damaged() {
 }
 
 #[test]
-fn rows_of_another_history_are_not_taken() {
+fn repair_rejects_entries_of_a_diverged_log() {
     struct Strangers;
     impl Missing for Strangers {
         fn rows(&mut self, _: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {

@@ -1,4 +1,4 @@
-//! A domain of counters, and a shard that is driven by hand.
+//! Test fixtures: a counter domain and a shard that tests drive step by step.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, WriteTask};
 use uuid::Uuid;
 
-/// Counters: each has a name and remembers what was added to it.
+/// A domain of named counters, whose state is the list of numbers added.
 #[derive(Debug)]
 pub(crate) struct Counters;
 
@@ -116,7 +116,7 @@ pub(crate) fn open(path: &Path) -> Arc<LogStore> {
     LogStore::open(path, &options()).expect("the store opens")
 }
 
-/// The store's families, to look at or damage what is below it.
+/// Opens the store's database directly, so that a test can inspect or corrupt its rows.
 pub(crate) fn open_raw(path: &Path) -> Arc<Db> {
     let families = ["log", "meta", "index", "snapshots"].map(FamilyOptions::new);
     Db::open(path, &families, &DbOptions::default()).expect("the database opens")
@@ -167,7 +167,7 @@ pub(crate) fn entry(sequence: u64, events: &[(&str, u64, i64)]) -> Entry {
     }
 }
 
-/// One shard with its aggregates, driven as its leader would.
+/// One shard with its aggregates. Tests play the role of its leader.
 pub(crate) struct Shard {
     pub(crate) store: Arc<LogStore>,
     pub(crate) writer: Arc<LogWriter>,

@@ -1,4 +1,4 @@
-//! Group commit: who is told what, when, and in which order.
+//! Tests group commit: when and in which order writes are acknowledged.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
@@ -25,7 +25,7 @@ fn append_noting(writer: &LogWriter, shard: ShardId, index: u64, calls: &Calls, 
 }
 
 #[test]
-fn callbacks_come_after_the_sync_and_in_order() {
+fn callbacks_run_in_order_after_the_sync() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = stepped(&store);
@@ -84,7 +84,7 @@ fn after_a_failure_nothing_is_acknowledged() {
 }
 
 #[test]
-fn a_full_queue_takes_no_more_until_there_is_room() {
+fn full_queue_rejects_tasks_until_a_sync_frees_capacity() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = stepped(&store);
@@ -106,7 +106,7 @@ fn a_full_queue_takes_no_more_until_there_is_room() {
 }
 
 #[test]
-fn threads_make_everything_durable_that_they_acknowledge() {
+fn concurrent_appends_are_durable_when_acknowledged() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
     let writer = LogWriter::start(Arc::clone(&store), Box::new(|error| panic!("{error}"))).unwrap();
