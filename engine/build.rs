@@ -1,15 +1,15 @@
-//! Finds RocksDB. The system's library is linked where there is one; else the sources that come with the `rocksdb`
-//! crate are compiled, which takes half an hour on two cores.
+//! Selects the RocksDB library. Links the system's library if there is one, and otherwise compiles the sources bundled
+//! with the `rocksdb` crate, which takes half an hour on two cores.
 //!
-//! `librocksdb-sys` links a library if `ROCKSDB_LIB_DIR` is set, and compiles one otherwise. It does not look whether
-//! there is any, so `.cargo/config.toml` always sets the variable, and this script makes sure that there is one.
+//! `librocksdb-sys` links an existing library if `ROCKSDB_LIB_DIR` is set, but does not check that one exists.
+//! `.cargo/config.toml` always sets the variable, and this script ensures that the linker finds a library.
 
 #![expect(clippy::print_stderr, reason = "cargo shows it where a build fails")]
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, exit};
 
-/// The oldest library whose interface has all that is used. Debian 12 has 7.8.3.
+/// The oldest RocksDB version that has every API in use. Debian 12 has 7.8.3.
 const OLDEST: [u32; 3] = [7, 8, 0];
 
 fn main() {
@@ -44,7 +44,7 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// The version of the library that the linker will find, and the file that says so.
+/// Returns the version of the installed library and the path of its version header.
 fn installed() -> Option<([u32; 3], PathBuf)> {
     let beside = variable("ROCKSDB_LIB_DIR").map(|libraries| format!("{libraries}/../include"));
     let usual = ["/usr/include", "/usr/local/include"].map(str::to_owned);
@@ -54,7 +54,7 @@ fn installed() -> Option<([u32; 3], PathBuf)> {
         .find_map(|directory| Some((version(&directory)?, directory.join("rocksdb/version.h"))))
 }
 
-/// What `rocksdb/version.h` in a directory of headers says.
+/// Parses the version from `rocksdb/version.h` in an include directory.
 fn version(headers: &Path) -> Option<[u32; 3]> {
     let text = std::fs::read_to_string(headers.join("rocksdb/version.h")).ok()?;
     let number = |name: &str| {
@@ -77,17 +77,17 @@ fn refuse_if_old(found: [u32; 3]) {
     }
 }
 
-/// Links what the `rocksdb` crate names and an older library does not have.
+/// Links definitions of the symbols that the `rocksdb` crate references and older libraries lack.
 fn complete_interface() {
     println!("cargo:rerun-if-changed=older_rocksdb.c");
     cc::Build::new()
         .file("older_rocksdb.c")
-        // Whoever needs it comes later on the linker's command line.
+        // The code that references these symbols comes later on the linker's command line.
         .link_lib_modifier("+whole-archive")
         .compile("older_rocksdb");
 }
 
-/// Compiles the bundled library, and tells the linker where it is.
+/// Compiles the bundled library and adds its directory to the linker's search path.
 fn compile() {
     println!(
         "cargo:warning=RocksDB was not installed and had to be compiled; on Debian and Ubuntu `apt-get install librocksdb-dev` brings it"
