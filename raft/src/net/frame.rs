@@ -1,13 +1,13 @@
-//! Frames: what stands on a connection between machines.
+//! The framing of messages on a connection between nodes.
 //!
 //! ```text
 //! frame     length u32 . body . CRC-32C u32 over the body       numbers are big-endian
 //! body      messages, one after the other
-//! message    length, kind u8, id, payload                         lengths and ids are varints
+//! message   length, kind u8, id, payload                        lengths and ids are varints
 //! ```
 //!
-//! One frame carries whatever had gathered for a machine when its writer woke up, of whichever shards. A frame that is
-//! too long, or whose checksum or messages are wrong, ends the connection.
+//! A frame carries the messages of all shards that were queued for a peer when the writer woke up. An oversized frame,
+//! a wrong checksum or a malformed message closes the connection.
 
 use std::io;
 
@@ -16,18 +16,18 @@ use rotabase_engine::record::{CHECKSUM_BYTES, seal, unseal};
 use rotabase_engine::varint::{Reader, write_unsigned};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-/// The longest payload of a message: a piece of the log, or of a statement.
+/// The maximum size of a message's payload, such as a batch of log entries or a piece of a statement.
 pub const PAYLOAD_BYTES_MAX: usize = 32 << 20;
 
-/// The longest frame.
+/// The maximum size of a frame.
 pub const FRAME_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
 
-/// The bytes of messages beyond which the next one goes into another frame.
+/// The frame size at which further messages go into the next frame.
 pub const FRAME_BYTES_FULL: usize = 512 << 10;
 
 const LENGTH_BYTES: usize = 4;
 
-/// The kinds of messages; their numbers are part of the protocol.
+/// The message kinds. Their numbers are part of the protocol.
 pub(super) mod kind {
     pub(crate) const APPEND: u8 = 1;
     pub(crate) const VOTE: u8 = 2;
@@ -44,7 +44,7 @@ pub(super) mod kind {
     pub(crate) const PONG: u8 = 20;
 }
 
-/// A message as it was read.
+/// A decoded message, which borrows its payload from the frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ReceivedMessage<'a> {
     pub(super) kind: u8,
@@ -52,7 +52,7 @@ pub(super) struct ReceivedMessage<'a> {
     pub(super) payload: &'a [u8],
 }
 
-/// Begins a frame.
+/// Starts a frame, with a placeholder for its length.
 pub(super) fn begin() -> Vec<u8> {
     vec![0; LENGTH_BYTES]
 }
@@ -67,7 +67,7 @@ pub(super) fn put(frame: &mut Vec<u8>, kind: u8, id: u64, payload: &[u8]) {
     frame.extend_from_slice(payload);
 }
 
-/// Ends a frame: its length and its checksum.
+/// Completes a frame by writing its length and appending its checksum.
 pub(super) fn end(mut frame: Vec<u8>) -> Vec<u8> {
     let body = frame.split_off(LENGTH_BYTES);
     let mut sealed = body;
@@ -98,7 +98,7 @@ pub(super) async fn read(
             _ => "frame has an invalid length",
         }));
     }
-    // Room is made as bytes come: a length may be a lie.
+    // Grow the buffer as bytes arrive, because the length is untrusted.
     let mut sealed = Vec::with_capacity(length.min(FRAME_BYTES_FULL));
     let wanted = u64::try_from(length).expect("it was 32 bits");
     from.take(wanted).read_to_end(&mut sealed).await?;
@@ -111,7 +111,7 @@ pub(super) async fn read(
     Ok(Bytes::from(sealed))
 }
 
-/// The messages of a body, in order.
+/// Splits a frame's body into its messages.
 pub(super) fn messages(body: &[u8]) -> io::Result<Vec<ReceivedMessage<'_>>> {
     let mut reader = Reader::new("a frame", body);
     let mut messages = Vec::new();
@@ -129,7 +129,7 @@ fn message<'a>(
     Ok(ReceivedMessage { kind, id, payload: inner.take(inner.remaining())? })
 }
 
-/// A body of one message.
+/// Encodes a complete frame with one message.
 pub(super) fn single(kind: u8, payload: &[u8]) -> Vec<u8> {
     let mut frame = begin();
     put(&mut frame, kind, 0, payload);
@@ -146,7 +146,7 @@ mod tests {
         futures::executor::block_on(read(&mut from, FRAME_BYTES_MAX))
     }
 
-    /// Lengths and ids are unused where a length is none.
+    /// Encodes a frame from tuples of kind, id and payload.
     fn write(messages: &[(u8, u64, Vec<u8>)]) -> Vec<u8> {
         let mut frame = begin();
         for (kind, id, payload) in messages {
@@ -157,7 +157,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_read_back(messages: Vec<(u8, u64, Vec<u8>)>) {
+        fn frames_round_trip(messages: Vec<(u8, u64, Vec<u8>)>) {
             let body = read_now(&write(&messages)).unwrap();
             let read: Vec<_> = super::messages(&body)
                 .unwrap()
@@ -178,7 +178,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_parcels_or_an_error(bytes: Vec<u8>) {
+        fn decoding_arbitrary_bytes_does_not_panic(bytes: Vec<u8>) {
             let _ = super::messages(&bytes);
             let _ = read_now(&bytes);
         }
