@@ -14,7 +14,7 @@ use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 
 /// The commit of the last release.
-const RELEASED: &str = "3b7b1f4";
+const RELEASED: &str = "25ba2c2";
 
 /// The extra time that a client may wait for an acknowledgement while a node is replaced. It covers reconnecting and
 /// electing new leaders for the node's shards.
