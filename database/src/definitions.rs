@@ -1,8 +1,8 @@
-//! Roles, grants and views that a transaction changes together with the schedule.
+//! Commits changes to roles, grants and views atomically with a transaction's schedule changes.
 //!
-//! They stand in another place than its events, so they are written down first, as what is to become of them, then the
-//! events are stored, and then it happens ([`ObjectStore::conclude`]). The log decides: where a crash came between, whoever
-//! finds what was written down looks for the transaction there ([`crate::database`]).
+//! The catalog and the events are stored separately, so COMMIT has three steps: record the catalog change as
+//! [`Pending`], commit the events, and apply the change ([`ObjectStore::conclude`]). The log determines the outcome.
+//! After a crash between the steps, recovery searches the log for the transaction ([`crate::database`]).
 
 use std::collections::BTreeMap;
 
@@ -14,21 +14,21 @@ use uuid::Uuid;
 use crate::roles::{ObjectStore, Objects, Role, StoredView};
 use crate::sqlstate;
 
-/// What is to become of roles and views once a transaction is stored.
+/// A prepared change to roles and views, which takes effect if its transaction commits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pending {
     pub(crate) transaction: String,
-    /// The transaction's events stand behind these positions.
+    /// The log positions after which the transaction's events appear, if it commits.
     pub(crate) after: String,
-    /// When it was written down, in microseconds since 2000-01-01 UTC.
+    /// The time at which the change was prepared, in microseconds since 2000-01-01 UTC.
     pub(crate) since: i64,
-    /// By name; none for a role that is dropped.
+    /// The new definition of each changed role by name, or `None` if it is dropped.
     roles: BTreeMap<String, Option<Role>>,
-    /// By name; none for a view that is dropped.
+    /// The new definition of each changed view by name, or `None` if it is dropped.
     views: BTreeMap<String, Option<StoredView>>,
 }
 
-/// Which transaction, where its events will stand, and when that was.
+/// Identifies a committing transaction: its id, the log positions that precede its events, and the current time.
 #[derive(Clone, Debug)]
 pub(crate) struct Storing {
     pub(crate) transaction: Uuid,
@@ -37,7 +37,7 @@ pub(crate) struct Storing {
 }
 
 impl Pending {
-    /// What makes `then` of `now`.
+    /// Computes the change that turns the catalog `now` into `then`.
     fn between(storing: &Storing, now: &Objects, then: &Objects) -> Self {
         Self {
             transaction: storing.transaction.to_string(),
@@ -53,7 +53,7 @@ impl Pending {
         apply(&self.views, &mut objects.views);
     }
 
-    /// Whether both are about the same role or view.
+    /// Returns whether both changes affect the same role or view.
     fn clashes_with(&self, other: &Self) -> bool {
         self.roles.keys().any(|name| other.roles.contains_key(name))
             || self.views.keys().any(|name| other.views.contains_key(name))
@@ -80,8 +80,8 @@ fn apply<T: Clone>(changes: &BTreeMap<String, Option<T>>, all: &mut BTreeMap<Str
 }
 
 impl ObjectStore {
-    /// Changes the catalog; the change is durable when this returns, or has not happened. 40001 for what a transaction
-    /// changes that is being stored.
+    /// Changes the catalog atomically and durably. Fails with 40001 if a committing transaction changes the same role
+    /// or view.
     pub fn change(&self, change: impl FnOnce(&mut Objects) -> Result<()>) -> Result<()> {
         self.rewrite(|objects| {
             if objects.pending.is_empty() {
@@ -94,7 +94,7 @@ impl ObjectStore {
         })
     }
 
-    /// Writes down what a change makes of the catalog once the transaction is stored.
+    /// Durably records the effect of `change` as pending, without applying it.
     pub(crate) fn prepare(
         &self,
         storing: &Storing,
@@ -114,7 +114,8 @@ impl ObjectStore {
         prepared.ok_or_else(|| SqlError::internal("what was written down is known"))
     }
 
-    /// Ends what was written down, as the transaction has ended.
+    /// Applies a pending change if its transaction committed (`is_stored`), and discards it otherwise. Does nothing if
+    /// it is already resolved.
     pub(crate) fn conclude(&self, pending: &Pending, is_stored: bool) -> Result<()> {
         self.rewrite(|objects| {
             let before = objects.pending.len();
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_down_happens_with_its_transaction_though_a_crash_came_between() {
+    fn pending_change_follows_its_transaction_outcome_after_a_crash() {
         for is_stored in [true, false] {
             let directory = tempfile::tempdir().expect("a directory");
             let store = ObjectStore::open(directory.path()).expect("new");
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_being_stored_is_changed_by_nobody_else() {
+    fn changes_that_conflict_with_a_pending_change_are_rejected() {
         let directory = tempfile::tempdir().expect("a directory");
         let store = ObjectStore::open(directory.path()).expect("new");
         let pending = store.prepare(&storing(), create("new")).expect("written down");

@@ -1,4 +1,5 @@
-//! The real world: the system's clock, randomness and disks. Everything below this crate is handed them.
+//! The operating system's clock, random source and disks. The lower crates receive these through traits, so that tests
+//! can simulate them.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -23,12 +24,12 @@ impl Clock for SystemClock {
     }
 }
 
-/// The file system that a path lies on.
+/// Measures the space of the file system that contains a path.
 #[derive(Clone, Debug)]
 pub struct FileSystem(PathBuf);
 
 impl FileSystem {
-    /// That of a path, which need not be there yet.
+    /// Creates a handle for the file system of `path`, which need not exist yet.
     pub fn of(path: &Path) -> Self {
         Self(path.to_owned())
     }
@@ -38,28 +39,28 @@ impl Disk for FileSystem {
     fn space(&self) -> io::Result<DiskSpace> {
         let space = rustix::fs::statvfs(&self.0)?;
         let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
-        // What only the system's administrator may write is not ours.
+        // `f_bavail` excludes the blocks reserved for root.
         Ok(DiskSpace { total: bytes(space.f_blocks), free: bytes(space.f_bavail) })
     }
 }
 
-/// Whether two paths lie on one file system.
+/// Returns whether two paths are on the same file system.
 pub(crate) fn are_on_one_disk(one: &Path, other: &Path) -> bool {
     let device = |path| std::fs::metadata(path).map(|it: std::fs::Metadata| it.dev()).ok();
     device(one).is_some_and(|of_one| Some(of_one) == device(other))
 }
 
-/// The random words kept in stock, so that the system is asked once for many.
+/// The number of random words fetched per system call.
 const STOCK_WORDS: usize = 128;
 
-/// The system's randomness, fit for keys.
+/// The operating system's cryptographically secure random source, buffered.
 #[derive(Debug)]
 pub struct SystemRandom {
     stock: Mutex<Vec<u64>>,
 }
 
 impl SystemRandom {
-    /// A source with an empty stock.
+    /// Creates a random source with an empty buffer.
     pub fn new() -> Self {
         Self { stock: Mutex::new(Vec::with_capacity(STOCK_WORDS)) }
     }

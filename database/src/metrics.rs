@@ -1,7 +1,7 @@
-//! Numbers for operators, in Prometheus' text format.
+//! A metrics registry that renders Prometheus' text format.
 //!
-//! A counter or a histogram is a few atomics that the code it counts holds on to; a gauge is a closure that
-//! is asked when the page is read. A registry only knows how to print them.
+//! Counters and histograms are atomics that the instrumented code updates. Gauges are closures that are evaluated on
+//! each scrape.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -10,15 +10,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// The parts of a counter.
+/// The number of stripes in a counter.
 const PARTS: usize = 8;
 
-/// A number that only grows. Threads count in parts of their own, as far as there are enough: a number that several
-/// processors change has to travel between them each time.
+/// A monotonic counter. It is striped across threads, so that cores rarely contend for one cache line.
 #[derive(Clone, Debug, Default)]
 pub struct Counter(Arc<[ThreadCount; PARTS]>);
 
-/// What some threads have counted, in a cache line of its own.
+/// One stripe of a counter, aligned to its own cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct ThreadCount(AtomicU64);
@@ -31,18 +30,18 @@ thread_local! {
 }
 
 impl Counter {
-    /// Counts one.
+    /// Adds one to the counter.
     pub fn increment(&self) {
         self.add(1);
     }
 
-    /// Counts several.
+    /// Adds `count` to the counter.
     pub fn add(&self, count: usize) {
         let part = PART.with(|part| *part);
         self.0[part].0.fetch_add(u64::try_from(count).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    /// The number so far.
+    /// Returns the current total.
     pub fn get(&self) -> u64 {
         self.0.iter().map(|part| part.0.load(Ordering::Relaxed)).sum()
     }
@@ -54,19 +53,19 @@ const BUCKETS_MICROSECONDS: [u64; 16] = [
     1_000_000, 2_000_000, 5_000_000, 10_000_000,
 ];
 
-/// How long something takes, in buckets.
+/// A histogram of durations.
 #[derive(Clone, Debug, Default)]
 pub struct Histogram(Arc<HistogramState>);
 
 #[derive(Debug, Default)]
 struct HistogramState {
-    /// The observations up to each bound and above the one before it, and those above the last.
+    /// The non-cumulative count for each bucket, followed by the count above the last bound.
     buckets: [AtomicU64; BUCKETS_MICROSECONDS.len() + 1],
     sum_microseconds: AtomicU64,
 }
 
 impl Histogram {
-    /// Notes one observation.
+    /// Records one observation.
     pub fn observe(&self, duration: Duration) {
         let microseconds = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         let bucket = BUCKETS_MICROSECONDS.partition_point(|bound| *bound < microseconds);
@@ -75,27 +74,27 @@ impl Histogram {
     }
 }
 
-/// What a gauge is asked for: values with the labels they carry, as `shard="3"`; empty for none.
+/// The values of a gauge, each with its labels, such as `shard="3"`, or an empty string for no labels.
 pub type Samples = Vec<(String, f64)>;
 
 enum Source {
     Counter(Counter),
     Gauge(Box<dyn Fn() -> Samples + Send + Sync>),
-    /// A number that only grows and is kept elsewhere.
+    /// A counter that is maintained elsewhere and read through a callback.
     Read(Box<dyn Fn() -> f64 + Send + Sync>),
     Histogram(Histogram),
-    /// A histogram that is kept elsewhere.
+    /// A histogram that is maintained elsewhere and read through a callback.
     ReadHistogram(Box<dyn Fn() -> Option<Observed> + Send + Sync>),
 }
 
-/// What a histogram has observed.
+/// A snapshot of a histogram.
 #[derive(Debug)]
 pub struct Observed {
-    /// The upper bounds of its buckets.
+    /// The inclusive upper bounds of the buckets.
     pub bounds_microseconds: &'static [u64],
-    /// The observations up to each bound and above the one before it, and those above the last.
+    /// The non-cumulative count for each bucket, followed by the count above the last bound.
     pub buckets: Vec<u64>,
-    /// All observations together.
+    /// The sum of all observed durations.
     pub sum_microseconds: u64,
 }
 
@@ -118,8 +117,8 @@ impl std::fmt::Debug for Metrics {
 }
 
 impl Metrics {
-    /// Registers a counter; `labels` as `command="SELECT"`, or empty. The same name and labels give the same
-    /// counter again.
+    /// Registers a counter, or returns the existing one with the same name and labels. `labels` is empty or has the
+    /// form `command="SELECT"`.
     pub fn counter(&self, name: &'static str, help: &'static str, labels: &str) -> Counter {
         let mut families = self.families.lock();
         let family = family(&mut families, name, help);
@@ -142,7 +141,7 @@ impl Metrics {
         histogram
     }
 
-    /// Registers a histogram of durations that is kept elsewhere.
+    /// Registers a histogram of durations whose snapshot `read` returns on each scrape.
     pub fn histogram_read(
         &self,
         name: &'static str,
@@ -154,7 +153,7 @@ impl Metrics {
         family(&mut families, name, help).members.push((String::new(), source));
     }
 
-    /// Registers a counter that is kept elsewhere.
+    /// Registers a counter whose value `read` returns on each scrape.
     pub fn counter_read(
         &self,
         name: &'static str,
@@ -177,7 +176,7 @@ impl Metrics {
         self.gauges(name, help, move || vec![(String::new(), read())]);
     }
 
-    /// Registers a gauge that has a value for each of some labels.
+    /// Registers a gauge that has one value per label set.
     pub fn gauges(
         &self,
         name: &'static str,
@@ -190,7 +189,7 @@ impl Metrics {
             .push((String::new(), Source::Gauge(Box::new(read))));
     }
 
-    /// The page.
+    /// Renders all metrics in Prometheus' text format.
     pub fn render(&self) -> String {
         let mut page = String::new();
         for family in self.families.lock().iter() {
@@ -277,7 +276,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_is_prometheus_text() {
+    fn metrics_render_in_prometheus_text_format() {
         let metrics = Metrics::default();
         metrics.counter("a_total", "As.", "kind=\"x\"").add(2);
         metrics.counter("a_total", "As.", "kind=\"x\"").increment();

@@ -1,4 +1,4 @@
-//! What is stored of a password: PostgreSQL's SCRAM-SHA-256 verifier, never the password.
+//! PostgreSQL's SCRAM-SHA-256 password verifiers. Only the verifier is stored, never the password.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,16 +10,16 @@ use base64::alphabet::STANDARD;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 use ring::{digest, hmac, pbkdf2};
 
-/// The bytes of a salt that we make.
+/// The length in bytes of a generated salt.
 pub const SALT_BYTES: usize = 16;
 
 const MECHANISM: &str = "SCRAM-SHA-256";
 const KEY_BYTES: usize = 32;
 
-/// How often a password is hashed, as in PostgreSQL.
+/// The PBKDF2 iteration count, as in PostgreSQL.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("not zero");
 
-/// What a text of base64 says beyond its last byte is nobody's business.
+/// Standard Base64 that ignores the unused trailing bits when decoding.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
@@ -35,13 +35,13 @@ pub struct ScramVerifier {
     server_key: Vec<u8>,
 }
 
-/// A text is no verifier.
+/// The error for a string that is not a valid SCRAM-SHA-256 verifier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a SCRAM-SHA-256 verifier")]
 pub struct VerifierError;
 
 impl ScramVerifier {
-    /// The verifier of a password, with a random salt. Costs milliseconds, by design.
+    /// Derives the verifier of a password. `salt` must be random. Takes milliseconds, by design.
     pub fn derive(password: &str, salt: [u8; SALT_BYTES]) -> Self {
         let salted = salted_password(password, &salt, ITERATIONS);
         let client_key = authenticated(&salted, b"Client Key");
@@ -53,7 +53,7 @@ impl ScramVerifier {
         }
     }
 
-    /// Whether it is that of this password. Costs milliseconds, by design.
+    /// Returns whether `password` matches this verifier. Takes milliseconds, by design.
     pub fn fits(&self, password: &str) -> bool {
         let iterations = u32::try_from(self.iterations).ok().and_then(NonZeroU32::new);
         iterations.is_some_and(|iterations| {
@@ -63,8 +63,8 @@ impl ScramVerifier {
         })
     }
 
-    /// A verifier that no password fits, for a user that does not exist: the same user always gets the same
-    /// salt, so that the exchange does not tell which users there are.
+    /// Returns a verifier that matches no password, for a user that does not exist. Its salt is stable per user name,
+    /// so that the exchange does not reveal which users exist.
     pub fn mock(user: &str, server_secret: &[u8; KEY_BYTES]) -> Self {
         let salted = |label: &str| {
             salted_password(&format!("{label}:{user}"), server_secret, NonZeroU32::MIN).to_vec()
@@ -79,22 +79,22 @@ impl ScramVerifier {
         }
     }
 
-    /// How often the password was hashed.
+    /// Returns the PBKDF2 iteration count.
     pub fn iterations(&self) -> usize {
         self.iterations
     }
 
-    /// What the password was salted with.
+    /// Returns the salt.
     pub fn salt(&self) -> &[u8] {
         &self.salt
     }
 
-    /// What the client's proof is checked against.
+    /// Returns the `StoredKey`, against which the client's proof is checked.
     pub fn stored_key(&self) -> &[u8] {
         &self.stored_key
     }
 
-    /// What the server proves itself with.
+    /// Returns the `ServerKey`, with which the server authenticates itself to the client.
     pub fn server_key(&self) -> &[u8] {
         &self.server_key
     }
@@ -104,7 +104,8 @@ fn iterations() -> usize {
     usize::try_from(ITERATIONS.get()).expect("a few thousand")
 }
 
-/// `Hi(Normalize(password), salt, iterations)` of RFC 5802. What cannot be normalised is taken as it is, as in PostgreSQL.
+/// Computes `Hi(Normalize(password), salt, iterations)` of RFC 5802. As in PostgreSQL, a password that cannot be
+/// normalised is used unchanged.
 fn salted_password(password: &str, salt: &[u8], iterations: NonZeroU32) -> [u8; KEY_BYTES] {
     let normal = stringprep::saslprep(password).unwrap_or(Cow::Borrowed(password));
     let mut salted = [0; KEY_BYTES];
@@ -159,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verifier_fits_its_password_alone() {
+    fn verifier_matches_only_its_password() {
         let verifier = ScramVerifier::derive("secret", [7; SALT_BYTES]);
         assert!(verifier.fits("secret"));
         assert!(!verifier.fits("Secret"));
@@ -167,13 +168,13 @@ mod tests {
     }
 
     #[test]
-    fn a_verifier_survives_its_text() {
+    fn verifier_round_trips_through_text() {
         let verifier = ScramVerifier::derive("secret", [7; SALT_BYTES]);
         assert_eq!(verifier.to_string().parse(), Ok(verifier));
     }
 
     #[test]
-    fn a_verifier_is_that_of_the_standard() {
+    fn verifier_matches_an_independent_implementation() {
         // Computed with another implementation of RFC 5802.
         let expected = "SCRAM-SHA-256$4096:c2FsdHNhbHRzYWx0c2FsdA==$dZlmrh7I0LnHceDghEqYL0S8xG0pPdNFM8mwJhOULo4=\
                         :Yi3zwLFGAfxDFwlAhQExDkkW2yYE/O02WI+y5mXAwDo=";
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_verifier_is_refused() {
+    fn malformed_verifiers_are_rejected() {
         let text = ScramVerifier::derive("secret", [7; SALT_BYTES]).to_string();
         assert!(text.parse::<ScramVerifier>().is_ok());
         for bad in [text.replace('$', "!"), text.replace("4096", "0"), text.replace('=', "")] {

@@ -1,5 +1,5 @@
-//! The one table from what the layers below answer to what a client is told: SQLSTATE, message, detail, hint.
-//! It agrees with `docs/reference/errors.md`.
+//! Converts write failures and domain refusals into client errors with SQLSTATE, message, detail and hint.
+//! `docs/reference/errors.md` documents them.
 
 use std::fmt::Write as _;
 
@@ -12,7 +12,7 @@ use rotabase_raft::WriteError;
 use rotabase_raft::net::{Claim, Rollback};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 
-/// What a client is told when a write was not carried out, or may not have been.
+/// Returns the client error for a write that failed or whose outcome is unknown.
 pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
     match error {
         WriteError::Refused { refusal, .. } => refused(&refusal),
@@ -63,7 +63,7 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
     }
 }
 
-/// The clock of this node is ahead of the others' by so many seconds, or behind them.
+/// Returns the error for a node whose clock is `seconds` ahead of its peers', or behind if negative.
 pub(crate) fn wrong_clock(seconds: i64) -> SqlError {
     let by = seconds.unsigned_abs();
     let side = if seconds > 0 { "ahead of" } else { "behind" };
@@ -73,14 +73,14 @@ pub(crate) fn wrong_clock(seconds: i64) -> SqlError {
         .with_hint("Set the clock, or connect to another node.")
 }
 
-/// Only the reserve of the disk is left.
+/// Returns the error for a write that is rejected because only the disk reserve is free.
 pub(crate) fn disk_full() -> SqlError {
     SqlError::new(SqlState::DISK_FULL, "the disk is full: writes are refused")
         .with_detail("Nothing was stored. What is left of the disk is kept free (disk_reserve).")
         .with_hint("Free some space on it: writes are then taken again. Reading goes on meanwhile.")
 }
 
-/// The node stands in the place of another one, whose data it does not have.
+/// Returns the error for a node that runs at a cluster member's address without that member's data.
 pub(crate) fn misplaced(claim: &Claim) -> SqlError {
     let message = "this node takes no statements: its data is not that of the cluster's member";
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
@@ -89,7 +89,7 @@ pub(crate) fn misplaced(claim: &Claim) -> SqlError {
     )
 }
 
-/// The node's data directory is older than the state that the node acknowledged to the cluster.
+/// Returns the error for a data directory that is older than the state that the node acknowledged to the cluster.
 pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
     let message = "node cannot accept statements: its data directory was rolled back";
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
@@ -97,7 +97,7 @@ pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
         .with_hint(rollback.remedy())
 }
 
-/// Another session was faster, again and again.
+/// Returns the serialization failure (40001) for a conflict with a concurrent update.
 pub(crate) fn conflict() -> SqlError {
     SqlError::new(
         SqlState::SERIALIZATION_FAILURE,
@@ -106,7 +106,7 @@ pub(crate) fn conflict() -> SqlError {
     .with_hint("The statement can be repeated.")
 }
 
-/// What a client is told of a refusal.
+/// Returns the client error for a command that a domain rule rejected.
 pub(crate) fn refused(refusal: &Refusal) -> SqlError {
     match refusal {
         Refusal::AlreadyExists(id) => unique(id),
@@ -136,7 +136,7 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
     }
 }
 
-/// What a client is told of a refusal of a row of `table`.
+/// Like [`refused`], but reports a missing rotation or airplane as a foreign key violation of `table`.
 pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
     let (id, column) = match (refusal, table) {
         (
@@ -158,7 +158,7 @@ pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
     with_names(error, table, &constraint)
 }
 
-/// An airplane has a rotation that it is to get.
+/// Returns the unique violation for assigning a rotation to an airplane that already has it.
 pub(crate) fn flown_already(registration: Registration, rotation: RotationId) -> SqlError {
     let message = format!("airplane {registration} flies rotation {rotation} already");
     let detail =
@@ -167,14 +167,14 @@ pub(crate) fn flown_already(registration: Registration, rotation: RotationId) ->
     with_names(error, "airplane_rotations", "airplane_rotations_pkey")
 }
 
-/// Several rotations have the name by which one was meant.
+/// Returns the error for a rotation name that matches several rotations.
 pub(crate) fn shared_name(name: &str) -> SqlError {
     let message = format!("rotation name \"{name}\" is shared by several rotations");
     SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
         .with_hint("Name the rotation by its id.")
 }
 
-/// The leg that clashes and the one it clashes with, in full.
+/// Returns the exclusion violation for two overlapping legs of a rotation, with both legs in its detail.
 fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     let flight = |leg: &Leg| AggregateId::Flight(leg.designator.flight).to_string();
     let message =
@@ -186,7 +186,7 @@ fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     with_names(error, "legs", "legs_rotation_id_block_time_excl")
 }
 
-/// `LH400 FRA-JFK of 2026-03-29 (2026-03-29 08:25Z to 2026-03-29 17:05Z, id …)`.
+/// Formats a leg as `LH400 FRA-JFK of 2026-03-29 (2026-03-29 08:25Z to 2026-03-29 17:05Z, id …)`.
 pub(crate) fn describe(leg: &Leg) -> String {
     let mut text = format!(
         "{} {}-{} of {} (",
@@ -200,12 +200,12 @@ pub(crate) fn describe(leg: &Leg) -> String {
     text
 }
 
-/// A date as `2026-03-29`.
+/// Formats days since 2000-01-01 as a date such as `2026-03-29`.
 pub(crate) fn date(days: i32) -> String {
     text_of(&Datum::Date(days), PgType::Date)
 }
 
-/// A time as `2026-03-29 08:25:00Z`.
+/// Formats microseconds since 2000-01-01 UTC as a timestamp such as `2026-03-29 08:25:00Z`.
 pub(crate) fn utc(microseconds: i64) -> String {
     text_of(&Datum::Timestamp(microseconds), PgType::Timestamp) + "Z"
 }
@@ -255,7 +255,7 @@ fn with_names(mut error: SqlError, table: &str, constraint: &str) -> SqlError {
     error
 }
 
-/// A message as a full sentence.
+/// Capitalises a message and appends a full stop.
 fn sentence(message: &str) -> String {
     let mut characters = message.chars();
     let first = characters.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
@@ -267,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_changes_too_much_at_once_is_told_what_counts_and_what_to_do() {
+    fn oversized_write_error_explains_the_limit_and_remedy() {
         let error = write_error(WriteError::TooLarge);
         assert_eq!(error.state, SqlState::PROGRAM_LIMIT_EXCEEDED);
         let detail = error.detail.as_deref().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What the parts of a database take on disk: for `rotabase.storage`, for metrics, and for whoever starts a server.
+//! Reports a database's disk usage and contents, for `rotabase.storage`, the metrics and the startup log.
 
 use std::path::Path;
 
@@ -12,34 +12,34 @@ use uuid::Uuid;
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
 use crate::database::{Database, PROJECTIONS_DIRECTORY, Shared};
 
-/// PostgreSQL's time begins in 2000, Unix' in 1970.
+/// The seconds from the Unix epoch (1970) to PostgreSQL's epoch (2000).
 const SECONDS_TO_2000: i64 = 946_684_800;
 
-/// How deep directories lie within a part that is measured by its files.
+/// The maximum directory depth when summing file sizes.
 const DEPTH_MAX: usize = 4;
 
 impl Database {
-    /// What the database takes on this machine's disk, by its parts.
+    /// Returns the disk usage of each component of the database.
     pub fn storage(&self) -> Vec<StorageRow> {
         parts(self.shared())
     }
 }
 
-/// What a database is, in a few words.
+/// A summary of a database's contents and identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contents {
-    /// Its events.
+    /// The estimated number of events.
     pub events: u64,
-    /// Its legs.
+    /// The estimated number of legs.
     pub legs: u64,
-    /// When it was made, in UTC.
+    /// The creation time in UTC, formatted for display.
     pub founded: String,
-    /// The cluster that it belongs to; one that is alone is a cluster, too.
+    /// The cluster ID. A single-node database has one too.
     pub cluster: Uuid,
 }
 
 impl Database {
-    /// What the database holds, as far as that is known without looking for it.
+    /// Returns a summary of the database, from estimates that need no scan.
     pub fn contents(&self) -> Contents {
         let shared = self.shared();
         let rows = |table| shared.relation(table).map_or(0, |relation| relation.estimate());
@@ -48,7 +48,7 @@ impl Database {
     }
 }
 
-/// When a cluster was made, which its name tells.
+/// Formats the creation time that is embedded in a cluster ID, which is a version 7 UUID.
 fn founded(cluster: Uuid) -> String {
     let Some(timestamp) = cluster.get_timestamp() else { return "some time".to_owned() };
     let (seconds, _) = timestamp.to_unix();
@@ -56,7 +56,7 @@ fn founded(cluster: Uuid) -> String {
     text::to_string(&Datum::TimestampTz(microseconds), PgType::TimestampTz, &Settings::default())
 }
 
-/// Every part that there is.
+/// Returns the rows of `rotabase.storage`, one per existing component.
 pub(crate) fn parts(shared: &Shared) -> Vec<StorageRow> {
     let sizes = shared.node.log_sizes();
     let projections = shared.projections.status().bytes;
@@ -87,7 +87,7 @@ fn of_files(part: &'static str, directory: &Path) -> StorageRow {
     StorageRow { part, bytes: signed(bytes), rows: None, files: Some(signed(files)) }
 }
 
-/// The files below a directory, and their bytes. What goes while it is looked at does not count.
+/// Returns the number and total size of the files under a directory. Files deleted during the walk are skipped.
 fn measure(directory: &Path, depth: usize) -> (u64, u64) {
     let Ok(entries) = std::fs::read_dir(directory) else { return (0, 0) };
     let mut sum = (0, 0);

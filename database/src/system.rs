@@ -1,5 +1,5 @@
-//! What the catalog shows of the running system: roles, sessions, shards, projections. Plain rows, made when
-//! somebody looks.
+//! Provides the runtime state that the system catalogs show, such as roles, sessions, shards and projections. Rows are
+//! built on demand.
 
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
@@ -26,24 +26,24 @@ use crate::replica::ReplicationStreams;
 use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Privilege, Role};
 use crate::storage;
 
-/// Ends the session of a process id; whether there is one.
+/// A callback that terminates the session with a process id, and returns whether it existed.
 pub(crate) type Terminate = Box<dyn Fn(i32) -> bool + Send + Sync>;
 
-/// Has the server read its configuration again; whether it could.
+/// A callback that reloads the server's configuration, and returns whether it succeeded.
 pub(crate) type Reload = Box<dyn Fn() -> bool + Send + Sync>;
 
-/// What a server says of its settings.
+/// The settings that the server has registered.
 #[derive(Debug, Default)]
 struct Configuration {
-    /// What `SHOW` says of it, by the names of settings.
+    /// The names and values that `SHOW` reports.
     shown: Arc<[(&'static str, String)]>,
-    /// Its own settings.
+    /// The server's own configuration settings.
     own: Vec<ServerSettingRow>,
-    /// When it has read them.
+    /// The time at which the configuration was last loaded.
     read_at: Option<i64>,
 }
 
-/// What a server adds to a database.
+/// The listen address and the session terminator that a server registers. An embedded database has neither.
 struct Served {
     address: SocketAddr,
     terminate: Terminate,
@@ -63,7 +63,8 @@ impl std::fmt::Debug for ReloadHandle {
     }
 }
 
-/// The running system behind the catalog. The database is known to it once it is open.
+/// The implementation of [`SystemState`]. It is created before the database is assembled, and attached to it
+/// afterwards.
 #[derive(Debug)]
 pub(crate) struct RunningSystem {
     shared: Arc<OnceLock<Weak<Shared>>>,
@@ -72,12 +73,12 @@ pub(crate) struct RunningSystem {
     reload: Arc<OnceLock<ReloadHandle>>,
     pub(crate) streams: Arc<ReplicationStreams>,
     started_at: i64,
-    /// Its roles and grants as a transaction sees them that has changed some.
+    /// A transaction's uncommitted roles and grants, which override the committed ones.
     objects: Option<Arc<Objects>>,
 }
 
 impl RunningSystem {
-    /// A system that begins now.
+    /// Creates the state for a database that started at `started_at`.
     pub(crate) fn new(started_at: i64) -> Arc<Self> {
         Arc::new(Self {
             shared: Arc::default(),
@@ -90,7 +91,7 @@ impl RunningSystem {
         })
     }
 
-    /// The same with these roles and grants.
+    /// Returns a view of the same state that shows a transaction's uncommitted roles and grants.
     pub(crate) fn with_objects(&self, objects: Arc<Objects>) -> Self {
         let (shared, served) = (Arc::clone(&self.shared), Arc::clone(&self.served));
         let (configuration, reload) = (Arc::clone(&self.configuration), Arc::clone(&self.reload));
@@ -103,33 +104,33 @@ impl RunningSystem {
         self.objects.clone().unwrap_or_else(shared)
     }
 
-    /// Makes the database known.
+    /// Attaches the opened database. Panics if called twice.
     pub(crate) fn attach(&self, shared: &Arc<Shared>) {
         assert!(self.shared.set(Arc::downgrade(shared)).is_ok(), "a system has one database");
     }
 
-    /// Makes known where clients connect to, and how a session of theirs is ended.
+    /// Registers the address that clients connect to, and the callback that terminates a session.
     pub(crate) fn serve(&self, address: SocketAddr, terminate: Terminate) {
         let _ = self.served.set(Served { address, terminate });
     }
 
-    /// Makes known what `SHOW` says of the server.
+    /// Registers the server settings that `SHOW` reports.
     pub(crate) fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
         self.configuration.write().shown = settings.into();
     }
 
-    /// Makes known the server's own settings, and when it has read them.
+    /// Registers the server's configuration and the time at which it was loaded.
     pub(crate) fn tell_configuration(&self, settings: Vec<ServerSettingRow>, now: i64) {
         let mut configuration = self.configuration.write();
         (configuration.own, configuration.read_at) = (settings, Some(now));
     }
 
-    /// Makes known how the server is had to read its configuration again.
+    /// Registers the callback that reloads the server's configuration.
     pub(crate) fn reload_with(&self, reload: Reload) {
         let _ = self.reload.set(ReloadHandle(reload));
     }
 
-    /// What `SHOW` says of the server.
+    /// Returns the server settings that `SHOW` reports.
     pub(crate) fn shown_settings(&self) -> Arc<[(&'static str, String)]> {
         Arc::clone(&self.configuration.read().shown)
     }
@@ -145,7 +146,7 @@ impl RunningSystem {
     }
 }
 
-/// The bytes that a row takes at least.
+/// The assumed minimum size of a row in bytes.
 const ROW_BYTES: u64 = 64;
 
 fn interval(time: std::time::Duration) -> Interval {
@@ -355,7 +356,7 @@ impl SystemState for RunningSystem {
                 return Some((signed(shared.node.log_bytes()), 0));
             }
             let (rows, indexes) = shared.projections.relation_bytes(relation)?;
-            // What is not on disk yet counts as much as its rows take at least.
+            // Unflushed rows take no disk space yet, so estimate a lower bound from the row count.
             let least = shared.relation(relation).map_or(0, |it| it.estimate()) * ROW_BYTES;
             Some((signed(rows.max(least)), signed(indexes)))
         })
@@ -398,13 +399,14 @@ impl SystemState for RunningSystem {
     fn stop_session(&self, pid: i32, how: Stop) -> bool {
         match how {
             Stop::Statement => self.with(|shared| shared.sessions.cancel(pid)),
-            // Ending a connection is the protocol's business.
+            // Only the protocol server can close a connection.
             Stop::Session => self.served.get().is_some_and(|served| (served.terminate)(pid)),
         }
     }
 }
 
-/// The bytes of each shard's log: what is on disk of it, and its part of what is in memory by the length of its log.
+/// Estimates each shard's log size in bytes: its size on disk, plus a share of the unflushed data in proportion to its
+/// entry count.
 fn shard_sizes(shared: &Shared, status: &[rotabase_raft::ShardStatus]) -> Vec<u64> {
     let on_disk: Vec<u64> = status.iter().map(|it| shared.node.shard_log_bytes(it.shard)).collect();
     let in_memory = shared.node.log_bytes().saturating_sub(on_disk.iter().sum());
@@ -417,7 +419,7 @@ fn shard_sizes(shared: &Shared, status: &[rotabase_raft::ShardStatus]) -> Vec<u6
     status.iter().zip(on_disk).map(|(it, bytes)| bytes + part(it)).collect()
 }
 
-/// The nodes of a cluster, as this one sees them.
+/// Returns one row per cluster member, as seen from this node.
 fn members(status: &ClusterStatus) -> Vec<NodeRow> {
     let row = |member: &MemberStatus| {
         let id = member.machine;
@@ -439,7 +441,7 @@ fn members(status: &ClusterStatus) -> Vec<NodeRow> {
     status.members.iter().map(row).collect()
 }
 
-/// The copies of one shard, by the nodes that have them.
+/// Returns one row for each voter and learner of a shard.
 fn copies(shard: &ShardStatus, placement: &Placement) -> Vec<ReplicaRow> {
     let leads = |id: &MachineId| shard.leader.as_ref().is_some_and(|leader| leader.id == *id);
     let role = |id: &MachineId, otherwise| if leads(id) { "leader" } else { otherwise };
@@ -448,7 +450,7 @@ fn copies(shard: &ShardStatus, placement: &Placement) -> Vec<ReplicaRow> {
         shard: i32::from(shard.shard.0),
         node: number_of(*id),
         role,
-        // Where nobody says who is to vote, it is who does.
+        // Without an explicit placement, the current voters count as placed.
         placed: placed.map_or(role != "learner", |it| it.contains(id)),
     };
     let voters = shard.voters.iter().map(|id| (id, role(id, "voter")));
@@ -456,7 +458,7 @@ fn copies(shard: &ShardStatus, placement: &Placement) -> Vec<ReplicaRow> {
     voters.chain(learners).map(row).collect()
 }
 
-/// What a role's sessions begin with, as the catalog shows it.
+/// Formats a role's setting defaults as `name=value` strings.
 fn settings_of(role: &Role) -> Vec<String> {
     role.settings.iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
@@ -480,7 +482,7 @@ fn privilege_name(privilege: Privilege) -> &'static str {
     }
 }
 
-/// A machine's id as SQL shows it.
+/// Converts a node id to its SQL value.
 fn number_of(machine: MachineId) -> i64 {
     i64::from(machine.0)
 }

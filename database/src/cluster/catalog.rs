@@ -1,4 +1,5 @@
-//! Roles, grants and views of a cluster: they are in its state, and each node keeps a copy in its catalog file.
+//! Replicates roles, grants and views. They are part of the cluster state, and each node keeps a copy in its catalog
+//! file.
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ impl Publisher for Cluster {
 
     fn publish(&self, revision: u64, catalog: Bytes) -> Result<()> {
         let publishing = self.replace_catalog(revision, catalog);
-        // Names change seldom, and whoever changes them waits for the disk otherwise.
+        // Blocking is acceptable: catalog changes are rare, and on a single node the caller also blocks, on the disk.
         let published =
             tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(publishing));
         published.map_err(|error| match error {
@@ -37,8 +38,7 @@ impl Publisher for Cluster {
     }
 }
 
-/// Takes over what the cluster's catalog is, whenever it changes, until the node is closed. The founder brings in its
-/// own.
+/// Installs each new revision of the cluster's catalog on this node, until `stop` is signalled.
 pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch::Receiver<bool>) {
     let mut changes = cluster.changes();
     let mut seen = 0;
@@ -66,7 +66,7 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
     }
 }
 
-/// Makes the founder's roles and views the cluster's, unless it has some.
+/// Publishes the founder's roles and views as the cluster's initial catalog, unless the cluster already has one.
 pub(crate) async fn bring_in(database: &Database, cluster: &Cluster) -> Result<()> {
     let founder = cluster.machine().id == rotabase_raft::cluster::FOUNDER;
     let state = cluster.state();
@@ -79,7 +79,7 @@ pub(crate) async fn bring_in(database: &Database, cluster: &Cluster) -> Result<(
     replaced.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))
 }
 
-/// Has the catalog's changes go through the cluster.
+/// Routes this node's future catalog changes through the cluster.
 pub(crate) fn attach(database: &Database, cluster: &Cluster) {
     database.shared().objects.publish_through(Arc::new(cluster.clone()));
 }

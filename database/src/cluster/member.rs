@@ -1,4 +1,4 @@
-//! How a node's directory becomes that of a member, and is opened as one.
+//! Opens a data directory as a cluster member, bootstrapping or joining the cluster first if necessary.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -22,32 +22,32 @@ use super::options::PeerOptions;
 use crate::database::{DatabaseConfig, LOG_DIRECTORY, on_fatal, open_log};
 use crate::sqlstate::utc;
 
-/// Where the cluster's own state lies, within a node's directory.
+/// The subdirectory of a data directory that stores the cluster state (the system shard).
 pub const CLUSTER_DIRECTORY: &str = "cluster";
 
-/// The pause after a node could not be asked to be admitted.
+/// The delay before a failed join request is retried.
 const JOIN_PAUSE: Duration = Duration::from_millis(500);
 
-/// The memory of the system shard's storage, for blocks and for unwritten rows: it is small.
+/// The size in bytes of each of the system shard's caches and its write buffer. The shard holds little data.
 const CONTROL_BYTES: usize = 2 << 20;
 
-/// Whether a directory is that of a member of a cluster.
+/// Returns whether the data directory belongs to a cluster member.
 pub fn is_member(data: &Path) -> bool {
     Db::exists(&data.join(CLUSTER_DIRECTORY))
 }
 
-/// How the data's node is opened where nobody else is talked to.
+/// Returns the configuration for opening a node without contacting any peers.
 pub(crate) fn alone(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
     let config = NodeConfig::default();
     if !is_member(data) {
         return Ok(config);
     }
-    // To look at what it has; it leads nothing.
+    // A member opened offline is only inspected, and must not lead any shard.
     let id = store.machine().map_err(SqlError::from)?.unwrap_or(FOUNDER);
     Ok(NodeConfig { machine: Machine { id, address: String::new() }, joins: true, ..config })
 }
 
-/// Opens the log of a node and its part in the cluster; makes it a member where it is none.
+/// Opens the node's log and its cluster membership. Bootstraps or joins a cluster if the node is not yet a member.
 pub(crate) async fn open(
     config: &DatabaseConfig,
     reserve: &Arc<Reserve>,
@@ -80,13 +80,13 @@ pub(crate) async fn open(
     let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     if store.began_empty().map_err(SqlError::from)? {
-        // It may be a member of another cluster whose disk is not there.
+        // This node may really be a member of another cluster, started without its disk mounted.
         cluster.heed_claims().await;
     }
     Ok((store, cluster))
 }
 
-/// The address that others are told: with the port that was picked, where that was left to the system.
+/// Returns the address to advertise to peers. Port 0 is replaced by the port that the OS assigned.
 fn reached_at(address: &str, listener: &TcpListener) -> String {
     match (address.rsplit_once(':'), listener.local_addr()) {
         (Some((host, "0")), Ok(bound)) => format!("{host}:{}", bound.port()),
@@ -94,7 +94,7 @@ fn reached_at(address: &str, listener: &TcpListener) -> String {
     }
 }
 
-/// The log of the data, and who this node is.
+/// Opens or creates the log, and returns it with this node's identity in the cluster.
 async fn open_data(
     config: &DatabaseConfig,
     reserve: &Arc<Reserve>,
@@ -106,7 +106,7 @@ async fn open_data(
         let admission = ask_to_join(config, peer, seed, address).await?;
         let (cluster, shards) = (admission.cluster, admission.shards);
         let store = open_log(config, reserve, Some(Identity { cluster, shards }))?;
-        // Whoever stops here is the same machine when it is back, and not one that founds a cluster.
+        // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
         store.claim(admission.machine).await.map_err(SqlError::from)?;
         return Ok((store, admission));
     }
@@ -129,7 +129,7 @@ async fn open_data(
     Ok((store, Admission { cluster, shards, machine, members: Vec::new() }))
 }
 
-/// Asks until somebody answers.
+/// Requests admission from `seed`, retrying until it accepts or rejects this node.
 async fn ask_to_join(
     config: &DatabaseConfig,
     peer: &PeerOptions,
@@ -141,7 +141,7 @@ async fn ask_to_join(
     loop {
         match ask_time(seed, &*peer.security).await {
             Ok(there) => check_clock(config, seed, there)?,
-            // Asking to be admitted will say it.
+            // The join request below reports the connection error.
             Err(error) => tracing::debug!(seed, %error, "could not ask for the time"),
         }
         let asked = async {
@@ -167,7 +167,8 @@ async fn ask_to_join(
     }
 }
 
-/// Refuses to join with a clock that differs from the cluster's: it would tell other times of what has happened.
+/// Fails if the local clock differs from the seed's by more than `clock_offset_max`, because this node would record
+/// wrong timestamps.
 fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Result<()> {
     let (here, Some(there)) = (config.clock.now_microseconds(), there) else { return Ok(()) };
     if u128::from(here.abs_diff(there)) <= config.clock_offset_max.as_micros() {
@@ -182,7 +183,7 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
     .with_hint(format!("Set the clocks: they may differ by {seconds} seconds (clock_offset_max).")))
 }
 
-/// Refuses to join at the address of a member: that is this machine, and its data is not here.
+/// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.
 async fn refuse_place_of_member(peer: &PeerOptions, seed: &str, address: &str) -> io::Result<()> {
     let answer = ask(seed, &*peer.security, &Admin::Status).await?;
     let Ok(AdminAnswer::Status(status)) = answer else { return Ok(()) };
@@ -196,7 +197,7 @@ async fn refuse_place_of_member(peer: &PeerOptions, seed: &str, address: &str) -
     )))
 }
 
-/// The members that a node knew when it was closed, and which of them it is.
+/// Returns the members that a stopped node last knew, and the node's own id.
 pub(super) fn others(data: &Path) -> Result<(Members, MachineId)> {
     let store = open_control_as(data, None)?;
     let members = known_members(&store).map_err(SqlError::from)?;
@@ -205,7 +206,7 @@ pub(super) fn others(data: &Path) -> Result<(Members, MachineId)> {
     Ok((members, here))
 }
 
-/// The system shard's storage.
+/// Opens the system shard's storage, creating it if necessary.
 fn open_control(data: &Path, cluster: uuid::Uuid) -> Result<Arc<DirectoryStore>> {
     let is_new = !Db::exists(&data.join(CLUSTER_DIRECTORY));
     open_control_as(data, is_new.then_some(Identity { cluster, shards: 1 }))

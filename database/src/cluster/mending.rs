@@ -1,13 +1,13 @@
-//! A log that is damaged, and made anew while the database is closed.
+//! Repairs a corrupt log by rewriting it while the database is closed.
 //!
 //! ```text
-//! a read meets damage ──▶ the note DAMAGED ──▶ the node closes, and opens again
-//!                                                  │
-//!              log ──copied, with rows of others──▶ log.mended ──renamed──▶ log
+//! a read finds corruption ──▶ marker file DAMAGED ──▶ the node closes and reopens
+//!                                                         │
+//!        log ──copied, with entries from peers──▶ log.mended ──renamed──▶ log
 //! ```
 //!
-//! A member takes from other members what it cannot read. A read replica has no need to: its log ends where it cannot be
-//! read, and what follows comes from its upstream as always. A node alone has nobody to ask.
+//! A member fetches unreadable entries from other members. A read replica truncates its log at the first unreadable
+//! entry and receives the rest through normal replication. A single node has no source to repair from.
 
 use std::fs;
 use std::io;
@@ -24,10 +24,11 @@ use rotabase_raft::cluster::OtherMembers;
 use super::member::{is_member, others};
 use crate::database::{DatabaseConfig, LOG_DIRECTORY};
 
-/// Says in a database's directory what of its log is damaged, until that is mended.
+/// The name of the marker file that describes the corruption. It stays in the data directory until the log is repaired.
 const NOTE: &str = "DAMAGED";
 
-/// The upstream of a replica, which gives what follows on the log's end by itself.
+/// The repair source of a read replica. It returns no entries, because replication later resends everything after the
+/// truncated log.
 struct Upstream;
 
 impl Missing for Upstream {
@@ -36,23 +37,23 @@ impl Missing for Upstream {
     }
 }
 
-/// Whether others have what the log of such a database lacks.
+/// Returns whether the database is a replica or a cluster member, and so can fetch lost log entries from other nodes.
 pub(crate) fn has_source(config: &DatabaseConfig) -> bool {
     config.replica.is_some() || (config.peer.is_some() && is_member(&config.path))
 }
 
-/// Notes that the log has to be mended when the database is opened next.
+/// Durably marks the log for repair at the next open. `what` describes the corruption.
 pub(crate) fn note_damage(data: &Path, what: &str) -> io::Result<()> {
     fs::write(data.join(NOTE), format!("{what}\n"))?;
     sync(data)
 }
 
-/// Whether that is so.
+/// Returns whether the log in the data directory is marked for repair.
 pub fn is_damaged(data: &Path) -> bool {
     data.join(NOTE).exists()
 }
 
-/// Removes the note, if there is one.
+/// Removes the repair marker, if it exists.
 pub(crate) fn forget_damage(data: &Path) -> Result<()> {
     if !is_damaged(data) {
         return Ok(());
@@ -65,7 +66,7 @@ pub(crate) async fn mend_log(config: &DatabaseConfig) -> Result<()> {
     let end = || forget_damage(&config.path);
     let wanted = Arc::new(());
     let Some(missing) = source(config, &wanted)? else {
-        // Who opens it is told what is damaged.
+        // No peer can help. Opening the log reports the corruption to the caller.
         return end();
     };
     if !is_damaged(&config.path) {
@@ -93,7 +94,7 @@ pub(crate) async fn mend_log(config: &DatabaseConfig) -> Result<()> {
     Ok(())
 }
 
-/// Who has what the log lacks; none on a node that turns out to be alone.
+/// Returns the source of the missing entries, or `None` if this node is the cluster's only member.
 fn source(config: &DatabaseConfig, wanted: &Arc<()>) -> Result<Option<Box<dyn Missing + Send>>> {
     let Some(peer) = config.peer.as_ref().filter(|_| config.replica.is_none()) else {
         return Ok(Some(Box::new(Upstream)));
@@ -125,7 +126,7 @@ async fn copy(
     })
 }
 
-/// The log, its copy, and where the damaged one is for a moment.
+/// The paths that a repair uses: the log, its repaired copy, and the temporary name of the corrupt log.
 struct Directories {
     data: PathBuf,
     log: PathBuf,
@@ -140,7 +141,8 @@ impl Directories {
         Self { data: data.to_owned(), log: at(LOG_DIRECTORY), mended, damaged }
     }
 
-    /// Ends an exchange that a crash has cut short, and removes what else is left; whether the log is mended.
+    /// Completes a directory swap that a crash interrupted, and removes leftover directories. Returns whether the
+    /// repaired log is already in place.
     fn finish_exchange(&self) -> Result<bool> {
         let is_cut_short = !Db::exists(&self.log) && self.damaged.exists();
         if is_cut_short {
@@ -152,7 +154,7 @@ impl Directories {
         Ok(is_mended)
     }
 
-    /// Puts the copy in the place of the log.
+    /// Replaces the log with its repaired copy.
     fn exchange(&self) -> Result<()> {
         self.rename(&self.log, &self.damaged)?;
         self.rename(&self.mended, &self.log)?;

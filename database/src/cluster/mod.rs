@@ -1,15 +1,15 @@
-//! This node's part in a cluster: how its directory becomes that of a member, and how roles and views are the same on
-//! all of them. What members do with each other is `rotabase_raft::cluster`'s business.
+//! Opens a data directory as a cluster member, and keeps roles and views identical on all members. The protocol between
+//! members is implemented in `rotabase_raft::cluster`.
 //!
-//! # A node's directory
+//! # Data directory states
 //!
-//! | there is | it is | `--peer` | `--join` |
+//! | Contents | State | With `--peer` | With `--join` |
 //! | --- | --- | --- | --- |
-//! | nothing | new | founds a cluster of one | asks to be admitted, and gets the cluster's shards |
-//! | a database | a node alone | makes it the founder, node 1 | refused |
-//! | a database and `cluster/` | a member | needed | no matter: it is one |
+//! | Nothing | New | Bootstraps a one-node cluster | Requests admission and receives the cluster's shards |
+//! | A database | Single node | Becomes the founder, node 1 | Rejected |
+//! | A database and `cluster/` | Member | Required | Ignored |
 //!
-//! What is damaged of a log is mended with what others have (`mending.rs`).
+//! A corrupt log is repaired with entries from other nodes (`mending.rs`).
 
 mod catalog;
 mod member;

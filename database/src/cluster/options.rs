@@ -1,15 +1,15 @@
-//! How a node is told of the others.
+//! Options for running a node in a cluster.
 
 use std::sync::Arc;
 
 use rotabase_raft::net::Security;
 
-/// How a node finds the others.
+/// The settings with which a node connects to its cluster peers.
 #[derive(Clone, Debug)]
 pub struct PeerOptions {
-    /// Where others reach it, `host:port`; it listens there.
+    /// The `host:port` on which this node listens for peers, and which it advertises to them.
     pub address: String,
-    /// A node of the cluster that it is to join.
+    /// The peer address of any member of the cluster to join.
     pub join: Option<String>,
     /// How connections between nodes are secured.
     pub security: Arc<dyn Security>,

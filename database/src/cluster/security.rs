@@ -1,5 +1,5 @@
-//! TLS between nodes: both ends show a certificate, and both are checked against the same authority. A read replica talks
-//! so to its upstream.
+//! Mutual TLS between nodes. Both ends present a certificate and verify the other's against the same certificate
+//! authority. A read replica with peer certificates connects to its upstream in the same way.
 
 use std::io;
 use std::path::Path;
@@ -15,26 +15,26 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// What a node says in its first message that it speaks (ALPN), whichever port of another it connects to.
+/// The ALPN protocol name that a node offers when it connects to another node, on any port.
 pub const NODE_PROTOCOL: &[u8] = b"rotabase-node";
 
-/// The certificate or the key cannot be used.
+/// An error in loading a TLS certificate or key.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file cannot be read, or holds no such thing.
+    /// A file is unreadable or does not contain the expected PEM item.
     #[error("could not read \"{path}\": {reason}")]
     File {
-        /// Which file.
+        /// The path of the file.
         path: String,
-        /// Why.
+        /// The cause of the failure.
         reason: String,
     },
-    /// Certificate and key do not make a server.
+    /// The certificates and key do not form a valid TLS configuration.
     #[error("could not use the certificate: {0}")]
     Config(#[from] tokio_rustls::rustls::Error),
 }
 
-/// Mutual TLS.
+/// The mutual TLS configuration for incoming and outgoing connections between nodes.
 pub struct PeerTls {
     server: Arc<ServerConfig>,
     connector: TlsConnector,
@@ -50,7 +50,7 @@ fn unreadable(path: &Path, reason: impl ToString) -> TlsError {
     TlsError::File { path: path.display().to_string(), reason: reason.to_string() }
 }
 
-/// The certificates of a PEM file.
+/// Reads all certificates from a PEM file. Fails if there are none.
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let chain: Vec<_> = CertificateDer::pem_file_iter(path)
         .map_err(|error| unreadable(path, error))?
@@ -62,13 +62,14 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
     Ok(chain)
 }
 
-/// The key of a PEM file.
+/// Reads the private key from a PEM file.
 pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
     PrivateKeyDer::from_pem_file(path).map_err(|error| unreadable(path, error))
 }
 
 impl PeerTls {
-    /// Reads a certificate chain, its key, and the authority that all nodes' certificates are of; all PEM.
+    /// Loads this node's certificate chain and private key, and the certificate authority that signs all nodes'
+    /// certificates. All files are PEM.
     pub fn load(certificate: &Path, key: &Path, authority: &Path) -> Result<Self, TlsError> {
         let provider: Arc<CryptoProvider> = Arc::new(ring::default_provider());
         let chain = certificates(certificate)?;
@@ -94,13 +95,13 @@ impl PeerTls {
         Ok(Self { server: Arc::new(server), connector: TlsConnector::from(Arc::new(client)) })
     }
 
-    /// What serves a node that connects to another port than that for nodes.
+    /// Returns the TLS server configuration, for accepting nodes on a port other than the peer port.
     pub fn server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.server)
     }
 }
 
-/// The host of `host:port`, an IPv6 address without its brackets.
+/// Returns the host part of `host:port`, without the brackets of an IPv6 address.
 fn host_of(address: &str) -> &str {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     host.trim_start_matches('[').trim_end_matches(']')

@@ -1,5 +1,6 @@
-//! What opening a database will change for good in a directory that another version has written, or one without a
-//! cluster: it is said before it is done, so that whoever is surprised still has the log of it.
+//! Logs the irreversible changes that opening a data directory is about to make: rebuilding the projections of another
+//! version, or converting a single node into a cluster member. They are logged in advance so that the operator has a
+//! record of them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,7 +11,7 @@ use rotabase_queries::projection::PROJECTION_VERSION;
 use super::config::DatabaseConfig;
 use super::files::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
-/// Says it in the log.
+/// Logs each irreversible change that opening the database will make.
 pub(super) fn announce(config: &DatabaseConfig) {
     for change in changes(&config.path, config.peer.is_some()) {
         tracing::info!(directory = %config.path.display(), "{change}");
@@ -38,7 +39,7 @@ fn changes(data: &Path, is_member: bool) -> Vec<String> {
     changes
 }
 
-/// The versions of the projections in a directory, whose parts are called `<version>.<generation>`.
+/// Returns the projection versions found in a directory, whose entries are named `<version>.<generation>`.
 fn stored_versions(projections: &Path) -> BTreeSet<u32> {
     let Ok(entries) = std::fs::read_dir(projections) else { return BTreeSet::new() };
     let version = |name: &str| name.split_once('.')?.0.parse().ok();
@@ -51,7 +52,7 @@ mod tests {
     use crate::database::Database;
 
     #[tokio::test]
-    async fn what_will_change_for_good_is_said() {
+    async fn irreversible_changes_are_reported_before_opening() {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path();
         assert!(changes(data, true).is_empty(), "there is nothing yet");

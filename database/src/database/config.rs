@@ -1,4 +1,4 @@
-//! How a database is opened: what a program that links the library can choose.
+//! The options with which the server or an embedding program opens a database.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,48 +16,49 @@ use crate::cluster::PeerOptions;
 use crate::env::{SystemClock, SystemRandom};
 use crate::replica::ReplicaOptions;
 
-/// The queries that may run at once beside those that are answered directly; others wait their turn.
+/// The maximum number of queries that run concurrently on worker threads. Further queries wait. Queries that run
+/// directly on their connection's task do not count.
 pub const QUERIES_MAX: usize = 16;
 
-/// The longest that a command may wait until it is stored, where no `statement_timeout` is shorter.
+/// The maximum time that a command waits to be committed, unless `statement_timeout` is shorter.
 pub const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
 
-/// The one database that a server has, as clients name it.
+/// The name by which clients connect to the server's only database.
 pub const DATABASE_NAME: &str = "rotabase";
 
-/// Names of databases that every PostgreSQL has, and that tools therefore connect to before they know of another.
+/// The default databases of PostgreSQL, accepted as aliases because tools connect to them first.
 const DATABASE_ALIASES: [&str; 2] = ["postgres", "template1"];
 
-/// Whether a client that names this database means the one that there is.
+/// Returns whether `name` is the database's name or one of its aliases.
 pub fn is_database_name(name: &str) -> bool {
     name == DATABASE_NAME || DATABASE_ALIASES.contains(&name)
 }
 
-/// For how long what has changed is kept, where nothing else is said.
+/// The default for [`DatabaseConfig::history_retention`].
 pub const HISTORY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// The shards that a database of one node gets when nothing else is said: whatever happens at once is one entry then
+/// The default shard count of a single-node database. With one shard, concurrent commands share one log entry
 /// (`docs/internals/decisions/0019-one-shard-for-one-node.md`).
 pub const SHARDS_OF_ONE_NODE: u16 = 1;
 
-/// The shards that a cluster gets when nothing else is said: enough to be led by several nodes evenly.
+/// The default shard count of a cluster, large enough to spread leadership evenly over several nodes.
 pub const SHARDS_OF_CLUSTER: u16 = 16;
 
-/// What a SELECT has to see.
+/// The consistency level of reads: which writes a SELECT is guaranteed to see.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Consistency {
-    /// At least what any session of the node was told is stored.
+    /// Sees at least every write that was acknowledged to any session of this node.
     #[default]
     Session,
-    /// Whatever there is.
+    /// Sees the current state of the projections, without waiting.
     Eventual,
-    /// Everything that was acknowledged anywhere before.
+    /// Sees every write that any node acknowledged before the query began.
     Strong,
 }
 
 impl Consistency {
-    /// Its name in SQL.
+    /// Returns the level's name as a value of `rotabase.consistency`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Session => "session",
@@ -67,21 +68,21 @@ impl Consistency {
     }
 }
 
-/// What sessions begin with. It can be changed while the database is open.
+/// The initial settings and limits of sessions. They can be changed while the database is open.
 #[derive(Clone, Debug)]
 pub struct SessionDefaults {
-    /// `rotabase.consistency`.
+    /// The default of `rotabase.consistency`.
     pub consistency: Consistency,
-    /// Names and values of settings.
+    /// The defaults of other settings, as name and value pairs.
     pub settings: Vec<(String, String)>,
-    /// The bytes of memory that one statement's sorts and hashes may take.
+    /// The memory limit in bytes for one statement's sorts and hash tables.
     pub work_bytes: usize,
-    /// The bytes on disk that one statement's temporary files may take.
+    /// The size limit in bytes for one statement's temporary files.
     pub spill_bytes: u64,
 }
 
 impl SessionDefaults {
-    /// All of them that are settings, by name.
+    /// Returns the setting defaults, including `rotabase.consistency`, keyed by lowercase name.
     pub(crate) fn by_name(&self) -> BTreeMap<String, String> {
         let consistency = self.consistency.name().to_owned();
         let settings =
@@ -90,61 +91,61 @@ impl SessionDefaults {
     }
 }
 
-/// How a database is opened.
+/// The configuration for opening a database.
 #[derive(Clone, Debug)]
 pub struct DatabaseConfig {
-    /// Its directory; made if it is not there.
+    /// The data directory. It is created if it does not exist.
     pub path: PathBuf,
-    /// The number of shards of a new database, 1 to 1024; if none is given, [`SHARDS_OF_CLUSTER`] for one that is
-    /// founded with [`DatabaseConfig::peer`], and [`SHARDS_OF_ONE_NODE`] otherwise.
+    /// The number of shards of a new database, 1 to 1024. Defaults to [`SHARDS_OF_CLUSTER`] if [`DatabaseConfig::peer`]
+    /// is set, and to [`SHARDS_OF_ONE_NODE`] otherwise.
     pub shards: Option<u16>,
-    /// The bytes of memory that storage may use for blocks and unwritten rows.
+    /// The memory budget in bytes for the storage engine's block caches and write buffers.
     pub storage_cache_bytes: usize,
-    /// The files that the log and the projections may each hold open.
+    /// The maximum number of open files, for the log and for the projections each.
     pub open_files_max: i32,
-    /// The bytes of memory that aggregates may take.
+    /// The size in bytes of the aggregate cache.
     pub aggregate_cache_bytes: usize,
-    /// The bytes of memory that one statement's sorts and hashes may take.
+    /// The memory limit in bytes for one statement's sorts and hash tables.
     pub work_bytes: usize,
-    /// The bytes on disk that one statement's temporary files may take.
+    /// The size limit in bytes for one statement's temporary files.
     pub spill_bytes: u64,
-    /// For how long what has changed is kept, so that a past instant can be shown without a replay.
+    /// How long earlier row versions are kept, so that time travel queries need not replay the log.
     pub history_retention: Duration,
-    /// The bytes on disk that the schedule as of past instants may take.
+    /// The disk space limit in bytes for the past snapshots that time travel queries build.
     pub past_bytes_max: u64,
-    /// The bytes of its disk that stay free: where less is, writes are refused. None: 1 GiB, and a twentieth of a smaller
-    /// disk.
+    /// The disk space in bytes to keep free. Writes are rejected while less is free. Defaults to 1 GiB, or to 5% of the
+    /// disk if that is less.
     pub disk_reserve: Option<u64>,
-    /// The disk, for whoever knows better than the system how much is free.
+    /// A custom source of free-space measurements. By default the file system is queried.
     pub disk: Option<Arc<dyn Disk>>,
-    /// By how much clocks may differ before one counts as wrong.
+    /// The maximum tolerated clock offset. A clock that is further off is treated as wrong.
     pub clock_offset_max: Duration,
     /// The longest round-trip time between cluster nodes, in milliseconds. Raft's timeouts scale with it.
     pub peer_round_trip_ms: u16,
-    /// `rotabase.consistency` of sessions that do not set it.
+    /// The default of `rotabase.consistency` for sessions.
     pub consistency: Consistency,
-    /// Names and values of settings that every session begins with.
+    /// The initial settings of every session, as name and value pairs.
     pub session_defaults: Vec<(String, String)>,
-    /// What it follows, if it is a read replica.
+    /// The upstream nodes to replicate from, if this node is a read replica.
     pub replica: Option<ReplicaOptions>,
-    /// Where the oldest part of its log goes; none keeps all of it here.
+    /// The archive to which old log entries move. With `None`, the whole log stays on the local disk.
     pub archive: Option<ArchiveOptions>,
-    /// How it finds the others, if it is a node of a cluster.
+    /// The peer settings, if this node is a cluster member.
     pub peer: Option<PeerOptions>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
-    /// Randomness.
+    /// The source of random numbers.
     pub random: Arc<dyn Random>,
 }
 
 impl DatabaseConfig {
-    /// The number of shards, if the database is new.
+    /// Returns the number of shards to use when creating the database.
     pub(crate) fn shards_of_new(&self) -> u16 {
         let default = if self.peer.is_some() { SHARDS_OF_CLUSTER } else { SHARDS_OF_ONE_NODE };
         self.shards.unwrap_or(default)
     }
 
-    /// What sessions begin with at first.
+    /// Returns the session defaults that apply when the database is opened.
     pub(crate) fn session_defaults(&self) -> SessionDefaults {
         SessionDefaults {
             consistency: self.consistency,
@@ -154,7 +155,7 @@ impl DatabaseConfig {
         }
     }
 
-    /// The defaults, on a directory, with the real clock.
+    /// Returns the default configuration for the data directory `path`, with the system clock.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),

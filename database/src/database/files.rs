@@ -1,4 +1,4 @@
-//! What lies in a database's directory, and how its log is opened, or made.
+//! The layout of a data directory, and functions that create it and open its log.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -14,16 +14,16 @@ use rotabase_raft::DirectoryStore;
 use super::config::DatabaseConfig;
 use crate::env::FileSystem;
 
-/// Where the log lies, within a database's directory.
+/// The subdirectory of a data directory that stores the log.
 pub const LOG_DIRECTORY: &str = "log";
 
-/// Who may enter a database's directory: its owner.
+/// The permissions of a data directory: accessible only to its owner.
 pub const DIRECTORY_MODE: u32 = 0o700;
 
-/// Where the projections lie, within a database's directory.
+/// The subdirectory of a data directory that stores the projections.
 pub const PROJECTIONS_DIRECTORY: &str = "projections";
 
-/// Makes a database's directory where it is not there. It is its owner's alone: what proves passwords lies in it.
+/// Creates a data directory if it does not exist. Only its owner gets access, because it contains password verifiers.
 pub fn make_directory(path: &Path) -> Result<()> {
     let made = || {
         if path.is_dir() {
@@ -40,7 +40,7 @@ pub fn make_directory(path: &Path) -> Result<()> {
     })
 }
 
-/// The part of the disk that stays free, under a directory that is there.
+/// Creates the free-space reserve for the data directory, which must already exist.
 pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<Reserve>> {
     let own = || -> Arc<dyn Disk> { Arc::new(FileSystem::of(&config.path)) };
     let disk = config.disk.clone().unwrap_or_else(own);
@@ -50,7 +50,7 @@ pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<Reserve>> {
     })
 }
 
-/// The memory of the log's storage and of the projections', each.
+/// Returns the RocksDB options for the log or the projections. Each gets half of `storage_cache_bytes`.
 pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<Reserve>) -> DbOptions {
     DbOptions {
         reserve: Some(Arc::clone(reserve)),
@@ -61,7 +61,7 @@ pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<Reserve>) -> DbO
     }
 }
 
-/// Opens the log, or makes it.
+/// Opens the log, or creates it with the identity `create`.
 pub(crate) fn open_log(
     config: &DatabaseConfig,
     reserve: &Arc<Reserve>,
@@ -87,7 +87,8 @@ fn on_log_failure(data: &Path) -> OnFatal {
     })
 }
 
-/// After a failed write nobody knows what the disk holds: to go on would be to guess.
+/// Returns a handler that aborts the process after a failed write. The disk's state is then unknown, so continuing
+/// could acknowledge lost data.
 pub(crate) fn on_fatal() -> OnFatal {
     Box::new(|error: &StoreError| {
         if error.is_disk_full() {

@@ -1,4 +1,4 @@
-//! An open database, and what all of its sessions share.
+//! The handle of an open database, and the state that its sessions share.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -40,109 +40,110 @@ use crate::system::{Reload, RunningSystem, Terminate};
 use crate::transaction::block::BlockMemory;
 use rotabase_backup::Archive;
 
-/// An open database. Cloning it is cheap; all clones are one database.
+/// A handle to an open database. Clones are cheap and refer to the same database.
 #[derive(Clone, Debug)]
 pub struct Database {
     pub(super) shared: Arc<Shared>,
 }
 
-/// What all sessions share.
+/// The state that all sessions of a database share.
 #[derive(Debug)]
 pub(crate) struct Shared {
-    /// Ended before anything else is closed.
+    /// Declared first so that its thread stops before the other fields are dropped.
     pub(super) _watcher: Watcher,
     pub(crate) config: DatabaseConfig,
-    /// What sessions begin with.
+    /// The current session defaults.
     pub(super) defaults: RwLock<Arc<SessionDefaults>>,
-    /// How often that has changed.
+    /// Incremented whenever `defaults` changes.
     pub(super) defaults_revision: AtomicU64,
     pub(crate) node: Node<Schedule>,
     pub(crate) projections: Arc<Projections>,
     pub(crate) objects: ObjectStore,
     pub(super) cluster: uuid::Uuid,
-    /// When a backup was last saved that this node was asked for, in microseconds since 2000-01-01 UTC; 0 if none was
-    /// since it was started.
+    /// The time at which the last backup taken from this node completed, in microseconds since 2000-01-01 UTC. 0 if
+    /// there has been none since startup.
     pub(crate) backed_up: AtomicI64,
-    /// The databases that it was made of, the last one first.
+    /// The cluster IDs of the databases that this one was derived from, most recent first.
     pub(super) origins: Vec<String>,
-    /// The log itself.
     pub(super) log: Arc<LogStore>,
-    /// Where the oldest part of it is.
+    /// The archive of old log entries, if one is configured.
     pub(crate) archive: Option<Arc<Archive>>,
-    /// What there is of a read replica.
+    /// The replication state, if this node is a read replica.
     pub(super) replica: Option<Arc<Replica>>,
-    /// The node's part in a cluster.
+    /// The cluster membership, if this node is a member.
     pub(super) membership: Option<Cluster>,
-    /// The task that follows the upstream, or the cluster's roles and views.
+    /// The task that replicates from the upstream or, on a member, installs the cluster's catalog changes.
     pub(super) following: Mutex<Option<JoinHandle<()>>>,
-    /// What else goes on by itself.
+    /// The other background tasks.
     pub(super) tasks: Mutex<Vec<JoinHandle<()>>>,
-    /// Ends these tasks.
+    /// Signals the background tasks to stop.
     pub(super) stop: watch::Sender<bool>,
     pub(crate) queries: Arc<Semaphore>,
-    /// Where sorts put what memory does not hold.
+    /// The directory for the temporary files of operators that exceed their memory limit.
     pub(crate) spill_directory: Arc<Path>,
-    /// The part of the disk that stays free; the same where temporary files lie on it, too.
+    /// The free-space reserve of the data disk. `spill_reserve` is the same reserve if temporary files are on that
+    /// disk.
     pub(crate) reserve: Arc<Reserve>,
     pub(crate) spill_reserve: Option<Arc<Reserve>>,
     pub(crate) copies: Progress,
     pub(crate) sessions: Arc<Registry>,
     pub(crate) channels: Arc<Channels>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
-    /// The memory of all transaction blocks.
+    /// The memory accounting of all open transactions.
     pub(crate) blocks: BlockMemory,
-    /// What its sessions were told is stored.
+    /// The log positions acknowledged to this node's sessions.
     pub(crate) acknowledged: Acknowledged,
-    /// Up to where time zones of airports have changed, as far as that matters to who inserts legs.
+    /// Log positions that cover the airport time zone changes which an insert of legs must see.
     pub(crate) time_zones: SharedPositions,
-    /// The plans that sessions have in common.
+    /// The plan cache that sessions share.
     pub(crate) plans: Plans,
-    /// The names and the running system, as statements see them.
+    /// The catalog and runtime state that system relations and functions read.
     pub(crate) system: Arc<System>,
-    /// The running system behind it.
+    /// The provider of the runtime state in `system`.
     pub(crate) running: Arc<RunningSystem>,
-    /// Whether somebody waits to end what sessions have left of changes of roles and views.
+    /// Whether a task is scheduled to resolve abandoned changes to roles and views.
     pub(crate) settling: AtomicBool,
-    /// The relations that need no view.
+    /// The catalog of built-in relations, without user-defined views.
     pub(super) base: Catalog,
     pub(super) catalog: RwLock<Arc<Catalog>>,
-    /// Grows when names change their meaning; statements bound before are bound again.
+    /// Incremented on every catalog change, so that statements bound earlier are bound again.
     pub(super) generation: AtomicU64,
-    /// The next one for names that a transaction has changed: far above the others.
+    /// The next generation for a transaction's uncommitted catalog. Starts at 2^63 to avoid colliding with
+    /// `generation`.
     pub(super) private_generation: AtomicU64,
 }
 
 impl Database {
-    /// Makes known where clients connect to, and how a session of theirs is ended, by its process id.
+    /// Registers the address that clients connect to, and a callback that terminates a session by its process id.
     pub fn serve(&self, address: SocketAddr, terminate: Terminate) {
         self.shared.running.serve(address, terminate);
     }
 
-    /// Makes known what `SHOW` says of the server, by the names of settings; new sessions show it.
+    /// Registers the names and values of server settings for `SHOW`. New sessions see them.
     pub fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
         self.shared.running.tell_settings(settings);
     }
 
-    /// Makes known the server's own settings.
+    /// Registers the server's configuration for display in the system catalog.
     pub fn tell_configuration(&self, settings: Vec<ServerSettingRow>) {
         self.shared
             .running
             .tell_configuration(settings, self.shared.config.clock.now_microseconds());
     }
 
-    /// Makes known how the server is had to read its configuration again.
+    /// Registers the callback that makes the server reload its configuration.
     pub fn reload_with(&self, reload: Reload) {
         self.shared.running.reload_with(reload);
     }
 
-    /// Has sessions begin with something else. Those that there are follow between two transactions.
+    /// Replaces the session defaults. Existing sessions adopt them between transactions.
     pub fn set_session_defaults(&self, defaults: SessionDefaults) {
         let mut current = self.shared.defaults.write();
         *current = Arc::new(defaults);
         self.shared.defaults_revision.fetch_add(1, Ordering::Release);
     }
 
-    /// Sends commands of the domain past SQL: all are carried out or none.
+    /// Executes domain commands atomically, bypassing SQL.
     pub async fn execute_commands(
         &self,
         requests: Vec<Request<Schedule>>,
@@ -171,45 +172,46 @@ impl Database {
         Ok(outcome)
     }
 
-    /// Follows the events after `positions`: first what is stored, then what comes.
+    /// Subscribes to the events after `positions`: first the stored ones, then new ones as they commit.
     pub fn subscribe(&self, positions: &Positions) -> Subscription {
         self.shared.node.subscribe(positions)
     }
 
-    /// The number of shards.
+    /// Returns the number of shards.
     pub fn shards_count(&self) -> u16 {
         self.shared.node.shards()
     }
 
-    /// How the shards are doing.
+    /// Returns the status of each shard.
     pub fn shards(&self) -> Vec<ShardStatus> {
         self.shared.node.status()
     }
 
-    /// The projections.
+    /// Returns the projections.
     pub fn projections(&self) -> &Arc<Projections> {
         &self.shared.projections
     }
 
-    /// The log's node.
+    /// Returns the Raft node that manages the shards' logs.
     pub fn node(&self) -> &Node<Schedule> {
         &self.shared.node
     }
 
-    /// What this node has sent to other nodes; none on one that is alone.
+    /// Returns the counters of traffic sent to peers, or `None` if this node is not a cluster member.
     pub fn traffic(&self) -> Option<Arc<Traffic>> {
         self.shared.membership().map(Cluster::traffic)
     }
 
-    /// By how many seconds the clock is ahead of those of the other members, if that is too much, and most of these agree.
+    /// Returns the seconds by which this node's clock is ahead of its peers', if the offset exceeds the limit and most
+    /// peers agree with each other.
     pub(crate) fn clock_is_wrong_by(&self) -> Option<i64> {
         let standing = self.shared.membership()?.standing();
         let seconds = standing.offset_microseconds() / 1_000_000;
         (standing.yields() && seconds != 0).then_some(seconds)
     }
 
-    /// How far the clock is ahead, in microseconds: of those of the other members, or on a node alone of the newest time in
-    /// its log, where that is still to come.
+    /// Returns the microseconds by which this node's clock is ahead of its peers'. Outside a cluster, returns the
+    /// negative offset from the newest log timestamp if that is in the future, and 0 otherwise.
     pub(crate) fn clock_offset(&self) -> i64 {
         match self.shared.membership() {
             Some(membership) => membership.standing().offset_microseconds(),
@@ -220,7 +222,7 @@ impl Database {
         }
     }
 
-    /// Whether this node was a member of a cluster and is none any more.
+    /// Returns whether this node has been removed from its cluster.
     pub fn is_removed(&self) -> bool {
         self.shared.membership().is_some_and(Cluster::is_removed)
     }
@@ -230,8 +232,8 @@ impl Database {
         self.shared.membership()?.rollback()
     }
 
-    /// Refuses statements on a node that stands in the place of a member of another cluster, whose data it does not have.
-    /// Also rejects statements on a node whose data directory was rolled back.
+    /// Fails if this node must not accept statements: its data directory was rolled back, or it runs at the address of
+    /// another cluster's member without that member's data.
     pub(crate) fn check_place(&self) -> Result<()> {
         if let Some(rollback) = self.rollback() {
             return Err(sqlstate::rolled_back(rollback));
@@ -242,8 +244,8 @@ impl Database {
         }
     }
 
-    /// Notes that the log is damaged, so that it is mended when the database is opened next; false if no other node has
-    /// what it lacks.
+    /// Marks the log for repair at the next open. Returns `false`, without marking it, if no other node can supply the
+    /// lost entries.
     pub(crate) fn note_damaged_log(&self, what: &str) -> std::io::Result<bool> {
         let config = &self.shared.config;
         let others = self.shared.membership().is_none_or(|it| it.state().members.len() > 1);
@@ -254,7 +256,7 @@ impl Database {
         Ok(is_mended)
     }
 
-    /// What another cluster takes this node for, if it takes no statements for that reason.
+    /// Returns another cluster's claim that this node is one of its members, if that claim is blocking statements.
     pub(crate) fn claimed(&self) -> Option<Claim> {
         self.shared.membership().and_then(Cluster::claimed)
     }
@@ -275,7 +277,7 @@ impl Database {
         }
     }
 
-    /// Whether what others have stored does not come here at the moment.
+    /// Returns whether this node currently receives no updates from its upstream or from some shard leader.
     pub(crate) fn is_cut_off(&self) -> bool {
         match self.replica() {
             Some(replica) => !replica.is_connected(),
@@ -283,40 +285,42 @@ impl Database {
         }
     }
 
-    /// What there is of a read replica; none on a node that takes writes.
+    /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
         self.shared.replica()
     }
 
-    /// The cluster that the database belongs to.
+    /// Returns the cluster ID.
     pub(crate) fn cluster(&self) -> uuid::Uuid {
         self.shared.cluster
     }
 
-    /// The databases that it was made of, the last one first; none if it was founded as it is.
+    /// Returns the cluster IDs of the databases that this one was derived from, most recent first. Empty for a database
+    /// that was created from scratch.
     pub(crate) fn origins(&self) -> Vec<String> {
         self.shared.origins.clone()
     }
 
-    /// How long ago a backup was saved that this node was asked for.
+    /// Returns the time since the last backup taken from this node, if there has been one since startup.
     pub(crate) fn backup_age(&self) -> Option<Duration> {
         let saved = self.shared.backed_up.load(Ordering::Relaxed);
         let age = self.shared.config.clock.now_microseconds().saturating_sub(saved);
         (saved > 0).then(|| Duration::from_micros(u64::try_from(age).unwrap_or(0)))
     }
 
-    /// Whether this node leads the first shard: what one node does for all, it does.
+    /// Returns whether this node leads the first shard. That leader runs the tasks that only one node of a cluster
+    /// should run.
     pub(crate) fn leads_first_shard(&self) -> bool {
         self.shared.node.status().first().is_some_and(|shard| shard.leading)
     }
 
-    /// What the node that takes writes has, and at which moment: this node if it is the one, or as a replica has
-    /// heard.
+    /// Returns a timestamp and the writable node's log positions at that time. A replica returns the last heartbeat
+    /// that it received.
     pub(crate) fn heartbeat(&self) -> Option<(i64, Positions)> {
         match self.replica() {
             Some(replica) => replica.heard(),
-            // The moment before the positions: what is committed between the two does no harm.
-            // A node that is cut off does not know what there is.
+            // A partitioned node does not know the current positions. Otherwise, read the clock before the positions,
+            // so that a commit between the two reads is harmless.
             None if self.shared.membership.is_some() && !self.shared.node.reaches_leaders() => None,
             None => {
                 let now = self.shared.config.clock.now_microseconds();
@@ -325,7 +329,7 @@ impl Database {
         }
     }
 
-    /// The positions that cover everything that was acknowledged anywhere before the call.
+    /// Returns positions that cover every write that any node acknowledged before the call.
     pub(crate) async fn read_barrier(&self) -> Result<Positions> {
         match self.replica() {
             Some(replica) => replica.barrier(COMMAND_DEADLINE).await,
@@ -336,17 +340,17 @@ impl Database {
         }
     }
 
-    /// The positions that cover everything that was decided before the call.
+    /// Returns positions that cover every command that was decided before the call.
     pub(crate) async fn settled_barrier(&self) -> Result<Positions> {
         let barrier = self.shared.node.settled_barrier(COMMAND_DEADLINE).await;
         barrier.map_err(crate::sqlstate::write_error)
     }
 
-    /// The positions that cover everything that happens up to an instant, acknowledged or not; whatever is decided
-    /// after the call happens later. An instant to come is now.
+    /// Returns positions that cover every change with a timestamp up to `instant`, acknowledged or not. Commands
+    /// decided after the call get later timestamps. A future `instant` is treated as now.
     pub(crate) async fn instant_barrier(&self, instant: Timestamp) -> Result<Positions> {
         match self.replica() {
-            // Up to the writing node's now, which is no earlier than an instant that has been.
+            // The upstream's barrier covers its current time, and therefore any past timestamp.
             Some(replica) => replica.instant_barrier(COMMAND_DEADLINE).await,
             None => {
                 if let Some(seconds) = self.clock_is_wrong_by() {
@@ -362,7 +366,7 @@ impl Database {
         &self.shared
     }
 
-    /// Builds the catalog anew after a view, a role or a grant has changed.
+    /// Rebuilds the catalog after a view, a role or a grant has changed.
     pub(crate) fn refresh_catalog(&self) {
         let catalog = self.shared.catalog_of(&self.shared.objects.current());
         self.shared.system.publish(Arc::clone(&catalog));
@@ -372,23 +376,23 @@ impl Database {
 }
 
 impl Shared {
-    /// What there is of a read replica.
+    /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
         self.replica.as_ref()
     }
 
-    /// What sessions begin with, and its revision.
+    /// Returns the revision of the session defaults, and the defaults.
     pub(crate) fn defaults(&self) -> (u64, Arc<SessionDefaults>) {
         let defaults = self.defaults.read();
         (self.defaults_revision(), Arc::clone(&defaults))
     }
 
-    /// A number that is another one once sessions begin with something else.
+    /// Returns a counter that changes whenever the session defaults change.
     pub(crate) fn defaults_revision(&self) -> u64 {
         self.defaults_revision.load(Ordering::Acquire)
     }
 
-    /// What a session's statements may use of the machine.
+    /// Returns the clock, random source and resource limits for executing a statement.
     pub(crate) fn resources(&self) -> Resources {
         let (_, defaults) = self.defaults();
         Resources {
@@ -401,29 +405,29 @@ impl Shared {
         }
     }
 
-    /// The node's part in a cluster; none for one that is alone.
+    /// Returns the cluster membership, or `None` if this node is not a member.
     pub(crate) fn membership(&self) -> Option<&Cluster> {
         self.membership.as_ref()
     }
 
-    /// The names with these views.
+    /// Builds a catalog of the built-in relations and the views in `objects`.
     pub(crate) fn catalog_of(&self, objects: &Objects) -> Arc<Catalog> {
         let views = objects.views.values().map(|view| Arc::new(view.to_view()));
         Arc::new(self.base.clone().with_views(views))
     }
 
-    /// A generation that only one transaction's names have.
+    /// Allocates a unique generation for one transaction's uncommitted catalog.
     pub(crate) fn private_generation(&self) -> u64 {
         self.private_generation.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// The names as they are now, and their generation.
+    /// Returns the current catalog and its generation.
     pub(crate) fn catalog(&self) -> (Arc<Catalog>, u64) {
         let generation = self.generation();
         (Arc::clone(&self.catalog.read()), generation)
     }
 
-    /// A built-in table of schema `public`.
+    /// Looks up a built-in table in schema `public`.
     pub(crate) fn relation(&self, name: &str) -> Result<Arc<dyn Relation>> {
         match self.base.find(Some(rotabase_queries::catalog::PUBLIC), name, &[]) {
             Some(Entry::Relation(relation)) => Ok(Arc::clone(relation)),
@@ -431,25 +435,25 @@ impl Shared {
         }
     }
 
-    /// Whether no other node takes writes.
+    /// Returns whether this node is not a cluster member.
     pub(crate) fn is_alone(&self) -> bool {
         self.membership.is_none()
     }
 
-    /// A session is about to be given what the feed has up to there.
+    /// Records that a session is about to receive the feed up to `positions`, so that later reads see at least as much.
     pub(crate) fn note_fed(&self, positions: &Positions) {
-        // A replica may have a part of a transaction whose rest does not come as long as nobody is followed.
+        // A replica may hold part of a transaction, and cannot get the rest while it has no upstream.
         if self.replica.is_none() {
             self.acknowledged.note(positions);
         }
     }
 
-    /// Everything that was acknowledged through this node so far.
+    /// Returns positions that cover every write acknowledged through this node.
     ///
-    /// After a restart that is somewhere in what is applied. A replica acknowledges nothing, and may have applied a
-    /// part of a transaction whose rest does not come as long as there is no upstream: nobody may wait for that
-    /// who was not told of it. What a replica shows only grows, a restart included, as its projections are served
-    /// once they have looked at everything that is applied.
+    /// Writes acknowledged before a restart are covered by including the applied positions. A replica omits those: it
+    /// acknowledges no writes, and without an upstream it may never complete a partly applied transaction, so readers
+    /// must not wait for it. Reads on a replica are still monotonic across restarts, because its projections are served
+    /// only after they have processed every applied entry.
     pub(crate) fn acknowledged_positions(&self) -> Positions {
         if self.replica.is_some() {
             return self.acknowledged.positions();
@@ -459,7 +463,7 @@ impl Shared {
         positions
     }
 
-    /// The generation of the names.
+    /// Returns the catalog's generation.
     pub(crate) fn generation(&self) -> u64 {
         self.generation.load(Ordering::Acquire)
     }

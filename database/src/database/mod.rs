@@ -1,7 +1,6 @@
-//! A database, opened from its directory: the log with its shards, the projections that follow it, the catalog
-//! of names. Sessions of the protocol and users of the library share it.
+//! Opens, runs and closes a database: the sharded log, the projections derived from it, and the catalog.
 //!
-//! It wires the layers together and owns what they share; it decides nothing.
+//! This module connects the layers and owns the state that protocol sessions and embedding programs share.
 
 mod changes;
 mod config;

@@ -1,5 +1,4 @@
-//! From a directory to an open database, and back: everything is put together here, and what goes on by itself is
-//! started and ended.
+//! Opens and closes a database: assembles its components, and starts and stops its background tasks.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -53,7 +52,7 @@ const STALLED_MAX: Duration = Duration::from_secs(3);
 /// How often an open is retried after it has found corruption: once each for the log, the index and the projections.
 const REPAIRS_MAX: usize = 3;
 
-/// What a database is put together from.
+/// The opened components from which a [`Database`] is assembled.
 struct Parts {
     reserve: Arc<Reserve>,
     replica: Option<Arc<Replica>>,
@@ -64,7 +63,7 @@ struct Parts {
 }
 
 impl Database {
-    /// Opens the database in a directory; makes it if there is none.
+    /// Opens the database in a directory, creating it if it does not exist.
     pub async fn open(path: impl AsRef<Path>) -> Result<Self> {
         Self::open_with(DatabaseConfig::new(path.as_ref())).await
     }
@@ -96,7 +95,7 @@ impl Database {
         Ok(database)
     }
 
-    /// In a box, as everything that other crates await: they would compile what stands in it again.
+    /// Boxes the future, like all futures that other crates await, so that those crates do not compile its body again.
     #[inline(never)]
     fn opening(config: DatabaseConfig) -> BoxFuture<'static, Result<Self>> {
         Box::pin(Self::open_mended(config))
@@ -141,7 +140,7 @@ impl Database {
             Ok(node) => node,
             Err(error) => {
                 if let Some(membership) = &membership {
-                    // Its port has to be free for another attempt.
+                    // Release the peer port for the next attempt.
                     membership.close().await;
                 }
                 return Err(error);
@@ -153,7 +152,7 @@ impl Database {
         Ok(database)
     }
 
-    /// Puts the log's node, the projections that follow it and all that sessions share together.
+    /// Opens the projections and builds the state that sessions share.
     fn assemble(config: DatabaseConfig, parts: Parts) -> Result<Self> {
         let Parts { reserve, replica, membership, log, archive, node } = parts;
         let channels = Arc::<Channels>::default();
@@ -217,7 +216,7 @@ impl Database {
         Ok(database)
     }
 
-    /// Begins what goes on by itself.
+    /// Starts the background tasks. A single node also resolves the catalog changes that a crash left pending.
     async fn begin(&self) -> Result<()> {
         self.note_and_archive();
         match (self.shared.membership.clone(), self.shared.replica.clone()) {
@@ -231,7 +230,8 @@ impl Database {
         }
     }
 
-    /// Begins what goes on by itself beside the node: it ends with it.
+    /// Starts the tasks that record how current the local data is and that archive the log. They stop when the database
+    /// closes.
     fn note_and_archive(&self) {
         if self.shared.replica.is_some() || self.shared.membership.is_some() {
             self.spawn_task(crate::backup::complete::note);
@@ -245,7 +245,7 @@ impl Database {
         }
     }
 
-    /// Looks after the shards with the other members, and shares roles and views with them.
+    /// Starts managing the shards together with the other members, and replicating roles and views.
     async fn take_part(&self, membership: Cluster) -> Result<()> {
         membership.tend(&self.shared.node);
         crate::cluster::bring_in(self, &membership).await?;
@@ -268,7 +268,7 @@ impl Database {
         self.shared.tasks.lock().push(task);
     }
 
-    /// Finishes what was begun, writes what is cached and closes the files.
+    /// Finishes in-flight work, flushes cached data and closes the files.
     pub async fn close(self) {
         self.closing().await;
     }
@@ -288,7 +288,7 @@ impl Database {
         self.shared.stop.send_replace(true);
         let following = self.shared.following.lock().take();
         if let Some(following) = following {
-            // A task that has panicked has nothing more to say.
+            // A panic in the task has already been reported.
             let _ = following.await;
         }
         let tasks = std::mem::take(&mut *self.shared.tasks.lock());
@@ -300,12 +300,12 @@ impl Database {
             membership.close().await;
         }
         let projections = Arc::clone(&self.shared.projections);
-        // Writing out the last rows blocks.
+        // The final flush blocks.
         let _ = tokio::task::spawn_blocking(move || projections.shutdown()).await;
     }
 }
 
-/// Opens the log's node: alone, as a member of a cluster, or as a read replica.
+/// Opens the Raft node as a single node, a cluster member or a read replica.
 async fn open_node(
     config: &DatabaseConfig,
     store: Arc<DirectoryStore>,
@@ -334,7 +334,7 @@ async fn open_node(
     Ok(node)
 }
 
-/// Says so if the log holds times that are still to come: the clock was wrong then, or is now.
+/// Logs a warning if the log contains future timestamps, which means that the clock was or is wrong.
 fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
     let (now, newest) = (config.clock.now_microseconds(), node.newest_time().microseconds());
     if u128::try_from(newest.saturating_sub(now)).unwrap_or(0) > config.clock_offset_max.as_micros()
@@ -347,12 +347,12 @@ fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
     }
 }
 
-/// Whether a database did not open because its log is damaged, and others have what it lacks.
+/// Returns whether an open failed because of corruption that other nodes may be able to repair.
 fn is_of_damaged_log(config: &DatabaseConfig, error: &SqlError) -> bool {
     error.state == SqlState::DATA_CORRUPTED && crate::cluster::has_source(config)
 }
 
-/// Opens the projections. They follow from the log, so that damaged ones are thrown away and folded anew.
+/// Opens the projections. Corrupt ones are deleted and rebuilt from the log.
 fn open_projections(
     path: &Path,
     feed: Arc<dyn Feed>,
@@ -368,21 +368,21 @@ fn open_projections(
     }
 }
 
-/// What sessions of earlier runs were told. A node alone has all of it in its log; one among others may have
-/// acknowledged what has not come to its own disk; a replica acknowledges nothing.
+/// Returns the initial record of acknowledged writes. A single node has all earlier ones in its log. A member may have
+/// acknowledged writes that have not reached its own disk. A replica acknowledges none.
 fn acknowledged_before(node: &Node<Schedule>, is_replica: bool, is_member: bool) -> Acknowledged {
     let before = if is_replica { Positions::default() } else { node.applied() };
     Acknowledged::new(node.shards(), &before, !is_member)
 }
 
-/// Up to where time zones may have changed before: somewhere in what was acknowledged.
+/// Returns the initial bound for time zone changes. Any acknowledged write may have been one.
 fn time_zones_before(acknowledged: &Acknowledged, shards: u16) -> SharedPositions {
     let positions = SharedPositions::start(shards);
     positions.merge(&acknowledged.positions());
     positions
 }
 
-/// For how long what has changed is kept.
+/// Converts `history_retention` into the projections' retention policy.
 fn retention(config: &DatabaseConfig) -> Retention {
     let microseconds = u64::try_from(config.history_retention.as_micros()).unwrap_or(u64::MAX);
     let now = config.clock.now_microseconds();
@@ -390,7 +390,7 @@ fn retention(config: &DatabaseConfig) -> Retention {
     Retention { microseconds: Some(microseconds), after: Timestamp::from_microseconds(after) }
 }
 
-/// Opens the log; makes it if there is none.
+/// Opens the log of a single node or a replica, creating it if it does not exist.
 async fn open_store(
     config: &DatabaseConfig,
     reserve: &Arc<Reserve>,
@@ -398,7 +398,7 @@ async fn open_store(
     let path = config.path.join(LOG_DIRECTORY);
     let create = match &config.replica {
         _ if Db::exists(&path) => None,
-        // A replica's log is of the cluster that it follows.
+        // A replica's log takes the cluster ID and shard count of its upstream.
         Some(options) => {
             let hello = crate::replica::introduce(options).await;
             crate::replica::seeding::begin(&config.path)?;

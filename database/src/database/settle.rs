@@ -1,4 +1,5 @@
-//! Changes of roles and views whose sessions ended before they could conclude them: the log says what becomes of them.
+//! Resolves pending changes to roles and views whose sessions ended during COMMIT. A change is applied if its
+//! transaction is in the log, and discarded otherwise.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,11 +14,11 @@ use super::handle::Database;
 use crate::definitions::Pending;
 use crate::sqlstate;
 
-/// For how long a transaction is its session's business: it has been stored by then, or never will be.
+/// The age at which a pending change counts as abandoned. By then its transaction has either committed or never will.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
 
-/// Concludes what sessions have left that ended before they could: of other nodes, or of before a crash. On a node alone
-/// that has just been opened nobody else could.
+/// Resolves the changes abandoned by sessions of other nodes or by a crash. `at_once` ignores their age, which is safe
+/// on a single node that has just opened and has no sessions.
 pub(crate) async fn settle(database: &Database, at_once: bool) -> Result<()> {
     let shared = database.shared();
     let oldest = shared.config.clock.now_microseconds()
@@ -36,7 +37,7 @@ pub(crate) async fn settle(database: &Database, at_once: bool) -> Result<()> {
     Ok(())
 }
 
-/// Looks for a transaction in the logs.
+/// Returns whether the pending change's transaction was committed, by searching the shards' logs.
 async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
     let barrier = database.node().read_barrier(COMMAND_DEADLINE).await;
     let barrier = barrier.map_err(sqlstate::write_error)?;
@@ -59,7 +60,7 @@ async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
     }
 }
 
-/// Has what is left settled once nobody else can be at it; does nothing while somebody waits for that already.
+/// Spawns a task that resolves pending changes once they count as abandoned, unless such a task is already running.
 pub(crate) fn settle_later(database: &Database) {
     let shared = Arc::clone(database.shared());
     if shared.settling.swap(true, Ordering::AcqRel) {

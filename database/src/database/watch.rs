@@ -1,4 +1,4 @@
-//! Looks after the disk and the clock while a database is open: neither says by itself that something is wrong.
+//! Polls for low disk space and clock jumps while a database is open.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -9,10 +9,10 @@ use rotabase_engine::db::Reserve;
 use rotabase_engine::env::Clock;
 use rotabase_queries::error::{Result, SqlError};
 
-/// How often the disk is asked how much is free.
+/// The interval between checks.
 const PERIOD: Duration = Duration::from_millis(200);
 
-/// Looks until it is dropped. On a thread of its own: a disk may be slow to answer.
+/// Runs the checks until it is dropped. It has its own thread because a query for free space can block.
 #[derive(Debug)]
 pub(crate) struct Watcher {
     stop: Arc<(Mutex<bool>, Condvar)>,
@@ -56,20 +56,21 @@ impl Drop for Watcher {
         *self.stop.0.lock() = true;
         self.stop.1.notify_all();
         if let Some(thread) = self.thread.take() {
-            // It may hold a part of what is about to be closed. If it has panicked, that was said.
+            // Wait, because the thread may hold resources that are about to be closed. A panic has already been
+            // reported.
             let _ = thread.join();
         }
     }
 }
 
-/// What was seen last.
+/// The watcher thread's state, including the results of the previous check.
 struct Seen {
     reserve: Arc<Reserve>,
     clock: Arc<dyn Clock>,
     clock_offset_max: Duration,
     is_full: bool,
     has_failed: bool,
-    /// The wall clock, and the one that never jumps.
+    /// The previous readings of the wall clock and the monotonic clock.
     clocks: (i64, Instant),
 }
 
@@ -99,7 +100,8 @@ impl Seen {
         }
     }
 
-    /// Whoever is alone has nobody to ask whether the clock was right before or is now.
+    /// Logs a warning if the wall clock has jumped. It only warns, because a single node cannot determine whether the
+    /// old or the new time is correct.
     fn look_at_clock(&mut self) {
         let (now, steady) = (self.clock.now_microseconds(), Instant::now());
         let (before, then) = std::mem::replace(&mut self.clocks, (now, steady));

@@ -1,4 +1,4 @@
-//! What the database tells about itself in numbers.
+//! Registers the database's Prometheus metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -12,7 +12,7 @@ use rotabase_raft::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics, ShardStatus};
 use super::{DatabaseHealth, Health as _};
 use crate::metrics::{Metrics, Observed};
 
-/// A counter of the node: its name, what it counts, and where it is.
+/// The name, help text and accessor of a counter in [`NodeMetrics`].
 type NodeCounter = (&'static str, &'static str, fn(&NodeMetrics) -> &AtomicU64);
 
 const NODE_COUNTERS: [NodeCounter; 12] = [
@@ -48,9 +48,9 @@ const NODE_COUNTERS: [NodeCounter; 12] = [
     }),
 ];
 
-/// Registers what a watched database tells.
+/// Registers all metrics of a monitored database.
 pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
-    // The registry must not keep open the database that it looks at.
+    // Use a weak reference so that the registry does not keep the database open.
     let weak = Arc::downgrade(watched);
     let read = |value: fn(&DatabaseHealth) -> f64| reading(&weak, value);
     register_projections(&weak, metrics);
@@ -92,7 +92,7 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     register_logs(&weak, metrics);
 }
 
-/// What a gauge is read by.
+/// Returns a gauge callback that evaluates `value`, or returns 0 once the database is gone.
 fn reading(
     watched: &Weak<DatabaseHealth>,
     value: fn(&DatabaseHealth) -> f64,
@@ -101,7 +101,7 @@ fn reading(
     move || weak.upgrade().map_or(0.0, |watched| value(&watched))
 }
 
-/// Registers how far the projections are.
+/// Registers the metrics for projection lag and size, and for the replica's connection.
 fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let read = |value: fn(&DatabaseHealth) -> f64| reading(watched, value);
     metrics.gauge(
@@ -138,7 +138,7 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
 }
 
-/// Registers what the disk holds, and has room for.
+/// Registers the metrics for used and free disk space.
 fn register_storage(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let stored = Weak::clone(watched);
     metrics.gauges(
@@ -160,7 +160,7 @@ fn register_storage(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
 }
 
-/// Registers how far the logs are, and what leaders have done.
+/// Registers each shard's last log index and the counters in `NODE_COUNTERS`.
 fn register_logs(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let shards = Weak::clone(watched);
     metrics.gauges(
@@ -185,7 +185,7 @@ fn register_logs(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     }
 }
 
-/// Registers what a node of a cluster sends to others.
+/// Registers the counters of traffic to peers, if this node is a cluster member.
 fn register_traffic(watched: &DatabaseHealth, metrics: &Metrics) {
     type Number = fn(&Traffic) -> &AtomicU64;
     let Some(traffic) = watched.database.traffic() else { return };
@@ -204,7 +204,7 @@ fn register_traffic(watched: &DatabaseHealth, metrics: &Metrics) {
     }
 }
 
-/// Registers how long commits take.
+/// Registers the commit latency histogram.
 fn register_commits(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let latency = Weak::clone(watched);
     metrics.histogram_read(
@@ -223,7 +223,7 @@ fn register_commits(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
 }
 
-/// Registers what is kept in memory of what is on disk.
+/// Registers the metrics of the aggregate, projection and log caches.
 fn register_caches(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     type Number = fn(AggregateStats) -> u64;
     type Gauge = (&'static str, &'static str, fn(&DatabaseHealth) -> u64);
@@ -275,7 +275,7 @@ fn register_caches(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     }
 }
 
-/// Microseconds as seconds.
+/// Converts microseconds to seconds.
 fn seconds(microseconds: i64) -> f64 {
     let seconds = Duration::from_micros(microseconds.unsigned_abs()).as_secs_f64();
     if microseconds < 0 { -seconds } else { seconds }
@@ -285,7 +285,7 @@ fn count(count: usize) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-/// A number for Prometheus, which knows floats only.
+/// Converts a count to `f64`, the only sample type in Prometheus.
 #[expect(
     clippy::as_conversions,
     clippy::cast_precision_loss,

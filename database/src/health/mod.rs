@@ -1,4 +1,5 @@
-//! How the database is doing, for the health endpoints, and for stopping a process that cannot go on.
+//! Monitors an open database. Provides liveness, readiness and metrics, starts repairs of corruption, and signals
+//! failures that require the server to close the database.
 
 mod metrics;
 mod process;
@@ -19,40 +20,41 @@ use crate::cluster::is_damaged;
 use crate::database::{Corruption, Database, needs_repair};
 use crate::metrics::Metrics;
 
-/// How often the database is looked at.
+/// The interval between health checks.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// How long the projections may be held back by an incomplete transaction before it is worth a word.
+/// How long an incomplete transaction may block the projections before a warning is logged.
 const HELD_BACK_MAX: Duration = Duration::from_secs(10);
 
-/// How long a shard may be without a leader until the node is not ready, while it reaches those who elect one: leaderships
-/// move without that anybody is refused.
+/// How long a shard may lack a leader before the node reports not ready, provided that it reaches the voters. This
+/// keeps the node ready during ordinary leader changes.
 const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
-/// The same while the node is cut off from them. It is not known to be before they have been silent for a while.
+/// How long a shard may lack a leader while the node is partitioned from the voters. It is short because detecting the
+/// partition has already taken time.
 const CUT_OFF_MAX: Duration = Duration::from_millis(200);
 
 /// The pause between two requests for the leaders' commit positions.
 const BARRIER_RETRY: Duration = Duration::from_secs(1);
 
-/// Whether the node can serve, for the health endpoints.
+/// The node's status as reported by the health endpoints.
 pub trait Health: Send + Sync + 'static {
-    /// An error that the node will not recover from by itself; none while it lives.
+    /// Returns an error from which the node cannot recover by itself, or `None` if it is live.
     fn failed(&self) -> Option<String>;
 
-    /// Whether it takes statements: its shards lead or follow, its projections are open.
+    /// Returns `Ok` if the node can serve statements, and the reason otherwise.
     fn is_ready(&self) -> Result<(), String>;
 
-    /// How far the projections are behind the log.
+    /// Returns the time by which the projections lag behind the log.
     fn lag(&self) -> Duration;
 }
 
-/// Since when an incomplete transaction holds back what the projections show.
+/// Tracks how long incomplete transactions have blocked the projections.
 #[derive(Debug, Default)]
 struct HeldBack {
-    /// Where the shards stand that are behind, and since when.
+    /// The last applied index of each blocked shard, and the time since which it has not changed.
     behind: BTreeMap<ShardId, (LogIndex, Instant)>,
-    /// Whether that was said.
+    /// Whether the warning has been logged.
     reported: bool,
 }
 
@@ -82,12 +84,12 @@ impl HeldBack {
     }
 }
 
-/// Whether the node reaches the leaders of all shards.
+/// Tracks whether the node can reach the leaders of all shards.
 #[derive(Debug, Default)]
 struct Leaders {
-    /// When it last did.
+    /// The last time at which all leaders were reachable.
     reached: Option<Instant>,
-    /// A shard whose leader it does not reach now, and whether that is because it is cut off.
+    /// A shard without a reachable leader, and whether this node is partitioned from its voters.
     missing: Option<(ShardId, bool)>,
 }
 
@@ -99,7 +101,7 @@ impl Leaders {
         }
     }
 
-    /// The shard that keeps the node from being ready.
+    /// Returns a shard that has lacked a reachable leader for so long that the node is not ready.
     fn missed(&self) -> Option<ShardId> {
         let (shard, is_cut_off) = self.missing?;
         let patience = if is_cut_off { CUT_OFF_MAX } else { LEADERLESS_MAX };
@@ -108,7 +110,7 @@ impl Leaders {
     }
 }
 
-/// How a database is doing, as it was seen last: it is looked at several times a second.
+/// The health of a database, refreshed several times per second by a background task.
 #[derive(Debug)]
 pub struct DatabaseHealth {
     database: Database,
@@ -159,7 +161,7 @@ impl DatabaseHealth {
         watched
     }
 
-    /// Waits until the database has failed for good.
+    /// Waits until the database has failed and must be closed. Returns the reason.
     pub async fn wait_for_failure(&self) -> String {
         let mut failure = self.failure.subscribe();
         let seen = failure.wait_for(Option::is_some).await.ok().and_then(|failure| failure.clone());

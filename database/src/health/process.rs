@@ -1,6 +1,6 @@
-//! What the process takes of its machine: memory, open files, and the disk that its data lies on.
+//! Process metrics: memory, open files, start time and the size of the data disk.
 //!
-//! The names are those that Prometheus' own clients use, so that dashboards know them.
+//! The `process_` names match those of the official Prometheus clients, so that existing dashboards work.
 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -11,7 +11,7 @@ use rustix::process::{Resource, getrlimit};
 use super::metrics::float;
 use crate::metrics::Metrics;
 
-/// Registers what the process takes; its data lies in `data`.
+/// Registers the process metrics. `data` is the data directory.
 pub(super) fn register(metrics: &Metrics, data: &Path) {
     metrics.gauge(
         "process_resident_memory_bytes",
@@ -20,7 +20,7 @@ pub(super) fn register(metrics: &Metrics, data: &Path) {
     );
     metrics.gauge("process_open_fds", "The files and sockets that the process has open.", || {
         let open = std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count);
-        // One of them is the directory that was just read.
+        // Exclude the descriptor that was opened to list the directory.
         float(u64::try_from(open).unwrap_or(u64::MAX).saturating_sub(1))
     });
     metrics.gauge("process_max_fds", "The files and sockets that it may have open.", || {

@@ -1,4 +1,5 @@
-//! The task of a replica: connects, takes what comes, and begins again elsewhere when the connection breaks.
+//! The replication task of a read replica. It streams log entries from an upstream, and fails over to the next one when
+//! the connection breaks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,13 +15,13 @@ use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamErro
 use crate::backup::Complete;
 use crate::database::Database;
 
-/// The pause after the first failure; it doubles with each one after it.
+/// The initial reconnect delay. It doubles after each failure.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 
-/// The longest pause.
+/// The maximum reconnect delay.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// How long nothing may come until the connection is given up: heartbeats do.
+/// The read timeout of the stream. A healthy upstream sends heartbeats far more often.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 const _: () = assert!(
@@ -28,7 +29,7 @@ const _: () = assert!(
     "a heartbeat or two may be late"
 );
 
-/// Why following has ended.
+/// The reason why replication from an upstream ended.
 #[derive(Debug, thiserror::Error)]
 enum FollowError {
     #[error(transparent)]
@@ -46,7 +47,8 @@ enum FollowError {
 }
 
 impl FollowError {
-    /// What says that rows are not those of the same logs says so of the upstream.
+    /// Converts an append error. Entries that are incompatible with the local log mean that the upstream's history has
+    /// diverged.
     fn of_rows(error: StoreError) -> Self {
         match error {
             StoreError::Incompatible(reason) => Self::OtherHistory(reason),
@@ -55,7 +57,7 @@ impl FollowError {
     }
 }
 
-/// Follows one of the nodes until the replica is stopped.
+/// Replicates from the configured upstreams, one at a time, until the replica is stopped.
 pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
     let mut stopped = replica.stop.subscribe();
     tokio::select! {
@@ -136,7 +138,7 @@ async fn follow_node(
                 Message::Heartbeat(at, positions) => {
                     rows.store(database).await?;
                     if !positions.covers(&had) {
-                        // A node may be a little behind another one that was followed before.
+                        // This upstream may lag slightly behind the previous one, so give it time to catch up.
                         if begun.elapsed() > PATIENCE {
                             return Err(FollowError::OtherHistory("it has less".to_owned()));
                         }
@@ -155,10 +157,10 @@ async fn follow_node(
     }
 }
 
-/// How long to wait before looking again whether a full disk has room.
+/// The interval at which a full disk is checked for free space.
 const ROOM_RETRY: Duration = Duration::from_millis(200);
 
-/// Rows of one shard that are to be stored together.
+/// A batch of one shard's log entries that are appended together.
 #[derive(Default)]
 struct Rows {
     shard: ShardId,
@@ -168,7 +170,7 @@ struct Rows {
 impl Rows {
     async fn store(&mut self, database: &Database) -> Result<(), FollowError> {
         while !self.rows.is_empty() && database.shared().reserve.is_spent() {
-            // The upstream has all of it, and waits.
+            // Waiting loses nothing: the upstream keeps the entries and pauses the stream.
             tokio::time::sleep(ROOM_RETRY).await;
         }
         let appended = database.node().append(self.shard, std::mem::take(&mut self.rows)).await;
@@ -176,7 +178,7 @@ impl Rows {
     }
 }
 
-/// The first message of a connection.
+/// Handles the stream's first message: checks the cluster ID and shard count, and records the upstream as connected.
 fn greet(
     database: &Database,
     replica: &Replica,
@@ -201,7 +203,8 @@ fn take_catalog(database: &Database, catalog: &[u8]) -> Result<(), FollowError> 
     Ok(())
 }
 
-/// The replica has caught up when its projections cover what the upstream had when it was connected to.
+/// Spawns a task that marks the replica as caught up once its projections reach `target`, the upstream's positions at
+/// connection time.
 fn await_catching_up(database: &Database, replica: &Replica, target: &Positions) {
     if replica.has_caught_up() {
         return;
@@ -221,7 +224,8 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
     });
 }
 
-/// What is known of the cluster before a replica has a log of its own: asks the nodes in turn until one answers.
+/// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
+/// one responds.
 pub(crate) async fn introduce(options: &ReplicaOptions) -> Hello {
     let mut pause = PAUSE_MIN;
     loop {

@@ -1,14 +1,14 @@
-//! How new a replica is: heartbeats that were heard, and which of them its projections cover.
+//! Measures how current a replica is by comparing the upstream's heartbeats with the progress of the projections.
 
 use std::collections::VecDeque;
 
 use rotabase_engine::position::Positions;
 use rotabase_queries::projection::Projections;
 
-/// The heartbeats that may wait to be covered; beyond them the newest one takes the place of the one before it.
+/// The maximum number of queued heartbeats. When the queue is full, a new heartbeat replaces the last one.
 const WAITING_MAX: usize = 256;
 
-/// The heartbeats of a replica.
+/// The received heartbeats, and the time of the newest one that the projections have reached.
 #[derive(Debug, Default)]
 pub(super) struct Freshness {
     waiting: VecDeque<(i64, Positions)>,
@@ -18,7 +18,8 @@ pub(super) struct Freshness {
 }
 
 impl Freshness {
-    /// Takes a heartbeat: at `at` there was `positions`, and the log has all of it.
+    /// Records a heartbeat: the writable node was at `positions` at time `at`. The local log must already contain those
+    /// positions.
     pub(super) fn hear(&mut self, at: i64, positions: Positions) {
         self.committed.merge(&positions);
         if self.waiting.len() >= WAITING_MAX {
@@ -33,7 +34,7 @@ impl Freshness {
         self.fresh_at = self.fresh_at.or(Some(at));
     }
 
-    /// Looks which heartbeats are covered by now.
+    /// Advances `fresh_at` past the queued heartbeats that the projections have reached.
     pub(super) fn settle(&mut self, projections: &Projections) {
         self.settle_by(|positions| projections.reached(positions));
     }
@@ -48,17 +49,17 @@ impl Freshness {
         }
     }
 
-    /// The moment that the projections are as new as.
+    /// Returns the timestamp as of which the projections are current.
     pub(super) fn fresh_at(&self) -> Option<i64> {
         self.fresh_at
     }
 
-    /// Everything that the source was heard to have.
+    /// Returns the highest positions that any heartbeat has reported.
     pub(super) fn committed(&self) -> &Positions {
         &self.committed
     }
 
-    /// The newest heartbeat.
+    /// Returns the timestamp and positions of the latest heartbeat.
     pub(super) fn heard(&self) -> Option<(i64, Positions)> {
         self.heard.clone()
     }
@@ -77,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_is_as_new_as_the_last_heartbeat_that_its_projections_cover() {
+    fn freshness_is_the_time_of_the_last_applied_heartbeat() {
         let mut freshness = Freshness::default();
         assert_eq!(freshness.fresh_at(), None);
         for index in 1..=3 {

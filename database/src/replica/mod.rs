@@ -1,19 +1,20 @@
-//! A read replica: a copy of another node's logs, with projections of its own, that serves reads and takes no writes.
+//! Read replicas. A replica copies another node's logs, builds its own projections from them, and serves only reads.
 //!
-//! # How it follows
+//! # Replication
 //!
-//! 1. `follow` connects to one of the nodes it was told of, as a client of the PostgreSQL protocol ([`upstream`]),
-//!    and subscribes to `rotabase.entries`: the rows of the logs as they are stored, from its own newest on.
-//! 2. The rows go into the replica's own log, at the same indexes. From there on everything is as on any other node:
-//!    the feed, the projections, `events`, subscriptions. So a replica can be followed in turn.
-//! 3. Among the rows come heartbeats: what the node that takes writes had at a moment of its clock. Once the
-//!    projections cover that, the replica is as new as that moment ([`freshness`]).
-//! 4. Roles and views come the same way, whole, whenever they change.
+//! 1. `follow` connects to one of the configured nodes as a PostgreSQL client ([`upstream`]). It subscribes to
+//!    `rotabase.entries`, the raw log entries, starting from the end of its own log.
+//! 2. The entries are appended to the local log at the same indexes. The feed, the projections, `events` and
+//!    subscriptions then work as on any other node, so replicas can be chained.
+//! 3. The stream includes heartbeats, each with a timestamp and the writable node's positions at that time. Once the
+//!    projections reach those positions, the replica is current as of that timestamp ([`freshness`]).
+//! 4. The stream also carries the complete roles and views whenever they change.
 //!
-//! Where nodes have certificates, both ends show theirs ([`crate::cluster`]), as nodes of a cluster do.
+//! If peer certificates are configured, the connection uses mutual TLS, as between cluster members
+//! ([`crate::cluster`]).
 //!
-//! When the connection breaks, the next node is tried, after a pause that grows; meanwhile the replica serves what it
-//! has, and its lag grows.
+//! When the connection fails, the replica tries the next node with exponential backoff. Meanwhile it serves its
+//! existing data, and its lag grows.
 
 mod follow;
 mod freshness;

@@ -1,24 +1,24 @@
-//! How a read replica is told what it follows.
+//! Options for running a node as a read replica.
 
 use std::sync::Arc;
 
 use rotabase_raft::net::{Plain, Security};
 
-/// How a replica finds what it follows.
+/// The settings with which a read replica connects to its upstream nodes.
 #[derive(Clone, Debug)]
 pub struct ReplicaOptions {
-    /// The PostgreSQL ports of nodes, `host:port` each; they are tried in turn.
+    /// The PostgreSQL addresses (`host:port`) of the upstream nodes, which are tried in turn.
     pub nodes: Vec<String>,
-    /// The role it connects as; a superuser there.
+    /// The role to connect as. It must have the REPLICATION attribute or be a superuser.
     pub user: String,
-    /// Its password, if the role has one.
+    /// The role's password, if it has one.
     pub password: Option<String>,
-    /// How connections to them are secured.
+    /// The transport security for upstream connections.
     pub security: Arc<dyn Security>,
 }
 
 impl ReplicaOptions {
-    /// A replica that follows nobody: for looking at what it has.
+    /// Returns options without any upstream, for inspecting a replica's data offline.
     pub fn alone() -> Self {
         Self { nodes: Vec::new(), user: String::new(), password: None, security: Arc::new(Plain) }
     }

@@ -1,4 +1,4 @@
-//! A read replica, as the rest of its node sees it: what it follows, and how new it is.
+//! The state of a read replica that the rest of the node uses: its upstream, its lag and its read barriers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::freshness::Freshness;
 use super::options::ReplicaOptions;
 use super::upstream::{BARRIER, INSTANT_BARRIER, Upstream};
 
-/// A replica, as the rest of the node sees it.
+/// The replication state that the replication task shares with sessions and health checks.
 #[derive(Debug)]
 pub(crate) struct Replica {
     pub(super) options: ReplicaOptions,
@@ -24,29 +24,28 @@ pub(crate) struct Replica {
     /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
     pub(super) serves_stored: watch::Sender<bool>,
     pub(super) stop: watch::Sender<bool>,
-    /// The connection over which the upstream is asked for its positions.
+    /// The cached connection for requesting barrier positions from an upstream.
     asking: tokio::sync::Mutex<Option<Upstream>>,
 }
 
-/// What is known of the nodes that it follows.
+/// The replica's current knowledge of its upstream nodes.
 #[derive(Debug, Default)]
 pub(super) struct Upstreams {
-    /// What is followed now; none while nobody answers.
+    /// The address of the connected upstream, if any.
     pub(super) connected: Option<String>,
-    /// The node that takes writes, as far as it is known.
+    /// The address of the writable node, if known.
     pub(super) writer: Option<String>,
-    /// Why the node that was connected to last cannot be followed, if it has other logs than this replica.
+    /// The error from the last upstream whose history diverges from this replica's log. Cleared by a valid heartbeat.
     pub(super) refused: Option<String>,
     pub(super) freshness: Freshness,
 }
 
-/// How far a replica is behind.
+/// The replication lag of a replica.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lag {
-    /// How long ago the node that takes writes had nothing that the replica's projections lack; none if nothing was
-    /// heard of it since the start.
+    /// The age of the newest upstream state that the projections fully contain, or `None` if unknown.
     pub(crate) time: Option<Duration>,
-    /// What it had when it was heard of last.
+    /// The writable node's positions according to the latest heartbeats.
     pub(crate) committed: Positions,
 }
 
@@ -63,7 +62,7 @@ impl Replica {
         })
     }
 
-    /// Waits until the projections cover what the upstream had when it was first connected to.
+    /// Waits until the projections reach the positions that the upstream had at the first connection.
     pub(crate) async fn wait_until_caught_up(&self) {
         // The sender lives as long as the replica.
         let _ = self.caught_up.subscribe().wait_for(|caught_up| *caught_up).await;
@@ -83,12 +82,12 @@ impl Replica {
         self.has_caught_up() || *self.serves_stored.borrow()
     }
 
-    /// Whether it has caught up once.
+    /// Returns whether the replica has caught up at least once since startup.
     pub(crate) fn has_caught_up(&self) -> bool {
         *self.caught_up.borrow()
     }
 
-    /// How far the projections are behind.
+    /// Returns the lag of the projections behind the writable node.
     pub(crate) fn lag(&self, projections: &Projections) -> Lag {
         let mut upstreams = self.upstreams.lock();
         upstreams.freshness.settle(projections);
@@ -98,12 +97,12 @@ impl Replica {
         Lag { time, committed: upstreams.freshness.committed().clone() }
     }
 
-    /// The newest heartbeat that was heard: a moment, and what there was then. All of it is in the log here.
+    /// Returns the timestamp and positions of the latest heartbeat. The local log contains those positions.
     pub(crate) fn heard(&self) -> Option<(i64, Positions)> {
         self.upstreams.lock().freshness.heard()
     }
 
-    /// Why what this replica shows is perhaps not what its upstream has.
+    /// Returns the error if an upstream was rejected because its history diverges from this replica's.
     pub(crate) fn refused(&self) -> Option<String> {
         self.upstreams.lock().refused.clone()
     }
@@ -113,12 +112,12 @@ impl Replica {
         self.upstreams.lock().connected.is_some()
     }
 
-    /// The node that takes writes, as far as it is known.
+    /// Returns the address of the writable node, if known.
     pub(crate) fn writer(&self) -> Option<String> {
         self.upstreams.lock().writer.clone()
     }
 
-    /// 25006: this node takes no writes.
+    /// Returns the error (25006) for attempting the write `command` on a replica.
     pub(crate) fn refusal(&self, command: &str) -> SqlError {
         let message = format!("cannot execute {command} in a read-only transaction");
         let error = SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message);
@@ -131,13 +130,13 @@ impl Replica {
         })
     }
 
-    /// The positions that cover everything that was acknowledged anywhere before the call; 57P03 if no upstream
-    /// answers in time.
+    /// Returns positions that cover every write that any node acknowledged before the call. Fails with 57P03 if no
+    /// upstream responds in time.
     pub(crate) async fn barrier(&self, deadline: Duration) -> Result<Positions> {
         self.ask_for(BARRIER, deadline).await
     }
 
-    /// The same for everything that happens up to now.
+    /// Like [`Replica::barrier`], but covers every change with a timestamp up to now, acknowledged or not.
     pub(crate) async fn instant_barrier(&self, deadline: Duration) -> Result<Positions> {
         self.ask_for(INSTANT_BARRIER, deadline).await
     }
@@ -174,7 +173,7 @@ impl Replica {
         None
     }
 
-    /// Asks the task that follows to end.
+    /// Signals the replication task to stop.
     pub(crate) fn stop(&self) {
         self.stop.send_replace(true);
     }

@@ -1,7 +1,7 @@
-//! The node that a replica follows, as a client of the PostgreSQL protocol sees it.
+//! The PostgreSQL client through which replicas and backups read another node's log.
 //!
-//! What comes over `COPY (SUBSCRIBE TO rotabase.entries)` are rows of the logs, and between them messages, which have
-//! shard -1 and a kind of their own ([`Kind`]).
+//! `COPY (SUBSCRIBE TO rotabase.entries)` returns log entries interleaved with control messages. Control messages have
+//! shard -1 and their own [`Kind`].
 
 use std::io;
 use std::pin::Pin;
@@ -21,42 +21,43 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 use super::options::ReplicaOptions;
 use crate::database::DATABASE_NAME;
 
-/// How often the source of the rows tells what it has.
+/// The interval at which an upstream sends heartbeats.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The name under which a node says what covers everything acknowledged; a replica asks its upstream for it.
+/// The setting for which `SHOW` returns positions that cover all acknowledged writes. Replicas query it on their
+/// upstream.
 pub(crate) const BARRIER: &str = "rotabase.barrier";
 
-/// The same for what covers everything that happens up to now, acknowledged or not.
+/// Like [`BARRIER`], but covers every change with a timestamp up to now, acknowledged or not.
 pub(crate) const INSTANT_BARRIER: &str = "rotabase.instant_barrier";
 
-/// The name under which a node is told that a backup has everything up to a moment ago.
+/// The setting through which a backup notifies the node that it has completed.
 pub(crate) const BACKED_UP: &str = "rotabase.backed_up";
 
-/// How long a connection may take.
+/// The timeout for establishing a connection.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The port of a node that is named without one.
+/// The port used for an address that specifies none.
 const PORT_DEFAULT: u16 = 7432;
 
-/// The messages that are taken at a time; each is at most as long as a log entry.
+/// The maximum number of messages per batch. Each is at most as large as a log entry.
 const MESSAGES_AT_ONCE: usize = 64;
 
-/// What a row of `rotabase.entries` is.
+/// The type of a row in the `rotabase.entries` stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A row of a log.
+    /// A log entry.
     Row(RowKind),
-    /// The first row: who is speaking ([`Hello`]).
+    /// The first row, which identifies the upstream ([`Hello`]).
     Hello,
-    /// Roles and views.
+    /// The complete set of roles and views.
     Catalog,
-    /// What there was at a moment ([`Heartbeat`]).
+    /// The writable node's positions at a point in time ([`Heartbeat`]).
     Heartbeat,
 }
 
 impl Kind {
-    /// Its number.
+    /// Returns the code that represents this kind in the stream.
     pub(crate) fn number(self) -> i32 {
         match self {
             Self::Row(RowKind::Blank) => 0,
@@ -75,23 +76,23 @@ impl Kind {
     }
 }
 
-/// Who is speaking.
+/// The first message of a replication stream, which identifies the upstream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// The cluster, a UUID as text.
+    /// The cluster ID, a UUID in text form.
     pub(crate) cluster: String,
     /// The number of shards.
     pub(crate) shards: u16,
-    /// The node that takes writes, if it is another one.
+    /// The address of the writable node, if the sender is a replica and knows it.
     pub(crate) writer: Option<String>,
-    /// Whether it takes writes itself.
+    /// Whether the sender accepts writes.
     pub(crate) writable: bool,
-    /// The databases that this one was made of, the last one first.
+    /// The cluster IDs of the databases that this one was derived from, most recent first.
     #[serde(default)]
     pub(crate) origins: Vec<String>,
 }
 
-/// What the node that takes writes had at a moment of its clock.
+/// The writable node's log positions at a time on its own clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Heartbeat {
     /// Microseconds since 2000-01-01 UTC.
@@ -100,7 +101,7 @@ pub(crate) struct Heartbeat {
     pub(crate) positions: String,
 }
 
-/// What comes from upstream.
+/// A decoded row of the replication stream.
 #[derive(Debug)]
 pub(crate) enum Message {
     Row(ShardId, LogRow),
@@ -109,7 +110,7 @@ pub(crate) enum Message {
     Heartbeat(i64, Positions),
 }
 
-/// Why nothing comes from upstream any more.
+/// A failure of the connection to an upstream.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum UpstreamError {
     #[error("could not connect: {0}")]
@@ -126,7 +127,7 @@ pub(crate) enum UpstreamError {
     Ended,
 }
 
-/// The message of the server, or what went wrong on the way there.
+/// Formats a client error as the server's SQLSTATE and message, or else as the transport error with its cause.
 fn reason_of(error: &tokio_postgres::Error) -> String {
     match error.as_db_error() {
         Some(error) => format!("{}: {}", error.code().code(), error.message()),
@@ -168,7 +169,7 @@ impl Upstream {
             socket.set_nodelay(true)?;
             let secured = options.security.client(socket, node).await;
             let connection = secured.map_err(UpstreamError::Secure)?;
-            // Whatever encrypts has been agreed on.
+            // TLS, if any, has already been negotiated.
             Ok::<_, UpstreamError>(config.connect_raw(connection, NoTls).await?)
         };
         let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
@@ -176,19 +177,19 @@ impl Upstream {
         Ok(Self::of(client, connection))
     }
 
-    /// One that somebody else has made.
+    /// Wraps an established client, and spawns the task that drives its connection.
     pub(crate) fn of(
         client: Client,
         connection: impl Future<Output = Result<(), tokio_postgres::Error>> + Send + 'static,
     ) -> Self {
         let connection = tokio::spawn(async move {
-            // What goes wrong is told to whoever waits for an answer.
+            // The client's pending requests report any connection error.
             let _ = connection.await;
         });
         Self { client, connection }
     }
 
-    /// Subscribes to the rows after `positions`.
+    /// Subscribes to the log entries after `positions`.
     pub(crate) async fn entries(&self, positions: &Positions) -> Result<Entries, UpstreamError> {
         let sql = format!(
             "COPY (SUBSCRIBE TO rotabase.entries AFTER '{positions}') TO STDOUT (FORMAT binary)"
@@ -198,7 +199,7 @@ impl Upstream {
         Ok(Entries(Box::pin(stream.ready_chunks(MESSAGES_AT_ONCE))))
     }
 
-    /// The positions of a barrier, by its name.
+    /// Queries the positions of a barrier. `name` is [`BARRIER`] or [`INSTANT_BARRIER`].
     pub(crate) async fn barrier(&self, name: &str) -> Result<Positions, UpstreamError> {
         let answer = self.client.simple_query(&format!("SHOW {name}")).await?;
         let text = answer.iter().find_map(|message| match message {
@@ -209,11 +210,11 @@ impl Upstream {
     }
 }
 
-/// What comes of a subscription.
+/// The message stream of a subscription to `rotabase.entries`.
 pub(crate) struct Entries(Pin<Box<ReadyChunks<BinaryCopyOutStream>>>);
 
 impl Entries {
-    /// The next messages; waits for the first of them at most `patience`.
+    /// Returns the next batch of messages. Fails if none arrives within the timeout `patience`.
     pub(crate) async fn next(&mut self, patience: Duration) -> Result<Vec<Message>, UpstreamError> {
         debug_assert!(self.0.size_hint().1.is_none(), "a subscription has no end");
         let rows = tokio::time::timeout(patience, self.0.next()).await;
@@ -247,12 +248,12 @@ fn message(row: &BinaryCopyOutRow) -> Result<Message, UpstreamError> {
     })
 }
 
-/// The bits of a number that SQL shows with a sign.
+/// Reinterprets a signed SQL `bigint` as the `u64` with the same bits.
 fn bits(number: i64) -> u64 {
     u64::from_be_bytes(number.to_be_bytes())
 }
 
-/// Host and port of a node.
+/// Splits an address into host and port, using the default port if it has none.
 pub(super) fn address(node: &str) -> (&str, u16) {
     let (host, port) = match node.rsplit_once(':') {
         Some((host, port)) => match port.parse() {
@@ -269,14 +270,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_a_host_and_a_port() {
+    fn addresses_split_into_host_and_port() {
         assert_eq!(address("10.0.0.1:7000"), ("10.0.0.1", 7000));
         assert_eq!(address("primary"), ("primary", 7432));
         assert_eq!(address("[::1]:7000"), ("::1", 7000));
     }
 
     #[test]
-    fn kinds_have_numbers_of_their_own() {
+    fn kind_codes_round_trip() {
         for number in -1..20 {
             assert!(Kind::of(number).is_none_or(|kind| kind.number() == number));
         }

@@ -1,4 +1,4 @@
-//! Roles as members of roles: whose privileges a role has, and which role it may become.
+//! Role membership, which determines the privileges that a role inherits and the roles that it may `SET ROLE` to.
 
 use std::collections::BTreeSet;
 
@@ -7,12 +7,12 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use super::role::{Attribute, Membership, Role};
 use super::{Objects, no_role};
 
-/// The role whose grants and settings are everybody's.
+/// The name of the pseudo-role whose grants and settings apply to all roles.
 pub const PUBLIC_ROLE: &str = "public";
 
 impl Objects {
-    /// The role itself and all that it is a member of, through others too; of those that do not inherit, only themselves
-    /// where `inherited` is asked for.
+    /// Returns the role and all roles of which it is a direct or indirect member. With `inherited`, the memberships of
+    /// NOINHERIT roles are not followed.
     fn with_memberships(&self, name: &str, inherited: bool) -> BTreeSet<&str> {
         let mut found = BTreeSet::new();
         let mut waiting: Vec<&str> =
@@ -26,7 +26,7 @@ impl Objects {
         found
     }
 
-    /// Whether a role is a member of another one, or is it.
+    /// Returns whether `name` is the role `of`, or a direct or indirect member of it.
     pub fn is_member(&self, name: &str, of: &str) -> bool {
         self.with_memberships(name, false).contains(of)
     }
@@ -36,14 +36,14 @@ impl Objects {
         self.with_memberships(name, true).contains(of)
     }
 
-    /// The roles whose privileges a role has without SET ROLE, itself and everybody among them.
+    /// Returns the roles whose privileges `name` has without SET ROLE, including itself and `public`.
     pub(super) fn privileged_as(&self, name: &str) -> impl Iterator<Item = &Role> {
         let names = self.with_memberships(name, true);
         let everybody = self.roles.get(PUBLIC_ROLE);
         names.into_iter().filter_map(|name| self.roles.get(name)).chain(everybody)
     }
 
-    /// Whether a role may make others members of `of`.
+    /// Returns whether `name` has the admin option on the role `of`, and so may grant membership in it.
     pub(crate) fn may_grant(&self, name: &str, of: &str) -> bool {
         let is_admin = |name: &&str| {
             let role = self.roles.get(*name);
@@ -52,7 +52,8 @@ impl Objects {
         self.with_memberships(name, true).iter().any(is_admin)
     }
 
-    /// Makes a role a member of another one; whether that says anything new.
+    /// Makes `member` a member of the role `of`. Returns whether anything changed. Fails if the membership would form a
+    /// cycle.
     pub(crate) fn add_member(&mut self, of: &str, member: &str, admin: bool) -> Result<bool> {
         if !self.roles.contains_key(of) {
             return Err(no_role(of));
@@ -68,7 +69,7 @@ impl Objects {
         Ok(before != Some(Membership { admin }))
     }
 
-    /// Ends a membership, or only its right to make others members; whether there was one.
+    /// Revokes a membership, or with `only_admin` just its admin option. Returns whether the membership existed.
     pub(crate) fn remove_member(
         &mut self,
         of: &str,
@@ -85,7 +86,7 @@ impl Objects {
         Ok(role.member_of.remove(of).is_some())
     }
 
-    /// Takes a role away, and its memberships with it.
+    /// Drops a role and all memberships in it. Returns whether it existed.
     pub(crate) fn remove_role(&mut self, name: &str) -> bool {
         for role in self.roles.values_mut().filter(|role| role.member_of.contains_key(name)) {
             role.member_of.remove(name);
@@ -93,7 +94,7 @@ impl Objects {
         self.roles.remove(name).is_some()
     }
 
-    /// Gives a role another name, wherever it stands.
+    /// Renames a role, and updates the memberships and view owners that refer to it.
     pub(crate) fn rename_role(&mut self, name: &str, new: &str) -> Result<()> {
         if self.roles.contains_key(new) {
             let message = format!("role \"{new}\" already exists");
@@ -125,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn privileges_come_through_roles_that_inherit() {
+    fn privileges_are_inherited_unless_noinherit() {
         let mut objects = objects(&["anna", "planners", "readers"]);
         objects.add_member("readers", "planners", false).unwrap();
         objects.add_member("planners", "anna", false).unwrap();
@@ -139,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_a_member_of_himself() {
+    fn membership_cycles_are_rejected() {
         let mut objects = objects(&["a", "b", "c"]);
         assert_eq!(objects.add_member("a", "b", false), Ok(true));
         assert_eq!(objects.add_member("a", "b", false), Ok(false));
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_that_goes_or_is_renamed_leaves_nothing_behind() {
+    fn dropping_or_renaming_a_role_updates_memberships() {
         let mut objects = objects(&["a", "b"]);
         objects.add_member("a", "b", false).unwrap();
         objects.rename_role("a", "c").unwrap();

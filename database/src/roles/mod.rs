@@ -1,7 +1,7 @@
-//! Roles, what they may do, and views: the database's own small catalog, one file beside the log.
+//! The persistent catalog of roles, grants and views, stored as one file in the data directory.
 //!
-//! It changes seldom and is read at every statement, so it is kept in memory as an immutable value that is
-//! replaced as a whole, after the file has been written, synced and renamed into place.
+//! It changes rarely and every statement reads it, so it is cached as an immutable value. A change writes a new file,
+//! syncs it, renames it into place, and then replaces the cached value.
 
 mod membership;
 mod privileges;
@@ -26,45 +26,45 @@ use crate::definitions::Pending;
 pub use membership::PUBLIC_ROLE;
 pub use role::{Attribute, Membership, Privilege, Role};
 
-/// The role that every database has.
+/// The name of the superuser role that every new database has.
 pub const BOOTSTRAP_ROLE: &str = "rotabase";
 
-/// The most roles and views together that a database can hold.
+/// The maximum combined number of roles and views in a database.
 pub const OBJECTS_MAX: usize = 10_000;
 
-/// Where they are, within a database's directory.
+/// The name of the catalog file in the data directory.
 pub(crate) const CATALOG_FILE: &str = "catalog.json";
 
-/// Who may read that file: its owner.
+/// The permissions of the catalog file: accessible only to its owner.
 const FILE_MODE: u32 = 0o600;
 
-/// All roles and views.
+/// A snapshot of all roles and views, as stored in the catalog file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Objects {
-    /// The format of the file.
+    /// The version of the file format.
     version: u32,
     /// Roles by name.
     pub roles: BTreeMap<String, Role>,
     /// Views by name.
     #[serde(default)]
     pub views: BTreeMap<String, StoredView>,
-    /// What is to become of them with transactions that are being stored.
+    /// The prepared changes to roles and views of transactions that are still committing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) pending: Vec<Pending>,
 }
 
-/// A view as it is stored.
+/// The stored definition of a user-defined view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredView {
-    /// Its OID.
+    /// The view's OID.
     pub oid: u32,
-    /// Its schema.
+    /// The schema that contains the view.
     pub schema: String,
-    /// Its name.
+    /// The view's name.
     pub name: String,
-    /// The names of its columns, where they were given.
+    /// The explicit column names, if the definition has any.
     pub columns: Vec<String>,
-    /// Its query.
+    /// The SQL text of the view's query.
     pub query: String,
     /// The role that created it. The view's query runs with this role's privileges.
     pub owner: String,
@@ -75,7 +75,7 @@ pub struct StoredView {
 }
 
 impl StoredView {
-    /// A view that `owner` makes; it has no OID yet.
+    /// Creates the stored form of a new view owned by `owner`. Its OID is not assigned yet.
     pub fn of(view: &View, owner: &str) -> Self {
         Self {
             oid: 0,
@@ -88,7 +88,7 @@ impl StoredView {
         }
     }
 
-    /// The view as names are looked up.
+    /// Converts the definition to the form that name resolution uses.
     pub fn to_view(&self) -> View {
         View {
             oid: self.oid,
@@ -102,7 +102,7 @@ impl StoredView {
     }
 }
 
-/// The first OID of views; those below belong to what is built in.
+/// The lowest OID of a user-defined view. Lower OIDs are reserved for built-in objects.
 const VIEW_OID_MIN: u32 = 100_000;
 
 impl Default for Objects {
@@ -118,24 +118,25 @@ impl Default for Objects {
 }
 
 impl Objects {
-    /// Whether `user` may do `privilege` with a table of schema `public`.
+    /// Returns whether `user` has `privilege` on a table in schema `public`, directly, by inheritance or as a
+    /// superuser.
     pub fn allows(&self, user: &str, privilege: Privilege, table: &str) -> bool {
         let granted =
             |role: &Role| role.grants.get(table).is_some_and(|it| it.contains(&privilege));
         self.is_superuser(user) || self.privileged_as(user).any(granted)
     }
 
-    /// Whether a role may do everything.
+    /// Returns whether the role is a superuser.
     pub fn is_superuser(&self, name: &str) -> bool {
         self.roles.get(name).is_some_and(|role| role.superuser)
     }
 
-    /// An OID that no view has.
+    /// Returns an unused OID for a new view.
     pub fn next_oid(&self) -> u32 {
         self.views.values().map(|view| view.oid + 1).max().unwrap_or(VIEW_OID_MIN)
     }
 
-    /// 54000 for more than a database holds.
+    /// Fails with 54000 if there are more than [`OBJECTS_MAX`] roles and views.
     pub(crate) fn check_count(&self) -> Result<()> {
         if self.roles.len() + self.views.len() > OBJECTS_MAX {
             let message = format!("a database holds at most {OBJECTS_MAX} roles and views");
@@ -144,40 +145,40 @@ impl Objects {
         Ok(())
     }
 
-    /// The role called `name`.
+    /// Returns the role `name` for modification, or error 42704 if it does not exist.
     pub fn role_mut(&mut self, name: &str) -> Result<&mut Role> {
         self.roles.get_mut(name).ok_or_else(|| no_role(name))
     }
 }
 
-/// 42704, as PostgreSQL words it.
+/// Returns PostgreSQL's error (42704) for a role that does not exist.
 pub fn no_role(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
 }
 
-/// Where the catalog is shared with other nodes.
+/// Replicates the catalog to the other members of a cluster.
 pub(crate) trait Publisher: std::fmt::Debug + Send + Sync {
-    /// How often the shared catalog was replaced, and what it is, if there is one.
+    /// Returns the revision of the replicated catalog, and its content if one has been published.
     fn newest(&self) -> (u64, Option<Bytes>);
 
-    /// Replaces it, if it was replaced so often before; blocks until that is durable.
+    /// Replaces the replicated catalog if it is still at `revision`. Blocks until the change is durable.
     fn publish(&self, revision: u64, catalog: Bytes) -> Result<()>;
 }
 
-/// The catalog and its file.
+/// Stores the roles and views in the catalog file and caches them in memory.
 #[derive(Debug)]
 pub struct ObjectStore {
     path: PathBuf,
     current: RwLock<Arc<Objects>>,
-    /// How often it was replaced.
+    /// Incremented whenever `current` is replaced.
     revision: AtomicU64,
     writing: Mutex<()>,
-    /// Where changes go first, on a node of a cluster.
+    /// On a cluster member, replicates each change before it is written locally.
     publisher: OnceLock<Arc<dyn Publisher>>,
 }
 
 impl ObjectStore {
-    /// Reads the catalog of a data directory; a new one has the bootstrap role alone.
+    /// Reads the catalog of a data directory. Without a catalog file, only the bootstrap role exists.
     pub fn open(data: &Path) -> Result<Self> {
         let path = data.join(CATALOG_FILE);
         let objects = match std::fs::read(&path) {
@@ -199,12 +200,12 @@ impl ObjectStore {
         })
     }
 
-    /// What is now.
+    /// Returns a snapshot of the current roles and views.
     pub fn current(&self) -> Arc<Objects> {
         Arc::clone(&self.current.read())
     }
 
-    /// A number that is another one once [`ObjectStore::current`] is something else.
+    /// Returns a counter that changes whenever [`ObjectStore::current`] changes.
     pub(crate) fn revision(&self) -> u64 {
         self.revision.load(Ordering::Acquire)
     }
@@ -214,7 +215,7 @@ impl ObjectStore {
         self.revision.fetch_add(1, Ordering::Release);
     }
 
-    /// Changes the catalog and what is written down of it; durable when this returns, or it has not happened.
+    /// Applies `change` to the catalog, including its pending list, atomically. The change is durable on success.
     pub(crate) fn rewrite(&self, change: impl FnOnce(&mut Objects) -> Result<()>) -> Result<()> {
         let _writing = self.writing.lock();
         let shared = self.publisher.get().map(|publisher| (publisher, publisher.newest()));
@@ -234,12 +235,12 @@ impl ObjectStore {
         Ok(())
     }
 
-    /// Has changes go to the other nodes first. Counts once.
+    /// Routes later changes through `publisher`. Only the first call has an effect.
     pub(crate) fn publish_through(&self, publisher: Arc<dyn Publisher>) {
         let _ = self.publisher.set(publisher);
     }
 
-    /// Takes over the catalog of another node; whether it differs from what was there.
+    /// Replaces the catalog with a serialized one from another node. Returns whether it changed.
     pub(crate) fn replace(&self, catalog: &[u8]) -> Result<bool> {
         let _writing = self.writing.lock();
         let objects = parse(catalog)?;
@@ -253,7 +254,7 @@ impl ObjectStore {
 
     fn write(&self, objects: &Objects) -> std::io::Result<()> {
         let temporary = self.path.with_extension("new");
-        // It holds what proves passwords.
+        // Restrict access, because the file contains password verifiers.
         let mut file = File::options()
             .write(true)
             .create(true)
@@ -286,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_changed_is_there_after_reopening() {
+    fn catalog_changes_persist_across_reopen() {
         let directory = tempfile::tempdir().expect("a directory");
         let store = ObjectStore::open(directory.path()).expect("new");
         store

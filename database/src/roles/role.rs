@@ -1,10 +1,10 @@
-//! One role: what it is, what it may do, and what its sessions begin with.
+//! The stored definition of a role: its attributes, grants, memberships and session defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// What a role may do with a table.
+/// A privilege on a table or view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "the names are SQL's")]
@@ -15,7 +15,7 @@ pub enum Privilege {
     Delete,
 }
 
-/// What a role has beside LOGIN and SUPERUSER.
+/// A role attribute other than LOGIN and SUPERUSER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "the names are SQL's")]
@@ -24,54 +24,54 @@ pub enum Attribute {
     CreateDb,
     Replication,
     BypassRls,
-    /// The privileges of the roles that it is a member of are not its own before SET ROLE.
+    /// The role does not inherit the privileges of the roles it is a member of, and must use SET ROLE.
     NoInherit,
 }
 
-/// How a role is a member of another.
+/// The options of one role's membership in another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// Whether it may make others members.
+    /// Whether the member may grant the role to others (`WITH ADMIN OPTION`).
     pub admin: bool,
 }
 
-/// A role.
+/// A database role, as in PostgreSQL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Role {
-    /// Whether it may log in.
+    /// Whether the role may log in.
     pub login: bool,
-    /// Whether it may do everything.
+    /// Whether the role bypasses all privilege checks.
     pub superuser: bool,
-    /// What else it has.
+    /// The role's other attributes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub attributes: BTreeSet<Attribute>,
-    /// What proves its password: a SCRAM verifier.
+    /// The SCRAM verifier of the role's password, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verifier: Option<String>,
     /// When its password expires, in microseconds since 2000-01-01 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub valid_until: Option<i64>,
-    /// The sessions that it may have at once; none is any number.
+    /// The maximum number of concurrent sessions, or `None` for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_limit: Option<u32>,
-    /// What it may do, by table.
+    /// The privileges granted to the role, by table or view name.
     #[serde(default)]
     pub grants: BTreeMap<String, BTreeSet<Privilege>>,
-    /// The roles that it is a member of.
+    /// The roles of which this role is a direct member.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub member_of: BTreeMap<String, Membership>,
-    /// What the settings of its sessions begin with; those of `public` are everybody's.
+    /// The setting defaults for the role's sessions. Those of `public` apply to all roles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<(String, String)>,
 }
 
 impl Role {
-    /// Whether it has an attribute.
+    /// Returns whether the role has `attribute`.
     pub fn has(&self, attribute: Attribute) -> bool {
         self.attributes.contains(&attribute)
     }
 
-    /// Gives it an attribute, or takes it away.
+    /// Sets or clears an attribute.
     pub(crate) fn set(&mut self, attribute: Attribute, has: bool) {
         if has {
             self.attributes.insert(attribute);
@@ -80,7 +80,7 @@ impl Role {
         }
     }
 
-    /// Has its sessions begin with a value of a setting, or no longer with one.
+    /// Sets the role's default for a setting, or removes it if `value` is `None`.
     pub(crate) fn set_default(&mut self, name: &str, value: Option<&str>) {
         let place = self.settings.iter().position(|(known, _)| known == name);
         match (place, value) {
@@ -91,7 +91,7 @@ impl Role {
         }
     }
 
-    /// Whether a password that is right proves nothing any more.
+    /// Returns whether the role's password has expired at `now`, in microseconds since 2000-01-01 UTC.
     pub fn is_expired(&self, now: i64) -> bool {
         self.valid_until.is_some_and(|until| until < now)
     }

@@ -64,7 +64,7 @@ fn open(place: &str) -> Result<Location, CliError> {
     Ok(Location::open(place, std::env::vars())?)
 }
 
-/// The place of a backup that there has to be: a directory is not made only to find it empty.
+/// Opens a backup location that must already exist, without creating a missing directory.
 pub(super) fn open_existing(place: &str) -> Result<Location, CliError> {
     if !place.contains("://") && !Path::new(place).is_dir() {
         return Err(CliError::Directory(format!("there is no backup in \"{place}\"")));
@@ -72,11 +72,11 @@ pub(super) fn open_existing(place: &str) -> Result<Location, CliError> {
     open(place)
 }
 
-/// Takes a backup, checks one, or deletes what is old; in this order.
+/// Runs `rotabase backup`: takes a backup, verifies it and applies retention, each if requested and in this order.
 pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
     let place =
         if arguments.from.is_some() { open(&arguments.to) } else { open_existing(&arguments.to) }?;
-    // A mistake is told before hours of work.
+    // Validate the arguments before starting work that can take hours.
     let keep = arguments.keep.as_deref().map(moment::duration).transpose()?;
     let source = arguments.from.as_deref();
     let source =
@@ -102,12 +102,12 @@ async fn take(source: &Source, place: &Location, follows: bool) -> Result<(), Cl
     }
     let asked = stop_signal()?;
     let report = |saved: &Saved| {
-        // Nobody may read it any more.
+        // Standard output may have been closed.
         let _ = print(&format!("backup: {}", described(saved)));
     };
     tokio::select! {
         taken = crate::backup::take(source, place, follows, report) => Ok(taken?),
-        // What was saved stays, and the next run goes on there.
+        // Saved progress is kept, and the next run resumes from it.
         _ = asked => Ok(()),
     }
 }
@@ -189,7 +189,7 @@ async fn select_backup(place: &Location, database: Option<&str>) -> Result<Copy,
     Err(CliError::Usage(lines.join("\n")))
 }
 
-/// Makes a database of a backup.
+/// Runs `rotabase restore`, which creates a data directory from a backup.
 pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     let latest_time = arguments.latest_time.as_deref().map(moment::instant).transpose()?;
     let until = arguments.until.as_deref().map(until).transpose()?.unwrap_or_default();
@@ -216,7 +216,7 @@ fn until(text: &str) -> Result<Until, CliError> {
         let numbers = pair.trim().split_once(':');
         let is_number =
             |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        // A time of day has two digits behind each colon, and is no instant by itself.
+        // A bare time of day also matches, but it is not a valid timestamp anyway.
         numbers.is_some_and(|(shard, position)| is_number(shard) && is_number(position))
     });
     match text.parse() {
@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_is_told_from_an_instant() {
+    fn until_distinguishes_positions_from_timestamps() {
         assert!(matches!(until("0:1048575,3:77").unwrap(), Until::Position(_)));
         assert_eq!(until("2000-01-02 00:00Z").unwrap(), Until::Instant(86_400_000_000));
         assert!(until("yesterday evening").is_err());

@@ -1,4 +1,4 @@
-//! `rotabase cluster`: asks a node of a cluster, over the port that nodes use among themselves.
+//! `rotabase cluster`: sends administrative requests to a cluster member's peer port.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -88,13 +88,13 @@ enum ClusterCommand {
     },
 }
 
-/// How often it is looked whether shards have moved.
+/// The interval at which the status is polled while shards move.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long shards may take to move until somebody should have a look.
+/// How long to wait for shards to move before returning an error.
 const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// Carries out what is asked.
+/// Runs a `rotabase cluster` subcommand.
 pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     let config = Config::load(&arguments.data, None, std::env::vars(), &[])?;
     let Some(peer) = arguments.peer.as_ref().or(config.peer.as_ref()) else {
@@ -149,7 +149,7 @@ async fn put(
         .map_err(CliError::Cluster)
 }
 
-/// Waits until votes and leaderships are where they are to be.
+/// Waits until voters and leaders match the desired placement.
 async fn wait_until_settled(peer: &str, security: &Arc<dyn Security>) -> Result<(), CliError> {
     let settled = async {
         loop {
@@ -171,7 +171,7 @@ fn how_to_add(peer: &str) -> String {
     )
 }
 
-/// What `status` prints.
+/// Formats the output of `rotabase cluster status`.
 fn describe(status: &ClusterStatus) -> Vec<String> {
     let mut lines = vec![format!(
         "cluster {}, {} voters wanted, as node {} sees it",
@@ -222,7 +222,7 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
     lines
 }
 
-/// Whether a directory needs `--peer` to be started.
+/// Returns whether the data directory belongs to a cluster member but no peer address is configured.
 pub(crate) fn needs_peer(data: &Path, config: &Config) -> bool {
     crate::cluster::is_member(data) && config.peer.is_none()
 }

@@ -1,4 +1,4 @@
-//! `rotabase demo`: a server on a directory of its own, with a schedule in which something is wrong.
+//! `rotabase demo`: runs a server on a temporary directory, with a sample schedule that contains violations.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -24,7 +24,7 @@ use crate::descriptors::Share;
 use crate::env::SystemRandom;
 use crate::session::Session;
 
-/// What can be tried, printed below the console's address and the psql command.
+/// Suggested queries, printed below the console's address and the psql command.
 const SUGGESTIONS: &str = "\
 Open the console's address in a browser, or try in psql:
   SELECT * FROM schedule_violations LIMIT 10;
@@ -47,7 +47,7 @@ pub(super) struct DemoArguments {
     server: ServerArguments,
 }
 
-/// A day as the calendar counts it, since 2000-01-01.
+/// Parses `YYYY-MM-DD` into days since 2000-01-01.
 fn parse_day(text: &str) -> Result<i64, String> {
     let parts: Vec<i64> = text.split('-').filter_map(|part| part.parse().ok()).collect();
     let [year @ 1970..=9998, month @ 1..=12, day] = parts[..] else {
@@ -59,13 +59,13 @@ fn parse_day(text: &str) -> Result<i64, String> {
     Ok(calendar::days(year, month, day))
 }
 
-/// The day that it is now, in UTC.
+/// Returns the current UTC date in days since 2000-01-01.
 fn today() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_secs() / 86_400).unwrap_or(0) - calendar::UNIX_DAYS
 }
 
-/// Starts the demo and serves until it is asked to stop.
+/// Starts the demo and serves until a signal stops it.
 pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
     let DemoArguments { day, server: arguments } = arguments;
     let day = day.unwrap_or_else(today);
@@ -89,7 +89,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
     Share::now().fit(&mut config);
     runtime::new()?.block_on(async {
         let (asked_to_stop, mut hangups) = (stop_signal()?, hangups()?);
-        // It ends with its terminal, as nobody else would remove its data.
+        // Also stop when the terminal closes, so that the temporary data is removed.
         let asked_to_stop = async {
             tokio::select! {
                 name = asked_to_stop => name,
@@ -97,7 +97,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
             }
         };
         let database = Database::open_with(database_config(data, &config, &random)).await?;
-        // The log tells of new roles, whatever its level is; here it is nobody's news.
+        // Role creation is logged at every log level. Suppress that noise for the demo's roles.
         load(&database, day).with_subscriber(NoSubscriber::new()).await?;
         let serving = Serving::start(database, &config, &source, random).await?;
         print(&serving.invitation())?;
@@ -106,7 +106,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
     })
 }
 
-/// Loads the schedule through sessions of those who have made it, as any client would.
+/// Loads the sample schedule through ordinary sessions, one for each role that authors changes.
 async fn load(database: &Database, day: i64) -> Result<(), SqlError> {
     let mut sessions: BTreeMap<&str, Session> = BTreeMap::new();
     for step in demo_schedule::steps(day) {
@@ -129,7 +129,7 @@ async fn load(database: &Database, day: i64) -> Result<(), SqlError> {
     Ok(())
 }
 
-/// The address itself if it is free, else the same with a free port.
+/// Returns `address` if it can be bound, and otherwise loopback with port 0, which selects a free port.
 fn free_port(address: SocketAddr) -> SocketAddr {
     match std::net::TcpListener::bind(address) {
         Ok(_) => address,
@@ -137,7 +137,7 @@ fn free_port(address: SocketAddr) -> SocketAddr {
     }
 }
 
-/// A directory that is removed with everything in it.
+/// A temporary directory that is deleted with its contents on drop.
 struct Directory(PathBuf);
 
 impl Directory {
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_are_read_as_they_are_written() {
+    fn parse_day_accepts_only_valid_iso_dates() {
         assert_eq!(parse_day("2000-01-02"), Ok(1));
         for wrong in ["", "today", "2026-02-29", "2026-13-01", "02-11-2026", "2026-11-02-1"] {
             assert!(parse_day(wrong).is_err(), "{wrong}");

@@ -1,4 +1,5 @@
-//! The data directory before a database is opened in it: whether it may be one, who may enter it, and what it holds.
+//! Prepares a data directory before its database is opened: checks its contents, restricts its permissions and writes
+//! the configuration template.
 
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
@@ -9,16 +10,16 @@ use super::error::CliError;
 use crate::config::{self, Config};
 use crate::database::{DIRECTORY_MODE, Database, LOG_DIRECTORY, make_directory};
 
-/// What may lie in a new directory before there is a database: what an operator puts there first.
+/// The extensions of files that an operator may put in a new data directory: certificates, keys and configuration.
 const FILES_OF_OPERATORS: [&str; 6] = ["crt", "key", "pem", "csr", "srl", "toml"];
 
-/// What a file system has at its root.
+/// The directory that exists at the root of a freshly formatted file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
-/// The permissions of everybody but the owner.
+/// The permission bits for group and others.
 const OTHERS: u32 = 0o077;
 
-/// Makes the directory and its configuration file, where they are missing, and keeps others out.
+/// Creates the data directory and its configuration file if they are missing, and restricts access to the owner.
 pub(crate) fn prepare(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
     refuse_other_files(data)?;
     make_directory(data)?;
@@ -31,12 +32,12 @@ pub(crate) fn prepare(data: &Path, config: Option<&Config>) -> Result<(), CliErr
         .map_err(|error| CliError::io(format!("write \"{}\"", file.display()), error))
 }
 
-/// Whether there is a database in a directory.
+/// Returns whether the directory contains a database.
 pub(crate) fn is_database(data: &Path) -> bool {
     Db::exists(&data.join(LOG_DIRECTORY))
 }
 
-/// A directory with something else in it is somebody's, and no place for a database.
+/// Fails if the directory contains unrelated files and no database.
 fn refuse_other_files(data: &Path) -> Result<(), CliError> {
     if !data.exists() || is_database(data) || data.join(config::FILE_NAME).exists() {
         return Ok(());
@@ -64,7 +65,8 @@ fn refuse_other_files(data: &Path) -> Result<(), CliError> {
     )))
 }
 
-/// What proves passwords lies in the directory, so that nobody but its owner has business there.
+/// Removes access for group and others, because the directory contains password verifiers. Only warns if the Unix
+/// socket is inside it or another user owns it.
 fn keep_others_out(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
     let failed = |error| CliError::io(format!("protect directory \"{}\"", data.display()), error);
     let found = std::fs::metadata(data).map_err(failed)?;
@@ -101,7 +103,7 @@ fn is_within(path: &Path, directory: &Path) -> bool {
     resolved(path).starts_with(resolved(directory))
 }
 
-/// Says what a directory holds, now that it is open: whoever has named the wrong one sees it at once.
+/// Logs a summary of the opened database, so that an operator notices a wrong directory immediately.
 pub(crate) fn tell_contents(data: &Path, was_there: bool, database: &Database) {
     let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
     let data = data.display();
@@ -126,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_directory_is_its_owners_alone_and_an_old_one_becomes_so() {
+    fn data_directory_is_restricted_to_its_owner() {
         let root = tempfile::tempdir().unwrap();
         let data = root.path().join("deep/data");
         prepare(&data, None).unwrap();
@@ -134,7 +136,7 @@ mod tests {
         std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
         prepare(&data, None).unwrap();
         assert_eq!(mode(&data), DIRECTORY_MODE);
-        // Clients of other users find a socket in it.
+        // The mode is kept if other users' clients need to reach the socket inside.
         std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
         let config = Config { unix_socket_directory: Some(data.clone()), ..Config::default() };
         prepare(&data, Some(&config)).unwrap();
@@ -142,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_of_something_else_is_left_alone() {
+    fn directory_with_unrelated_files_is_rejected_unchanged() {
         let root = tempfile::tempdir().unwrap();
         std::fs::write(root.path().join("server.key"), "").unwrap();
         std::fs::write(root.path().join("letter.txt"), "").unwrap();

@@ -1,4 +1,4 @@
-//! Why a command of the program failed.
+//! The error type of the subcommands.
 
 use rotabase_engine::db::StoreError;
 use rotabase_queries::error::SqlError;
@@ -7,13 +7,13 @@ use crate::backup::{CopyError, LocationError};
 use crate::config::ConfigError;
 use crate::protocol::TlsError;
 
-/// Why a command of the program failed; printed as it is.
+/// The failure of a subcommand. Its `Display` text is printed to the user.
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
-    /// The configuration cannot be used.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The certificate cannot be used.
+    /// A TLS certificate or key could not be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The store failed, or is in use by another process.
@@ -22,39 +22,39 @@ pub enum CliError {
     /// The database could not be opened or used.
     #[error("{}", with_detail(.0))]
     Database(#[from] SqlError),
-    /// The system refused something.
+    /// An operating system call failed.
     #[error("could not {what}: {error}")]
     Io {
-        /// What was to be done.
+        /// The attempted action, as a verb phrase.
         what: String,
-        /// Why it was not.
+        /// The underlying error.
         error: std::io::Error,
     },
     /// A backup cannot be written or read.
     #[error(transparent)]
     Backup(#[from] CopyError),
-    /// The place of a backup cannot be used.
+    /// The backup location is invalid or inaccessible.
     #[error(transparent)]
     Location(#[from] LocationError),
-    /// What was asked for cannot be meant.
+    /// The arguments are invalid or ambiguous.
     #[error("{0}")]
     Usage(String),
-    /// The cluster, or what was said about it, has a flaw.
+    /// A cluster request failed, or the cluster or replica options are invalid.
     #[error("{0}")]
     Cluster(String),
-    /// There is something else in the directory.
+    /// A directory or file does not have the expected contents.
     #[error("{0}")]
     Directory(String),
-    /// What is stored is not sound.
+    /// Verification found this number of problems.
     #[error("{0} problems found")]
     Unsound(u64),
-    /// The server stopped because it could not go on.
+    /// The server stopped after a fatal error.
     #[error("server stopped: {0}")]
     Stopped(String),
 }
 
 impl CliError {
-    /// The system refused to do `what`.
+    /// Creates the error "could not `what`" from an I/O error.
     pub(crate) fn io(what: impl Into<String>, error: std::io::Error) -> Self {
         Self::Io { what: what.into(), error }
     }

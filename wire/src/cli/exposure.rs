@@ -1,4 +1,4 @@
-//! What a server says at its start if others can reach it and nothing, or nobody, keeps them out.
+//! Startup warnings for a server that is reachable from the network without TLS or passwords.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -6,7 +6,7 @@ use crate::config::Config;
 use crate::database::Database;
 use crate::protocol::AuthMethod;
 
-/// Warns of what is open to whoever reaches this machine.
+/// Logs a warning for each insecure setting of a port that other hosts can reach.
 pub(crate) fn warn(config: &Config, address: SocketAddr, database: &Database) {
     for warning in warnings(config, address, database.has_passwords()) {
         tracing::warn!("{warning}");
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_others_can_reach_is_warned_of() {
+    fn only_non_loopback_addresses_cause_warnings() {
         let mut config = Config { peer: Some("localhost:7433".to_owned()), ..Config::default() };
         assert_eq!(count(&config, "127.0.0.1:1", false), 0);
         assert_eq!(count(&config, "0.0.0.0:1", false), 2);

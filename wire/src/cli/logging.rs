@@ -1,4 +1,4 @@
-//! Logs, to standard error: standard output is for what the program was asked to print.
+//! Sets up logging to standard error. Standard output is reserved for a command's results.
 
 use std::panic;
 use std::sync::OnceLock;
@@ -9,13 +9,13 @@ use crate::config::{Config, ConfigError, LogFormat};
 use crate::log_filter;
 use crate::session::without_password;
 
-/// Has other lines be logged; whether that could be done.
+/// A callback that replaces the log filter, and returns whether it succeeded.
 type Refilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
 
-/// A process has one log.
+/// The filter callback of the process's global subscriber.
 static REFILTER: OnceLock<Refilter> = OnceLock::new();
 
-/// Starts to log as configured, panics included. Only the first call of a process counts.
+/// Installs the global log subscriber and a hook that logs panics. Only the first subscriber of a process takes effect.
 pub(crate) fn start(config: &Config) -> Result<(), ConfigError> {
     let filter = filter_of(config)?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
@@ -44,7 +44,7 @@ pub(crate) fn start(config: &Config) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Logs at another level from now on.
+/// Applies the `log_level` of a reloaded configuration.
 pub(crate) fn follow(config: &Config) {
     let filter = filter_of(config);
     let changed = REFILTER.get().zip(filter.ok()).is_some_and(|(refilter, it)| refilter(it));

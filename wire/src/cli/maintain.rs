@@ -1,4 +1,4 @@
-//! `rotabase init`, `rebuild` and `verify`: work on a data directory that no server uses.
+//! `rotabase init`, `rebuild` and `verify`: offline commands for a data directory that no server is using.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,10 +22,10 @@ use crate::config::Config;
 use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 use crate::replica::ReplicaOptions;
 
-/// The problems that `verify` prints; more are only counted.
+/// The maximum number of problems that `verify` prints per log. Further problems are only counted.
 const PROBLEMS_PRINTED_MAX: usize = 20;
 
-/// Makes a new, empty database.
+/// Creates a new, empty database.
 pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
     if directory::is_database(data) {
         return Err(CliError::Directory(format!(
@@ -42,7 +42,7 @@ pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
     print(&format!("made a database of {shards} shards in \"{}\"", data.display()))
 }
 
-/// Computes everything derived again from the log.
+/// Rebuilds the index from the log, and deletes the snapshots and projections so that they are derived again.
 pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     let data = existing(data)?;
     // A member's index can know of more committed entries than its log has recorded.
@@ -64,8 +64,8 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     ))
 }
 
-/// Checks the log, its index and its snapshots, the same of a cluster's own state, and then the projections against
-/// themselves.
+/// Verifies the log with its index and snapshots, then a member's system shard, and then the internal consistency of
+/// the projections.
 pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     let data = existing(data)?;
     let store = open_log(data)?;
@@ -90,12 +90,12 @@ pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     if rows.is_clean() { Ok(()) } else { Err(CliError::Unsound(rows.findings_count)) }
 }
 
-/// Checks a log, its index and its snapshots; says how many problems there are.
+/// Verifies a log with its index and snapshots. Prints a report and returns the number of problems.
 fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliError> {
     if let Some(torn) = store.torn_tail() {
         print(&torn.to_string())?;
     }
-    // Rows that cannot be indexed are among those that are checked, and named there.
+    // Continue after an error: verification below names the entries that cannot be indexed.
     if let Err(error) = complete_index(store, &committed_end) {
         print(&format!("{name}: the index could not be completed: {error}"))?;
     }
@@ -115,7 +115,7 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
     Ok(report.problems)
 }
 
-/// Projections are derived: they are opened as at a start, which lets them catch up, and then compared.
+/// Opens the database so that the projections catch up with the log, and then checks their consistency.
 async fn verify_projections(
     data: &Path,
     replica: Option<ReplicaOptions>,
@@ -156,7 +156,7 @@ fn open_log(data: &Path) -> Result<Arc<LogStore>, CliError> {
     Ok(store)
 }
 
-/// Where the oldest part of the log is, as the server of the directory is told.
+/// Returns the log archive options from the data directory's configuration.
 pub(super) fn archive_of(data: &Path) -> Result<Option<ArchiveOptions>, CliError> {
     Ok(Config::load(data, None, std::env::vars(), &[])?.archive_of(data)?)
 }

@@ -1,5 +1,4 @@
-//! `rotabase manual` and `rotabase completions`: what shells and `man` know of the command line is made of its own
-//! definition.
+//! `rotabase manual` and `rotabase completions`: generate the man page and shell completions from the clap definitions.
 
 use std::io::{self, Write as _};
 
@@ -13,7 +12,7 @@ use super::error::CliError;
 
 const NAME: &str = "rotabase";
 
-/// Prints what a shell needs to complete a command line.
+/// Prints the completion script for a shell.
 pub(super) fn print_completions(shell: Shell) -> Result<(), CliError> {
     print(&completions(shell))
 }
@@ -34,7 +33,7 @@ fn completions(shell: Shell) -> Vec<u8> {
     text
 }
 
-/// The page, which has every command on it.
+/// Renders a single man page that covers all subcommands.
 fn page() -> io::Result<Vec<u8>> {
     let mut page = Vec::new();
     let root = Arguments::command().disable_help_subcommand(true);
@@ -58,14 +57,14 @@ fn page() -> io::Result<Vec<u8>> {
     Ok(with_one_preamble(&page))
 }
 
-/// Each section was written as a page of its own, which begins with the same definitions.
+/// Removes the duplicates of the roff preamble, which is emitted again for each rendered section.
 fn with_one_preamble(page: &[u8]) -> Vec<u8> {
     let preamble = Roff::new().render();
     let text = String::from_utf8_lossy(page).replace(&preamble, "");
     (preamble + &text).into_bytes()
 }
 
-/// A command under a heading of its own, and then those below it.
+/// Renders a subcommand under its own heading, followed by its nested subcommands.
 fn describe(page: &mut Vec<u8>, command: Command, above: &str) -> io::Result<()> {
     if command.is_hide_set() {
         return Ok(());
@@ -73,7 +72,7 @@ fn describe(page: &mut Vec<u8>, command: Command, above: &str) -> io::Result<()>
     let name = format!("{above} {}", command.get_name());
     heading(page, "SS", &name)?;
     let below: Vec<Command> = command.get_subcommands().cloned().collect();
-    // `--help` would be explained with each of them.
+    // Do not repeat `--help` for every subcommand.
     let command = command.disable_help_flag(true).disable_help_subcommand(true);
     let man = Man::new(command.bin_name(&name));
     let mut sections = Vec::new();
@@ -81,7 +80,7 @@ fn describe(page: &mut Vec<u8>, command: Command, above: &str) -> io::Result<()>
     sections.extend(b".PP\n");
     man.render_description_section(&mut sections)?;
     man.render_options_section(&mut sections)?;
-    // Its parts are no sections of the page.
+    // Drop the subcommand's section headings, which would become top-level sections of the page.
     let lines = sections.split_inclusive(|byte| *byte == b'\n');
     lines.filter(|line| !line.starts_with(b".SH")).for_each(|line| page.extend(line));
     below.into_iter().try_for_each(|command| describe(page, command, &name))
@@ -103,7 +102,7 @@ fn text(page: &mut Vec<u8>, lines: &[&str]) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    /// All commands, those below others as `cluster status`.
+    /// Collects the full names of all subcommands, such as `rotabase cluster status`.
     fn commands(command: &Command, above: &str, found: &mut Vec<String>) {
         for command in command.get_subcommands() {
             let name = format!("{above} {}", command.get_name());

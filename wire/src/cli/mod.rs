@@ -1,6 +1,6 @@
-//! The command line: what can be asked of the program, and who carries it out.
+//! Defines the command line and dispatches to the subcommands.
 //!
-//! Arguments are taken as they are here and resolved into a [`Config`](crate::config::Config) by the commands.
+//! Each subcommand resolves its raw arguments into a [`Config`](crate::config::Config).
 
 mod backup;
 mod cluster;
@@ -156,7 +156,7 @@ struct ReplicaArguments {
 }
 
 impl ReplicaArguments {
-    /// What to follow; none for a node that takes writes.
+    /// Returns the replica options, or `None` if no upstream is specified.
     fn options(&self, config: &crate::config::Config) -> Result<Option<ReplicaOptions>, CliError> {
         let named = self.replica_of.iter().filter(|node| !node.trim().is_empty());
         let nodes = named.map(|node| address::reached(node, LISTEN_PORT));
@@ -202,7 +202,7 @@ struct ServerArguments {
 }
 
 impl ServerArguments {
-    /// The settings given, by name.
+    /// Returns the settings from `--set` and from dedicated flags, as name and value pairs.
     fn settings(&self) -> Vec<(String, String)> {
         let mut settings = self.settings.clone();
         let mut flag = |name: &str, value: Option<String>| {
@@ -221,8 +221,8 @@ fn parse_assignment(text: &str) -> Result<(String, String), String> {
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// The version with what decides how fast and how well tested a build is: its storage engine. The commit, if it is known,
-/// has a line of its own.
+/// Returns the text for `--version`. It includes the RocksDB version, which affects a build's speed and test coverage,
+/// and the commit on a second line if it is known.
 fn long_version() -> &'static str {
     let commit = match env!("ROTABASE_COMMIT") {
         "" => String::new(),
@@ -231,7 +231,7 @@ fn long_version() -> &'static str {
     format!("{} (RocksDB {ROCKSDB_VERSION}){commit}", env!("CARGO_PKG_VERSION")).leak()
 }
 
-/// Carries out what the arguments ask for.
+/// Runs the subcommand that the arguments select.
 pub fn run(arguments: Arguments) -> Result<(), CliError> {
     descriptors::raise_limit();
     match arguments.command {
@@ -257,13 +257,13 @@ pub fn run(arguments: Arguments) -> Result<(), CliError> {
 
 fn init(arguments: &InitArguments) -> Result<(), CliError> {
     let data = &arguments.data.data;
-    // Read before anything is made.
+    // Read the password first, so that a bad file leaves no database behind.
     let password = arguments.password_file.as_deref().map(password::read).transpose()?;
     maintain::init(data, arguments.shards)?;
     password.map_or(Ok(()), |password| password::set(data, &password))
 }
 
-/// Prints a line for whoever started the program, at once.
+/// Prints a line to standard output and flushes it.
 fn print(line: &str) -> Result<(), CliError> {
     let mut out = std::io::stdout().lock();
     writeln!(out, "{line}").and_then(|()| out.flush()).map_err(|error| CliError::io("print", error))

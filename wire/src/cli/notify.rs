@@ -1,5 +1,5 @@
-//! Tells the service manager how far the server is, as systemd's `sd_notify` does: a datagram to the socket that
-//! `NOTIFY_SOCKET` names. Without a manager that asks for it nothing happens.
+//! Reports the server's state to the service manager with systemd's `sd_notify` protocol: a datagram to the socket in
+//! `NOTIFY_SOCKET`. Does nothing if that variable is unset.
 
 use std::ffi::OsStr;
 use std::io;
@@ -10,16 +10,16 @@ use std::time::Duration;
 
 const VARIABLE: &str = "NOTIFY_SOCKET";
 
-/// What a stop may take beside the time that sessions have to end: caches are written out.
+/// The time allowed for flushing caches at shutdown, in addition to the sessions' grace period.
 const CLOSING: Duration = Duration::from_secs(60);
 
-/// Clients are served from now on.
+/// Reports that the server accepts connections.
 pub(super) fn ready() {
     tell("READY=1\nSTATUS=accepting connections");
 }
 
-/// The server stops, and waits as long as `grace` for sessions to end. The manager would kill it after a time of its
-/// own otherwise.
+/// Reports that the server is stopping. Extends the manager's stop timeout to cover `grace`, so that the process is not
+/// killed while sessions finish.
 pub(super) fn stopping(grace: Duration) {
     let microseconds = grace.saturating_add(CLOSING).as_micros();
     tell(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={microseconds}"));
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_manager_hears_it_wherever_it_listens() {
+    fn notifications_reach_path_and_abstract_sockets() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("notify");
         let hidden = format!("@rotabase-test-{}", std::process::id());

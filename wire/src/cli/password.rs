@@ -1,4 +1,5 @@
-//! The first password, as `initdb --pwfile` sets it: a database that other machines reach needs one before they do.
+//! Sets the initial superuser password, like `initdb --pwfile`, so that a database is protected before other hosts can
+//! reach it.
 
 use std::path::Path;
 
@@ -7,7 +8,7 @@ use super::runtime;
 use crate::database::{Database, DatabaseConfig};
 use crate::roles::BOOTSTRAP_ROLE;
 
-/// The first line of a file.
+/// Reads a password from the first line of a file. Fails if that line is empty.
 pub(super) fn read(file: &Path) -> Result<String, CliError> {
     let text = std::fs::read_to_string(file)
         .map_err(|error| CliError::io(format!("read \"{}\"", file.display()), error))?;
@@ -17,7 +18,7 @@ pub(super) fn read(file: &Path) -> Result<String, CliError> {
     }
 }
 
-/// Gives the role that a new database has its password.
+/// Sets the password of the bootstrap role.
 pub(super) fn set(data: &Path, password: &str) -> Result<(), CliError> {
     runtime::new()?.block_on(async {
         let database = Database::open_with(DatabaseConfig::new(data)).await?;

@@ -1,4 +1,4 @@
-//! What a running server does when its configuration is to be read again: on SIGHUP, and for `pg_reload_conf()`.
+//! Reloads a running server's configuration, on SIGHUP or `pg_reload_conf()`.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -19,23 +19,23 @@ use crate::http::HttpTls;
 use crate::protocol::{ServerControl, Tls};
 use crate::setting_table;
 
-/// Where a configuration comes from, so that it can be read again.
+/// The sources of a configuration, kept for reloading.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     pub(crate) data: PathBuf,
     pub(crate) file: Option<PathBuf>,
-    /// What the command line says, which counts more.
+    /// The settings from the command line, which take precedence.
     pub(crate) flags: Vec<(String, String)>,
 }
 
 impl Source {
-    /// Reads it.
+    /// Loads the configuration from the file, the environment and the flags.
     pub(crate) fn load(&self) -> Result<Config, ConfigError> {
         Config::load(&self.data, self.file.as_deref(), std::env::vars(), &self.flags)
     }
 }
 
-/// A running server's configuration, and everything that has to hear of a change.
+/// A running server's configuration, and the components that a reload must update.
 pub(crate) struct Reloader {
     pub(crate) source: Source,
     pub(crate) running: Mutex<Config>,
@@ -44,12 +44,13 @@ pub(crate) struct Reloader {
     pub(crate) address: SocketAddr,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) console: Option<Console>,
-    /// How browsers are encrypted.
+    /// The TLS configuration of the HTTP server.
     pub(crate) tls: HttpTls,
 }
 
 impl Reloader {
-    /// Reads the configuration again, and has it count as far as it can. What has an error changes nothing.
+    /// Reloads the configuration and applies the settings that need no restart. If it has an error, changes nothing and
+    /// returns `false`.
     pub(crate) fn reload(&self) -> bool {
         tracing::info!("reloading the configuration");
         let mut running = self.running.lock();
@@ -71,7 +72,7 @@ impl Reloader {
         let mut read = self.source.load()?;
         Share::now().fit(&mut read);
         let (next, kept) = running.changed_to(&read);
-        // Certificates are read, too, before anything changes.
+        // Load the certificates first, so that a failure changes nothing.
         let server = server_config(&next, self.random.as_ref())?;
         for name in kept {
             tracing::warn!("parameter \"{name}\" cannot be changed without restarting the server");
@@ -97,24 +98,24 @@ impl Reloader {
         Ok(next)
     }
 
-    /// Has sessions show the settings that count.
+    /// Publishes the effective settings to `SHOW` and the system catalog.
     pub(crate) fn tell(&self, config: &Config) {
         self.database.tell_settings(shown_settings(config, &self.source.data, self.address));
         self.database.tell_configuration(setting_table::rows(config));
     }
 
-    /// Whether browsers have to use TLS.
+    /// Returns whether the HTTP server uses TLS.
     pub(crate) fn is_encrypted(&self) -> bool {
         self.tls.read().is_some()
     }
 
-    /// How long a clean stop may take.
+    /// Returns the grace period that sessions get at shutdown.
     pub(crate) fn grace(&self) -> Duration {
         self.running.lock().shutdown_grace()
     }
 }
 
-/// What `SHOW` says of the server.
+/// Returns the server's values for the PostgreSQL settings that `SHOW` reports.
 fn shown_settings(
     config: &Config,
     data: &Path,

@@ -1,16 +1,16 @@
-//! The threads of a server.
+//! Builds the Tokio runtime for the server and the other subcommands.
 
 use tokio::runtime::{Builder, Runtime};
 
 use super::error::CliError;
 
-/// The stack of each thread. Binding, running and dropping deep plans recurses, on threads of both kinds.
+/// The stack size of worker and blocking threads. Both recurse when they bind, run or drop deep plans.
 const STACK_BYTES: usize = rotabase_queries::exec::EXEC_STACK_BYTES;
 
-/// The threads for work that blocks: queries and file access.
+/// The maximum number of threads for blocking work: queries and file access.
 const BLOCKING_THREADS_MAX: usize = 128;
 
-/// A runtime with a worker for each core.
+/// Creates a runtime with one worker per core, and at least two.
 pub(crate) fn new() -> Result<Runtime, CliError> {
     let cores = std::thread::available_parallelism().map_or(2, usize::from);
     Builder::new_multi_thread()
