@@ -1,10 +1,10 @@
-//! Tells the program of which commit it is: what `ROTABASE_COMMIT` says, where there is no repository as in a container
-//! or an archive, or else what git does. Without both it does not know.
+//! Embeds the commit hash in the executable. It comes from `ROTABASE_COMMIT`, for container or archive builds without a
+//! repository, or else from git. It is empty if neither is available.
 
 use std::path::Path;
 use std::process::Command;
 
-/// The digits that name a commit to people.
+/// The length of the abbreviated commit hash.
 const DIGITS: usize = 12;
 
 fn main() {
@@ -16,15 +16,14 @@ fn main() {
     println!("cargo:rustc-env=ROTABASE_COMMIT={commit}");
 }
 
-/// The commit that is checked out. Cargo asks again only when that is another one: files that are being worked on
-/// change nothing here.
+/// Returns the checked-out commit. Cargo reruns the script only when `HEAD` moves, not for uncommitted edits.
 fn checked_out() -> Option<String> {
-    // An archive may have been unpacked within a repository of something else, which does not know this package.
+    // A source archive may have been unpacked inside an unrelated repository that does not track this package.
     git(&["ls-files", "--error-unmatch", "Cargo.toml"])?;
     let commit = git(&["rev-parse", "HEAD"])?;
     for name in ["logs/HEAD", "HEAD"] {
         let path = git(&["rev-parse", "--git-path", name])?;
-        // Of a file that is not there cargo thinks that it has changed.
+        // Cargo treats a missing file as always changed.
         if Path::new(&path).exists() {
             println!("cargo:rerun-if-changed={path}");
             break;

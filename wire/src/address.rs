@@ -1,11 +1,11 @@
-//! Addresses as people write them: a part that is left out is what it mostly is.
+//! Parses network addresses from flags and settings, with defaults for an omitted host or port.
 //!
-//! No name is looked up here but that of this machine: reading a configuration asks nobody.
+//! Parsing never uses DNS. The only host name that it resolves is `localhost`.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// Where a port is opened: `127.0.0.1:7432`, `localhost:7432`, `7432`, `0.0.0.0`, `*`, `[::1]:7432`. A port alone is one
-/// of this machine's own address, and an address alone has the usual port.
+/// Parses a listen address such as `127.0.0.1:7432`, `localhost:7432`, `7432`, `0.0.0.0`, `*` or `[::1]:7432`. The host
+/// defaults to loopback and the port to `usual_port`.
 pub(crate) fn listening(text: &str, usual_port: u16) -> Result<SocketAddr, String> {
     let text = text.trim();
     if let Ok(address) = text.parse() {
@@ -25,7 +25,8 @@ pub(crate) fn listening(text: &str, usual_port: u16) -> Result<SocketAddr, Strin
     Ok(SocketAddr::new(ip, port))
 }
 
-/// Where another node is reached, or this one by others: the same, with names that are looked up later.
+/// Normalises a node's address to `host:port`, with the same defaults as [`listening`]. Host names are allowed, and are
+/// resolved later.
 pub(crate) fn reached(text: &str, usual_port: u16) -> Result<String, String> {
     let text = text.trim();
     if text.parse::<SocketAddr>().is_ok() {
@@ -44,7 +45,7 @@ pub(crate) fn reached(text: &str, usual_port: u16) -> Result<String, String> {
     }
 }
 
-/// The host, without brackets, and the port.
+/// Splits an address into its host, without brackets, and its port.
 fn split(text: &str, usual_port: u16) -> Result<(&str, u16), String> {
     if !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit()) {
         return Ok(("127.0.0.1", port(text)?));
@@ -72,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_out_is_what_it_mostly_is() {
+    fn omitted_host_or_port_gets_its_default() {
         for (text, address) in [
             ("127.0.0.1:1", "127.0.0.1:1"),
             ("localhost:7432", "127.0.0.1:7432"),
@@ -98,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_said() {
+    fn invalid_addresses_are_quoted_in_the_error() {
         for text in ["", ":7432", "70000", "nowhere", "localhost:x", "localhost:70000", "a b:1"] {
             assert!(listening(text, 7432).unwrap_err().contains('"'), "{text}");
         }

@@ -1,4 +1,4 @@
-//! A node's part in a cluster, as the server's configuration describes it.
+//! Re-exports the library's cluster API.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use rotabase_raft::net::Security;
 
 use crate::config::Config;
 
-/// How connections between nodes are secured, by the configuration.
+/// Returns the configured transport security for connections between nodes.
 #[deprecated(note = "use `Config::node_security`")]
 pub fn security(config: &Config) -> Result<Arc<dyn Security>, TlsError> {
     config.node_security()

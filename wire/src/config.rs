@@ -1,7 +1,7 @@
-//! The configuration of a server: one struct, each field with its unit and its default, checked once.
+//! Loads and validates the server's configuration.
 //!
-//! It is put together from the defaults, `rotabase.toml`, the environment (`ROTABASE_*`) and the command
-//! line, each overriding the one before. What is unknown is an error that names it.
+//! The sources are, in increasing precedence: the defaults, `rotabase.toml`, the environment (`ROTABASE_*`) and the
+//! command line. An unknown setting causes an error that names it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -27,13 +27,13 @@ use crate::protocol::AuthMethod;
 use crate::session::check_session_default;
 use crate::setting_table::SETTINGS;
 
-/// The name of the file in the data directory.
+/// The name of the configuration file in the data directory.
 pub const FILE_NAME: &str = "rotabase.toml";
 
-/// What the names of environment variables begin with.
+/// The prefix of the environment variables that override settings.
 pub const ENVIRONMENT_PREFIX: &str = "ROTABASE_";
 
-/// Variables with that prefix that are no settings: what is built, where to look for them, and who a replica is.
+/// The variables with that prefix that are not settings: they are read by the build script or as command-line options.
 const ENVIRONMENT_ELSEWHERE: [&str; 6] = [
     "ROTABASE_COMMIT",
     "ROTABASE_DATA",
@@ -43,13 +43,13 @@ const ENVIRONMENT_ELSEWHERE: [&str; 6] = [
     "ROTABASE_REPLICA_CA",
 ];
 
-/// How log lines look.
+/// The format of log output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -57,119 +57,123 @@ pub enum LogFormat {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// Where PostgreSQL clients connect; port 0 picks a free one. Default `127.0.0.1:7432`.
+    /// The listen address for PostgreSQL clients. Port 0 selects a free port. Default `127.0.0.1:7432`.
     #[serde(deserialize_with = "listen_address")]
     pub listen: SocketAddr,
-    /// The directory of the socket for PostgreSQL clients on this machine, which name it as their host; relative to the
-    /// data directory. Default none: they connect to `listen`, too.
+    /// The directory of the Unix socket for local clients, which pass it as their host. Relative to the data directory.
+    /// By default there is no socket, and local clients use `listen`.
     pub unix_socket_directory: Option<PathBuf>,
-    /// Where metrics and health are served; port 0 picks a free one. Default `127.0.0.1:7480`.
+    /// The listen address for the console, metrics and health checks. Port 0 selects a free port. Default
+    /// `127.0.0.1:7480`.
     #[serde(deserialize_with = "http_address")]
     pub http: SocketAddr,
 
-    /// Whether the console is served there. Default true.
+    /// Whether the console is served on the HTTP port. Default true.
     pub console: bool,
-    /// The names under which browsers reach the console, beside addresses and `localhost`. Default none.
+    /// The host names that the console accepts, in addition to IP addresses and `localhost`. Default none.
     #[serde(deserialize_with = "names")]
     pub console_hosts: Vec<String>,
-    /// The networks whose browsers may use the console without TLS, as `10.0.0.0/8`. Default none.
+    /// The networks from which browsers may use the console without TLS, such as `10.0.0.0/8`. Default none.
     #[serde(deserialize_with = "names")]
     pub console_plain_networks: Vec<String>,
     /// The addresses or networks of reverse proxies whose `X-Forwarded-*` headers the console trusts. Default none.
     #[serde(deserialize_with = "names")]
     pub console_trusted_proxies: Vec<String>,
-    /// Where the console's files are read from while they are worked on. Default none: they are in the program.
+    /// A directory from which to serve the console's assets during development. By default the embedded assets are
+    /// served.
     pub console_directory: Option<PathBuf>,
 
-    /// Where other nodes of the cluster reach this one, `host:port`; it listens there. Default none: it is alone.
+    /// The `host:port` on which this node listens for cluster peers, and which it advertises to them. By default the
+    /// node runs without a cluster.
     #[serde(deserialize_with = "peer_address")]
     pub peer: Option<String>,
-    /// The certificate chain that this node shows to other nodes, a PEM file; relative to the data directory. Default
-    /// none: nodes talk without TLS.
+    /// The PEM file with the certificate chain that this node presents to other nodes. Relative to the data directory.
+    /// By default connections between nodes use no TLS.
     pub peer_certificate: Option<PathBuf>,
-    /// The key of that certificate, a PEM file; relative to the data directory.
+    /// The PEM file with the private key of `peer_certificate`. Relative to the data directory.
     pub peer_key: Option<PathBuf>,
-    /// The authority that all nodes' certificates are of, a PEM file; relative to the data directory.
+    /// The PEM file with the certificate authority that signs all nodes' certificates. Relative to the data directory.
     pub peer_ca: Option<PathBuf>,
     /// The longest round-trip time between cluster nodes, in milliseconds, from 1 to 200. Default 10.
     pub peer_round_trip_ms: u16,
 
-    /// The sessions there may be, those for administrators included. Default 200.
+    /// The maximum number of sessions, including the reserved ones. Default 200.
     pub connections_max: usize,
-    /// How many of them are kept for administrators. Default 3.
+    /// The number of `connections_max` sessions that are reserved for superusers. Default 3.
     pub connections_reserved: usize,
-    /// How long a client may take to log in, in seconds. Default 60.
+    /// The time limit for a client to authenticate, in seconds. Default 60.
     pub authentication_timeout_seconds: u64,
-    /// The longest message that is taken from a client, in bytes; it bounds the length of a statement. COPY
-    /// data may be longer. Default 67108864 (64 MiB).
+    /// The maximum size of a client message in bytes, which also limits the length of a statement. COPY data may be
+    /// longer. Default 67108864 (64 MiB).
     pub message_bytes_max: usize,
-    /// After how many silent seconds TCP asks whether a client is still there. Default 60.
+    /// The idle time in seconds before TCP keepalive probes are sent to a client. Default 60.
     pub keepalive_seconds: u64,
-    /// How long a clean stop may wait for sessions to end, in seconds. Default 30.
+    /// The time in seconds that a graceful shutdown waits for sessions to end. Default 30.
     pub shutdown_grace_seconds: u64,
 
-    /// What clients on this machine have to prove: `trust`, `password-if-set` or `scram`. Default
+    /// The authentication method for clients on this host: `trust`, `password-if-set` or `scram`. Default
     /// `password-if-set`.
     pub auth_local: AuthMethod,
-    /// What all other clients have to prove. Default `scram`.
+    /// The authentication method for clients on other hosts. Default `scram`.
     pub auth_remote: AuthMethod,
-    /// The certificate chain for TLS, a PEM file; relative to the data directory. Default none: no TLS.
+    /// The PEM file with the certificate chain for client connections. Relative to the data directory. By default TLS
+    /// is off.
     pub tls_certificate: Option<PathBuf>,
-    /// The key of the certificate, a PEM file; relative to the data directory.
+    /// The PEM file with the private key of `tls_certificate`. Relative to the data directory.
     pub tls_key: Option<PathBuf>,
-    /// Whether all clients have to use TLS, but those that come through the socket in the file system. Default false.
+    /// Whether clients must use TLS. Connections through the Unix socket are exempt. Default false.
     pub tls_required: bool,
 
-    /// `rotabase.consistency` of sessions that do not set it: `session`, `eventual` or `strong`. Default `session`.
+    /// The initial `rotabase.consistency` of sessions: `session`, `eventual` or `strong`. Default `session`.
     pub consistency: Consistency,
-    /// Settings that every session begins with, unless its role or its client sets them: a table such as
-    /// `{ statement_timeout = "30s", timezone = "Europe/Berlin" }`. Default none.
+    /// The initial settings of every session, unless its role or client overrides them. A table such as `{
+    /// statement_timeout = "30s", timezone = "Europe/Berlin" }`. Default none.
     #[serde(deserialize_with = "texts")]
     pub session_defaults: BTreeMap<String, String>,
 
-    /// The bytes of memory that the storage engine may use for blocks and unwritten rows. Default 268435456.
+    /// The memory budget in bytes for the storage engine's block caches and write buffers. Default 268435456.
     pub storage_cache_bytes: usize,
-    /// The bytes of memory that aggregates may take. Default 268435456.
+    /// The size in bytes of the aggregate cache. Default 268435456.
     pub aggregate_cache_bytes: usize,
-    /// The bytes of memory that the sorts and hashes of one statement may take; beyond, rows go to temporary files.
+    /// The memory limit in bytes for one statement's sorts and hash tables. Further rows spill to temporary files.
     /// Default 268435456.
     pub work_bytes: usize,
-    /// The bytes on disk that the temporary files of one statement may take. Default 17179869184 (16 GiB).
+    /// The size limit in bytes for one statement's temporary files. Default 17179869184 (16 GiB).
     pub spill_bytes: u64,
-    /// For how many seconds what has changed is kept, so that the schedule as of a past instant can be shown without
-    /// a replay of the log; histories are kept for ever. Default 604800 (a week).
+    /// The time in seconds for which earlier row versions are kept, so that time travel queries need not replay the
+    /// log. Event histories are kept indefinitely. Default 604800 (a week).
     pub history_retention_seconds: u64,
-    /// The bytes on disk that the schedule as of past instants may take, where it is replayed from the log because
-    /// a statement asked for it. Default 17179869184 (16 GiB).
+    /// The disk space limit in bytes for the past snapshots that time travel queries build by replaying the log.
+    /// Default 17179869184 (16 GiB).
     pub past_bytes_max: u64,
 
-    /// Where the oldest part of the log goes, a directory or `s3://…`, `gs://…`, `az://…`; histories, `events` and past
-    /// instants read it from there. Default none: all of it stays here.
+    /// The archive for old log entries: a directory, `s3://…`, `gs://…` or `az://…`. Histories, `events` and time
+    /// travel queries read archived entries from it. By default the whole log stays on the local disk.
     pub log_archive: Option<String>,
-    /// How old it is then, as `400 days`. Default `400 days`.
+    /// The age at which log entries move to `log_archive`, as an interval. Default `400 days`.
     pub log_keep: String,
-    /// The bytes of the disk that stay free: where less is, writes are refused (53100) and reading goes on. Default
-    /// 1073741824 (1 GiB), and a twentieth of a smaller disk. A text as `2GB` will do.
+    /// The disk space to keep free, in bytes or with a unit such as `2GB`. While less is free, writes fail with 53100
+    /// and reads continue. Default 1073741824 (1 GiB), or 5% of the disk if that is less.
     #[serde(deserialize_with = "size")]
     pub disk_reserve: Option<u64>,
-    /// By how many seconds the clocks of a cluster's nodes may differ: one that is further off does not join, and leads
-    /// nothing. Default 60.
+    /// The maximum clock offset between cluster nodes, in seconds. A node that exceeds it cannot join the cluster or
+    /// lead a shard. Default 60.
     pub clock_offset_max: u64,
 
-    /// How much is logged: `error`, `warn`, `info`, `debug`, `trace`, or a filter as `rotabase=debug,info`.
-    /// Default `info`.
+    /// The log level (`error`, `warn`, `info`, `debug` or `trace`), or a filter such as `rotabase=debug,info`. Default
+    /// `info`.
     pub log_level: String,
-    /// How log lines look: `text` or `json`. Default `text`.
+    /// The log format: `text` or `json`. Default `text`.
     pub log_format: LogFormat,
 }
 
-/// The port for PostgreSQL clients where none is named.
+/// The default port for PostgreSQL clients.
 pub(crate) const LISTEN_PORT: u16 = 7432;
 
-/// The port for metrics and health where none is named.
+/// The default port for the console, metrics and health checks.
 const HTTP_PORT: u16 = 7480;
 
-/// The port for other nodes where none is named.
+/// The default port for cluster peers.
 pub(crate) const PEER_PORT: u16 = 7433;
 
 impl Default for Config {
@@ -218,54 +222,54 @@ impl Default for Config {
     }
 }
 
-/// The configuration cannot be used.
+/// An error in loading or validating the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// The file cannot be read.
+    /// The configuration file cannot be read.
     #[error("could not read \"{path}\": {reason}")]
     Unreadable {
-        /// Which file.
+        /// The path of the file.
         path: String,
-        /// Why.
+        /// The I/O error message.
         reason: String,
     },
-    /// The file is no configuration.
+    /// The file has a syntax error, an unknown setting or an invalid value.
     #[error("{path}: {reason}")]
     Invalid {
-        /// Which file.
+        /// The path of the file.
         path: String,
-        /// What is wrong, with the key.
+        /// The parser's message, which names the key.
         reason: String,
     },
-    /// An environment variable is no setting, or its value is wrong.
+    /// An environment variable names an unknown setting or has an invalid value.
     #[error("environment variable {name}: {reason}")]
     Environment {
-        /// Which variable.
+        /// The name of the variable.
         name: String,
-        /// What is wrong.
+        /// The reason why the variable was rejected.
         reason: String,
     },
-    /// A flag is no setting, or its value is wrong.
+    /// A flag names an unknown setting or has an invalid value.
     #[error("setting {setting}: {reason}")]
     Flag {
-        /// Which setting.
+        /// The name of the setting.
         setting: String,
-        /// What is wrong.
+        /// The reason why the flag was rejected.
         reason: String,
     },
-    /// Values do not go together.
+    /// A value is out of range or inconsistent with another setting.
     #[error("setting {setting}: {reason}")]
     Unsound {
-        /// Which setting.
+        /// The name of the setting.
         setting: &'static str,
-        /// What is wrong.
+        /// The constraint that the value violates.
         reason: String,
     },
 }
 
 impl Config {
-    /// Puts the configuration together: the file, if it is there or has been named, then the environment,
-    /// then `flags`, settings by name.
+    /// Loads and validates the configuration from the file, then `environment`, then the name and value pairs in
+    /// `flags`. Later sources take precedence. The default file may be missing, but an explicit `file` must exist.
     pub fn load(
         data: &Path,
         file: Option<&Path>,
@@ -376,7 +380,7 @@ impl Config {
         Ok(())
     }
 
-    /// Every setting and its value, in order, for `rotabase.settings`.
+    /// Returns the value of each setting as text, by name, for `rotabase.settings`.
     pub fn values(&self) -> BTreeMap<String, String> {
         let table = toml::Table::try_from(self).expect("plain values only");
         let text = |value: toml::Value| match value {
@@ -386,8 +390,8 @@ impl Config {
         table.into_iter().map(|(name, value)| (name, text(value))).collect()
     }
 
-    /// What a server that runs with these settings goes on with when it has read others: they count but for those that
-    /// need a restart, which are named.
+    /// Returns the configuration that results from reloading `new`. Settings that need a restart keep their current
+    /// values, and the names of those that differ are also returned.
     pub(crate) fn changed_to(&self, new: &Self) -> (Self, Vec<&'static str>) {
         let table = |config: &Self| toml::Table::try_from(config).expect("plain values only");
         let (running, mut next) = (table(self), table(new));
@@ -427,7 +431,8 @@ impl Config {
         })
     }
 
-    /// TLS for those who connect to the port for clients and say that they are nodes; none without certificates.
+    /// Returns the TLS configuration for nodes that connect to the PostgreSQL port with the node ALPN protocol, or
+    /// `None` without peer certificates.
     pub fn tls_of_nodes(&self) -> Result<Option<Arc<ServerConfig>>, TlsError> {
         Ok(self.node_tls()?.map(|tls| tls.server_config()))
     }
@@ -451,18 +456,18 @@ impl Config {
         self.console_trusted_proxies.iter().map(|text| text.parse()).collect()
     }
 
-    /// How long a client may take to log in.
+    /// Returns the time limit for a client to authenticate.
     pub fn authentication_timeout(&self) -> Duration {
         Duration::from_secs(self.authentication_timeout_seconds)
     }
 
-    /// How long a clean stop may take.
+    /// Returns the time that a graceful shutdown waits for sessions to end.
     pub fn shutdown_grace(&self) -> Duration {
         Duration::from_secs(self.shutdown_grace_seconds)
     }
 }
 
-/// The file that a new data directory gets: every setting, commented out.
+/// Returns the initial `rotabase.toml` of a new data directory, with every setting commented out.
 pub fn template() -> String {
     let mut text = String::from(
         "# Settings of this Rotabase server. What is commented out shows the default.\n\
@@ -482,7 +487,7 @@ pub fn template() -> String {
 fn parse_file(path: &Path, text: &str) -> Result<toml::Table, ConfigError> {
     let invalid =
         |reason: String| ConfigError::Invalid { path: path.display().to_string(), reason };
-    // Parsed as a whole first, so that an error tells its line.
+    // Deserialize the text directly first, so that an error includes its line number.
     if let Err(error) = toml::from_str::<Config>(text) {
         return Err(invalid(error.to_string().trim_end().to_owned()));
     }
@@ -493,7 +498,7 @@ fn apply_environment(
     table: &mut toml::Table,
     environment: impl Iterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
-    // In order of their names, so that the same environment gives the same error.
+    // Sort by name, so that the same environment always produces the same error.
     let variables: BTreeMap<String, String> = environment
         .filter(|(name, _)| {
             name.starts_with(ENVIRONMENT_PREFIX) && !ENVIRONMENT_ELSEWHERE.contains(&name.as_str())
@@ -506,7 +511,7 @@ fn apply_environment(
     Ok(())
 }
 
-/// An address, which may be a port alone.
+/// Deserializes an address from a string or a bare port number.
 fn address_text<'de, D: Deserializer<'de>>(reader: D) -> Result<String, D::Error> {
     match toml::Value::deserialize(reader)? {
         toml::Value::String(text) => Ok(text),
@@ -527,7 +532,7 @@ fn peer_address<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<String>, 
     address::reached(&address_text(reader)?, PEER_PORT).map(Some).map_err(D::Error::custom)
 }
 
-/// Names as a list, or as a text with commas between them.
+/// Deserializes names from an array or a comma-separated string.
 fn names<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<String>, D::Error> {
     let value = toml::Value::deserialize(reader)?;
     let text = |item: toml::Value| match item {
@@ -544,7 +549,7 @@ fn names<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<String>, D::Error> 
     }
 }
 
-/// Bytes as a number, or as a text with a unit.
+/// Deserializes a size in bytes from a number or a string with a unit.
 fn size<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<u64>, D::Error> {
     let value = toml::Value::deserialize(reader)?;
     let bytes = match &value {
@@ -556,7 +561,7 @@ fn size<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<u64>, D::Error> {
     bytes.map(Some).ok_or_else(invalid)
 }
 
-/// Values of a table as text, as SET takes them.
+/// Deserializes a table of scalars into strings, the form that SET accepts.
 fn texts<'de, D: Deserializer<'de>>(reader: D) -> Result<BTreeMap<String, String>, D::Error> {
     let text = |(name, value): (String, toml::Value)| match value {
         toml::Value::String(text) => Ok((name, text)),
@@ -568,7 +573,7 @@ fn texts<'de, D: Deserializer<'de>>(reader: D) -> Result<BTreeMap<String, String
     toml::Table::deserialize(reader)?.into_iter().map(text).collect()
 }
 
-/// Sets a setting from text: as the TOML value that it may be, or else as a string.
+/// Sets a setting from text. Tries the text as a TOML value first, and then as a plain string.
 fn set(table: &mut toml::Table, setting: &str, text: &str) -> Result<(), String> {
     let readings = [format!("{setting} = {text}").parse::<toml::Table>().ok(), {
         let value = toml::Value::String(text.to_owned());
@@ -604,7 +609,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_override_the_environment_and_that_the_file() {
+    fn flags_override_environment_which_overrides_file() {
         let file = "connections_max = 10\nlog_level = \"warn\"\nlisten = \"127.0.0.1:1\"";
         let environment =
             [("ROTABASE_CONNECTIONS_MAX", "20"), ("ROTABASE_LOG_LEVEL", "debug"), ("OTHER", "x")];
@@ -618,7 +623,7 @@ mod tests {
     }
 
     #[test]
-    fn session_defaults_are_texts_and_numbers() {
+    fn session_defaults_accept_strings_numbers_and_booleans() {
         let file =
             "[session_defaults]\nstatement_timeout = 30000\ntimezone = \"Asia/Tokyo\"\njit = false";
         let defaults = load(file, &[], &[]).unwrap().session_defaults;
@@ -660,7 +665,7 @@ mod tests {
     }
 
     #[test]
-    fn the_template_is_a_configuration() {
+    fn template_parses_and_lists_every_setting() {
         let is_setting = |line: &&str| {
             let name = line.split(" = ").next().unwrap_or_default();
             SETTINGS.iter().any(|setting| setting.name == name)
@@ -685,7 +690,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_a_list_or_a_text() {
+    fn name_lists_accept_arrays_and_comma_separated_strings() {
         let flag = [("console_hosts".to_owned(), "plan.example, rota.example".to_owned())];
         assert_eq!(load("", &[], &flag).unwrap().console_hosts, ["plan.example", "rota.example"]);
         let config = load("console_hosts = [\"plan.example\"]", &[], &[]).unwrap();
@@ -693,7 +698,7 @@ mod tests {
     }
 
     #[test]
-    fn a_running_server_keeps_what_needs_a_restart() {
+    fn reload_keeps_settings_that_need_a_restart() {
         let running = Config { peer: Some("a:1".to_owned()), ..Config::default() };
         let read = load("listen = 1\nconnections_max = 7\nlog_level = \"warn\"", &[], &[]).unwrap();
         let (next, kept) = running.changed_to(&read);

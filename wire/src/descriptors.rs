@@ -1,4 +1,5 @@
-//! Descriptors of files and sockets: the system lets a process have so many, and a client that gets none gets nothing.
+//! Divides the process's file descriptor limit between storage, HTTP connections and sessions, so that none of them
+//! runs out.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -6,54 +7,54 @@ use crate::config::Config;
 use crate::http_connections::{HTTP_CONNECTIONS_MAX, HTTP_STRANGERS_MAX};
 use crate::protocol::CONNECTIONS_WITHOUT_SESSION_MAX;
 
-/// What the log's storage and that of the projections each get at least.
+/// The minimum number of open files allowed to the log and to the projections, each.
 const STORAGE_FILES_MIN: u64 = 32;
 
-/// What each of them gets at most: the storage engine's usual number.
+/// The maximum number of open files allowed to each of them, which is the storage engine's default.
 const STORAGE_FILES_MAX: u64 = 512;
 
-/// The files of past instants, and of the cluster's own state.
+/// The descriptors reserved for time travel snapshots and the system shard.
 const OTHER_STORAGE_FILES: u64 = 288;
 
-/// Connections of other nodes, temporary files of statements, and what every process has open.
+/// The descriptors reserved for peer connections, temporary files and the process's standard descriptors.
 const OTHER_FILES: u64 = 96;
 
-/// Lets the process have as many descriptors as the system allows: many systems begin with 1,024, for programs that could
-/// not deal with more.
+/// Raises the soft descriptor limit to the hard limit. Many systems default to 1,024 for the sake of programs that
+/// cannot handle more.
 pub(crate) fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
     if limit.current != limit.maximum {
-        // Where it fails, the server makes do with what there is.
+        // On failure, the server runs with the current limit.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
     }
 }
 
-/// How the descriptors that there are go round.
+/// The budget of file descriptors for each use, derived from the process's limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Share {
-    /// The descriptors that there are; none for any number.
+    /// The soft descriptor limit, or `None` if unlimited.
     limit: Option<u64>,
 }
 
 impl Share {
-    /// Of what the system lets this process have now.
+    /// Returns the budget for the process's current limit.
     pub(crate) fn now() -> Self {
         Self { limit: getrlimit(Resource::Nofile).current }
     }
 
-    /// The files that the log's storage and that of the projections may each have open.
+    /// Returns the number of files that the log and the projections may each have open.
     pub(crate) fn storage_files(self) -> i32 {
         let part = self.limit.unwrap_or(u64::MAX) / 16;
         i32::try_from(part.clamp(STORAGE_FILES_MIN, STORAGE_FILES_MAX)).unwrap_or(i32::MAX)
     }
 
-    /// The connections that the HTTP port may have. Clients of the database come first.
+    /// Returns the maximum number of HTTP connections. It is a small share, because database clients have priority.
     pub(crate) fn http_connections(self) -> usize {
         let part = usize::try_from(self.limit.unwrap_or(u64::MAX) / 16).unwrap_or(usize::MAX);
         part.clamp(HTTP_STRANGERS_MAX, HTTP_CONNECTIONS_MAX)
     }
 
-    /// The sessions that there are descriptors for.
+    /// Returns the number of sessions that the remaining descriptors allow.
     fn sessions(self) -> usize {
         let connections = CONNECTIONS_WITHOUT_SESSION_MAX + self.http_connections();
         let taken = u64::from(self.storage_files().unsigned_abs()) * 2
@@ -64,10 +65,10 @@ impl Share {
         usize::try_from(left).unwrap_or(usize::MAX)
     }
 
-    /// Lowers `connections_max` to the sessions that there are descriptors for, and says so.
+    /// Lowers `connections_max` to fit the descriptor limit, and logs a warning if it does.
     pub(crate) fn fit(self, config: &mut Config) {
         let (asked, fitting) = (config.connections_max, self.sessions());
-        // Administrators get in whatever there is.
+        // Always keep the reserved sessions, so that administrators can connect.
         let granted = fitting.max(config.connections_reserved + 1);
         if granted < asked {
             config.connections_max = granted;
@@ -91,10 +92,10 @@ mod tests {
     }
 
     #[test]
-    fn sessions_are_as_many_as_there_are_descriptors() {
+    fn connections_max_is_capped_by_the_descriptor_limit() {
         assert_eq!(fitted(None, 100_000), 100_000);
         assert_eq!(fitted(Some(1 << 20), 100_000), 100_000);
-        // What a server is started with by default fits where a process gets 1,024.
+        // The default of 200 sessions fits the common limit of 1,024.
         assert_eq!(fitted(Some(1024), 200), 200);
         assert!((200..400).contains(&fitted(Some(1024), 1000)));
         assert_eq!(fitted(Some(100), 200), 4);

@@ -1,4 +1,5 @@
-//! The HTTP port: metrics for Prometheus, health for whoever keeps the process alive.
+//! The HTTP server. It serves Prometheus metrics, liveness and readiness checks, and additional routes such as the
+//! console's.
 
 use std::io;
 use std::net::SocketAddr;
@@ -39,7 +40,7 @@ struct Shared {
 }
 
 impl HttpServer {
-    /// Starts to serve on a socket that listens already: metrics and health, and what else there is.
+    /// Starts serving `/metrics`, `/healthz`, `/readyz` and the routes in `more` on a bound listener.
     pub fn start(
         listener: TcpListener,
         metrics: Arc<Metrics>,
@@ -81,12 +82,12 @@ impl HttpServer {
         Ok(Self { address, stop, task })
     }
 
-    /// Where it listens.
+    /// Returns the address on which the server listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Stops it, waiting at most `grace` for answers that are being sent.
+    /// Stops the server, waiting at most `grace` for in-flight responses.
     pub async fn shutdown(mut self, grace: Duration) {
         self.stop.send_replace(true);
         if tokio::time::timeout(grace, &mut self.task).await.is_err() {
@@ -101,8 +102,8 @@ impl Connected<IncomingStream<'_, LimitedListener>> for Client {
     }
 }
 
-/// Says who asks. An answer to somebody whom nobody knows ends the connection, so that the limits on connections are
-/// limits on requests.
+/// Attaches the client's connection details to the request. Closes an unauthenticated connection after its response, so
+/// that the connection limits also limit requests.
 async fn know_client(
     ConnectInfo(client): ConnectInfo<Client>,
     mut request: Request,
@@ -133,11 +134,11 @@ async fn alive(State(shared): State<Shared>) -> (StatusCode, String) {
     }
 }
 
-/// What may be asked of `/readyz`.
+/// The query parameters of `/readyz`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Readiness {
-    /// The lag of the projections that is accepted: a number of seconds, or one with `ms` or `s`.
+    /// The maximum acceptable projection lag: a number of seconds, or a number with the unit `ms` or `s`.
     max_lag: Option<String>,
 }
 

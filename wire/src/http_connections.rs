@@ -1,10 +1,9 @@
-//! The connections of the HTTP port, which everybody may open who reaches it: few, and each for a short time, until it is
-//! known whose it is.
+//! Limits the number and lifetime of HTTP connections, because any client that reaches the port can open them.
 //!
-//! A connection carries one request. Where there are too many, the oldest gives way to the newest, so that whoever
-//! connects and says nothing keeps nobody else out. Browsers that have logged in keep theirs.
+//! An unauthenticated connection serves one request. At the limit, a new connection evicts the oldest one, so idle
+//! clients cannot lock others out. Browsers that have logged in keep their connections alive.
 //!
-//! A client that begins with TLS gets it, if there is a certificate, on the same port.
+//! If a certificate is configured, the same port accepts both TLS and plain HTTP.
 
 use std::collections::VecDeque;
 use std::io;
@@ -27,29 +26,29 @@ use tokio_rustls::{Accept, TlsAcceptor};
 
 use crate::descriptors::Share;
 
-/// The connections that there may be at a time of clients whom nobody knows.
+/// The maximum number of concurrent unauthenticated connections.
 pub(crate) const HTTP_STRANGERS_MAX: usize = 64;
 
-/// The connections that there may be at a time, where the process gets descriptors for them.
+/// The maximum number of concurrent connections, if the descriptor limit allows it.
 pub(crate) const HTTP_CONNECTIONS_MAX: usize = 512;
 
-/// How long a client may take from its connection to the end of its answer.
+/// The maximum lifetime of an unauthenticated connection, from accept to the end of the response.
 const HTTP_PATIENCE: Duration = Duration::from_secs(10);
 
-/// How long the listener rests after it could not accept, which mostly means that files have run out.
+/// The delay after a failed `accept`, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// What a client that begins with TLS begins with.
+/// The first byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// How connections are encrypted, if they are. It may change while the server runs.
+/// The HTTP server's TLS configuration, if any. It can be replaced while the server runs.
 pub type HttpTls = Arc<RwLock<Option<Arc<ServerConfig>>>>;
 
-/// Who is at the other end of a connection.
+/// The address and state of an HTTP connection's client.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     pub(crate) address: SocketAddr,
-    /// Whether the connection may stay after its first answer.
+    /// Whether the connection may stay open after its first response. Set once the client has authenticated.
     pub(crate) stays: Arc<AtomicBool>,
     is_encrypted: Arc<AtomicBool>,
 }
@@ -64,14 +63,14 @@ impl Client {
     }
 }
 
-/// A listener that keeps to these limits.
+/// A TCP listener that enforces this module's connection limits.
 #[derive(Debug)]
 pub(crate) struct LimitedListener {
     listener: TcpListener,
     patience: Duration,
     most: usize,
     tls: HttpTls,
-    /// Each connection with what ends it, the oldest first.
+    /// The open connections, oldest first. Dropping a sender closes its connection.
     open: VecDeque<(Client, oneshot::Sender<()>)>,
 }
 
@@ -87,7 +86,7 @@ impl LimitedListener {
         let strangers = self.open.iter().filter(|it| is_stranger(it)).count();
         if strangers >= HTTP_STRANGERS_MAX || self.open.len() >= self.most {
             let oldest = self.open.iter().position(is_stranger).unwrap_or(0);
-            // Dropping it ends the connection.
+            // Dropping the sender closes the connection.
             self.open.remove(oldest);
         }
         let client = Client { address, stays: Arc::default(), is_encrypted: Arc::default() };
@@ -107,7 +106,7 @@ impl Listener for LimitedListener {
         loop {
             match self.listener.accept().await {
                 Ok((stream, address)) => {
-                    // Answers are small, and whoever looks at a board waits for each.
+                    // Disable Nagle's algorithm, because responses are small and console users wait for each one.
                     let _ = stream.set_nodelay(true);
                     return (self.admit(stream, address), address);
                 }
@@ -124,7 +123,7 @@ impl Listener for LimitedListener {
     }
 }
 
-/// What carries the bytes. Which it is follows from the first one that the client sends.
+/// The transport state of a connection. The client's first byte selects TLS or plain TCP.
 enum Transport {
     New(TcpStream, Option<Arc<ServerConfig>>),
     Greeting(Box<Accept<TcpStream>>),
@@ -134,7 +133,7 @@ enum Transport {
 }
 
 impl Transport {
-    /// The stream, once the client has said what it is.
+    /// Detects the transport and drives any TLS handshake to completion.
     fn settle(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
             *self = match std::mem::replace(self, Self::Ended) {
@@ -171,7 +170,7 @@ impl Transport {
     }
 }
 
-/// A connection that ends when its time is up, or when another one needs its place.
+/// A connection that fails when its deadline passes or a newer connection evicts it.
 pub(crate) struct LimitedStream {
     transport: Transport,
     client: Client,
@@ -180,12 +179,13 @@ pub(crate) struct LimitedStream {
 }
 
 impl LimitedStream {
-    /// Who is at its other end.
+    /// Returns the connection's client.
     pub(crate) fn client(&self) -> &Client {
         &self.client
     }
 
-    /// An error once the connection has to end; whoever waits for it is woken up then.
+    /// Fails if the connection has timed out or been evicted. Otherwise registers the task to be woken when either
+    /// happens.
     fn check(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         let given_up = Pin::new(&mut self.given_up).poll(context).is_ready();
         let is_late = !self.client.stays() && self.late.as_mut().poll(context).is_ready();
@@ -195,7 +195,7 @@ impl LimitedStream {
         Ok(())
     }
 
-    /// The stream, once it may be used.
+    /// Returns the underlying stream once transport detection and any handshake have finished.
     fn stream(
         &mut self,
         context: &mut Context<'_>,
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_oldest_connection_gives_way() {
+    async fn oldest_connection_is_evicted_at_the_limit() {
         let mut listener = listener(Duration::from_mins(1)).await;
         let address = listener.local_addr().unwrap();
         let (mut clients, mut served) = (Vec::new(), Vec::new());
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_client_is_not_waited_for() {
+    async fn idle_connection_times_out() {
         let mut listener = listener(Duration::from_millis(20)).await;
         let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut served, _) = listener.accept().await;

@@ -1,18 +1,15 @@
 //! Rotabase: a flight schedule database that speaks the PostgreSQL protocol.
 //!
-//! This crate is the server around [`rotabase_database`]: it owns the sockets, the configuration file and the command
-//! line. All of the library is re-exported here, so that a program which links `rotabase` finds both.
+//! This crate is the server around [`rotabase_database`]. It owns the sockets, the configuration file and the command
+//! line, and delegates statements and storage to that library. It re-exports the library's API, so a program needs to
+//! depend only on `rotabase`.
 //!
 //! # The life of a connection
 //!
-//! 1. [`protocol`] accepts it, negotiates TLS and the protocol version, and authenticates its role.
-//! 2. It asks the [`session::Backend`] for a session and then turns messages into calls of
-//!    [`session::SessionApi`], and what these return into messages.
-//! 3. The session parses, binds and runs statements; it knows nothing of messages or sockets.
-//!
-//! # What this crate must never do
-//!
-//! Look into a statement, or into what is stored: it hands both on.
+//! 1. [`protocol`] accepts the connection, negotiates TLS and the protocol version, and authenticates the role.
+//! 2. It requests a session from the [`session::Backend`], translates client messages into calls of
+//!    [`session::SessionApi`], and encodes the results as messages.
+//! 3. The session parses, binds and runs statements, independently of messages and sockets.
 
 mod address;
 pub mod cli;

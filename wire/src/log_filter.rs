@@ -1,4 +1,4 @@
-//! What `log_level` may be, and which lines it lets through.
+//! Validates the `log_level` setting and converts it into a `tracing` filter.
 
 use tracing_subscriber::EnvFilter;
 
@@ -6,17 +6,17 @@ use crate::session::LOG_TARGET;
 
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 
-/// What names of the libraries begin with whose lines may be asked for.
+/// The crate name prefixes that are accepted as bare filter targets.
 const LIBRARIES: [&str; 8] =
     ["rotabase", "openraft", "axum", "hyper", "tokio", "rustls", "object_store", "reqwest"];
 
-/// The lines that a level, or a filter as `rotabase=debug,info`, lets through.
+/// Builds the log filter for a level, or for directives such as `rotabase=debug,info`.
 pub(crate) fn filter(level: &str) -> Result<EnvFilter, String> {
     let is_level = |word: &str| LEVELS.iter().any(|level| level.eq_ignore_ascii_case(word));
     for word in level.split(',').map(str::trim) {
         let is_target = word.contains(['=', '[', ':'])
             || LIBRARIES.iter().any(|library| word.starts_with(library));
-        // The filter itself would take it for a library's name, and log nothing.
+        // `EnvFilter` would treat a misspelt level as a target name, and log nothing.
         if !(word.is_empty() || is_level(word) || is_target) {
             return Err(format!(
                 "\"{word}\" is no level: it is one of {}, or a filter as rotabase=debug,info",
@@ -27,9 +27,9 @@ pub(crate) fn filter(level: &str) -> Result<EnvFilter, String> {
     let level = if level.eq_ignore_ascii_case("off") {
         "off".to_owned()
     } else {
-        // A bare level is meant for what this program does; the library below it tells every step of every shard.
+        // A bare level does not apply to openraft, which would log every step of every shard.
         let quiet = if level.contains(['=', ',']) { "" } else { ",openraft=error" };
-        // What the log was asked to say of sessions is said at any level.
+        // Session logging has its own settings, so it stays enabled at every level.
         format!("{level}{quiet},{LOG_TARGET}=info")
     };
     EnvFilter::try_new(level).map_err(|error| error.to_string())
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_level_that_is_none_is_refused() {
+    fn unknown_log_levels_are_rejected() {
         for good in ["info", "WARN", "off", "rotabase=debug,info", "openraft", "info,hyper::proto"]
         {
             assert!(filter(good).is_ok(), "{good}");

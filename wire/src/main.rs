@@ -1,4 +1,4 @@
-//! The program `rotabase`.
+//! The entry point of the `rotabase` executable.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -7,7 +7,8 @@ use clap::Parser as _;
 use mimalloc::MiMalloc;
 use rotabase::cli::{self, Arguments};
 
-/// RocksDB allocates with it, too. It gives back what a load has taken within ten seconds, which the system's keeps.
+/// RocksDB also uses this allocator. It returns the memory of a bulk load to the OS within ten seconds, whereas the
+/// system allocator keeps it.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

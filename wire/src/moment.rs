@@ -1,4 +1,5 @@
-//! Instants, spans of time and sizes, as people write and read them; PostgreSQL's ways.
+//! Parses and formats timestamps, durations, counts and sizes for the command line and the configuration, in
+//! PostgreSQL's notation.
 
 use std::time::Duration;
 
@@ -20,7 +21,7 @@ fn read(ty: PgType, text: &str) -> Result<Datum> {
     datetime::read(ty, text, &context)
 }
 
-/// Reads an instant; one without a time zone is in UTC. Microseconds since 2000-01-01 UTC.
+/// Parses a timestamp into microseconds since 2000-01-01 UTC. The time zone defaults to UTC.
 pub(crate) fn instant(text: &str) -> Result<i64> {
     match read(PgType::TimestampTz, text)? {
         Datum::TimestampTz(microseconds) => Ok(microseconds),
@@ -28,7 +29,7 @@ pub(crate) fn instant(text: &str) -> Result<i64> {
     }
 }
 
-/// Reads a span of time. A month has 30 days.
+/// Parses a non-negative interval. A month counts as 30 days.
 pub(crate) fn duration(text: &str) -> Result<Duration> {
     let Datum::Interval(interval) = read(PgType::Interval, text)? else {
         return Err(invalid(format!("\"{text}\" is no span of time")));
@@ -41,7 +42,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration> {
     microseconds.map(Duration::from_micros).ok_or_else(refused)
 }
 
-/// An instant to the second, in UTC.
+/// Formats a timestamp in UTC, truncated to seconds.
 pub(crate) fn show(microseconds: i64) -> String {
     let mut text = Vec::new();
     let whole = microseconds.div_euclid(datetime::SECOND) * datetime::SECOND;
@@ -50,7 +51,7 @@ pub(crate) fn show(microseconds: i64) -> String {
     format!("{}Z", String::from_utf8_lossy(&text))
 }
 
-/// A number with a comma between thousands.
+/// Formats a number with commas as thousands separators.
 pub(crate) fn count(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
@@ -66,7 +67,7 @@ pub(crate) fn count(number: u64) -> String {
 const UNITS: [(u64, &str); 4] =
     [(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "kB")];
 
-/// Reads a number of bytes, with one of PostgreSQL's units or without.
+/// Parses a size in bytes, with an optional PostgreSQL unit such as `MB`.
 pub(crate) fn bytes(text: &str) -> Option<u64> {
     let text = text.trim();
     let digits = text.trim_end_matches(|it: char| !it.is_ascii_digit());
@@ -77,7 +78,7 @@ pub(crate) fn bytes(text: &str) -> Option<u64> {
     digits.parse::<u64>().ok()?.checked_mul(unit)
 }
 
-/// Bytes in the largest unit of which there is at least one.
+/// Formats a size in the largest unit that it reaches, rounded down.
 pub(crate) fn size(bytes: u64) -> String {
     let (unit, name) = UNITS.into_iter().find(|(unit, _)| bytes >= *unit).unwrap_or((1, "bytes"));
     format!("{} {name}", bytes / unit)

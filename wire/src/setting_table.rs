@@ -1,19 +1,19 @@
-//! Every setting of `rotabase.toml` as people find it: what it is for, what its number counts, and whether the server
-//! has to be started again for it. A new setting has its row here.
+//! The description, unit and restart requirement of each setting in `rotabase.toml`. Every field of [`Config`] needs a
+//! row here.
 
 use rotabase_queries::catalog::ServerSettingRow;
 
 use crate::config::Config;
 
-/// What is shown of a setting beside its value.
+/// The metadata of a setting, used in `rotabase.settings` and the configuration template.
 #[derive(Debug)]
 pub(crate) struct SettingInfo {
     pub(crate) name: &'static str,
     unit: Option<&'static str>,
-    /// Whether a change of it waits for the next start.
+    /// Whether a change takes effect only after a restart.
     pub(crate) needs_restart: bool,
     pub(crate) description: &'static str,
-    /// What it may look like, where it has no default.
+    /// An example value for a setting that has no default.
     pub(crate) example: Option<&'static str>,
 }
 
@@ -27,7 +27,7 @@ const fn info(
     SettingInfo { name, unit, needs_restart, description, example }
 }
 
-/// All settings, in the order in which a file has them.
+/// All settings, in the order of the configuration template.
 #[rustfmt::skip]
 pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("listen", None, true, "Where PostgreSQL clients connect; port 0 picks a free one.", None),
@@ -70,7 +70,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("log_format", None, true, "How log lines look: text or json.", None),
 ];
 
-/// The settings of a server, for `rotabase.settings`.
+/// Returns the rows of `rotabase.settings` for a configuration.
 pub(crate) fn rows(config: &Config) -> Vec<ServerSettingRow> {
     let (values, defaults) = (config.values(), Config::default().values());
     let row = |setting: &SettingInfo| ServerSettingRow {
@@ -84,8 +84,8 @@ pub(crate) fn rows(config: &Config) -> Vec<ServerSettingRow> {
     SETTINGS.iter().map(row).collect()
 }
 
-/// A value without the password that a URL may have in it: `https://user:***@host`. Other settings hold none: keys are
-/// files, of which the name is shown.
+/// Masks the password in a URL, as in `https://user:***@host`. No other value holds a secret, because key settings
+/// contain only file paths.
 fn without_secret(value: &str) -> String {
     let Some((scheme, rest)) = value.split_once("://") else { return value.to_owned() };
     let authority = rest.split('/').next().unwrap_or_default();
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_left_out() {
+    fn url_passwords_are_masked() {
         assert_eq!(without_secret("s3://bucket/a"), "s3://bucket/a");
         assert_eq!(without_secret("https://me:pass@host/a@b"), "https://me:***@host/a@b");
         assert_eq!(without_secret("server.key"), "server.key");

@@ -1,4 +1,4 @@
-//! A server from its opened database to its clean stop, for `start` and for `demo`.
+//! Runs a server on an open database, from binding its ports to graceful shutdown. Used by `start` and `demo`.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -24,10 +24,10 @@ use crate::protocol::{
     AuthMethod, AuthPolicy, Listeners, LocalListener, Server, ServerConfig, Tls,
 };
 
-/// Where a server notes which HTTP port it got.
+/// The file in the data directory to which the server writes its HTTP port.
 const HTTP_PORT_FILE: &str = "http.port";
 
-/// How long HTTP answers that are being sent may hold up a stop.
+/// How long shutdown waits for in-flight HTTP responses.
 const HTTP_GRACE: Duration = Duration::from_secs(2);
 
 /// Responds to liveness probes on the HTTP port while the database is closed. A repair can take longer than a supervisor
@@ -54,7 +54,7 @@ impl Probes {
     }
 }
 
-/// A server that accepts connections.
+/// A running server: its PostgreSQL and HTTP listeners and their database.
 pub(crate) struct Serving {
     server: Server,
     http: HttpServer,
@@ -66,7 +66,7 @@ pub(crate) struct Serving {
 }
 
 impl Serving {
-    /// Starts to serve an open database.
+    /// Binds the ports and starts serving an open database.
     pub(crate) async fn start(
         database: Database,
         config: &Config,
@@ -118,13 +118,13 @@ impl Serving {
         Ok(Self { server, http, database, database_health, reloader, port_file, console })
     }
 
-    /// Where it listens, for clients and for HTTP.
+    /// Returns the PostgreSQL address and the HTTP address.
     pub(crate) fn addresses(&self) -> (SocketAddr, SocketAddr) {
         (self.server.address(), self.http.address())
     }
 
-    /// The lines that tell how to connect: the first can be pasted into a shell, the second opened in a browser. It
-    /// carries a key, which lets in without a password whom psql would let in so.
+    /// Returns the connection instructions to print: a psql command and, if the console is enabled, its URL. The URL's
+    /// key allows a login without a password for the roles that psql could use without one.
     pub(crate) fn invitation(&self) -> String {
         let address = self.server.address();
         let (host, port) = (reachable(address.ip()), address.port());
@@ -141,7 +141,8 @@ impl Serving {
         }
     }
 
-    /// Serves until the process is asked to stop, or cannot go on. Each hangup has it read its configuration again.
+    /// Serves until `asked` yields a stop signal or the database fails, and then shuts down. Each SIGHUP reloads the
+    /// configuration.
     pub(crate) async fn run(
         self,
         asked: impl Future<Output = &'static str>,
@@ -194,12 +195,12 @@ impl Serving {
     }
 }
 
-/// Listens for PostgreSQL clients.
+/// Binds the TCP port for PostgreSQL clients, and the Unix socket if one is configured.
 async fn listen(config: &Config) -> Result<Listeners, CliError> {
     let tcp = bind(config.listen).await?;
     let Some(directory) = &config.unix_socket_directory else { return Ok(tcp.into()) };
     let failed = |error| CliError::io(format!("listen in \"{}\"", directory.display()), error);
-    // The port may have been picked just now.
+    // The socket's name contains the actual port, which the OS may have just assigned.
     let port = tcp.local_addr().map_err(failed)?.port();
     let local = LocalListener::bind(directory, port).await.map_err(failed)?;
     tracing::info!(path = %local.path().display(), "listening for clients on this machine");
@@ -212,7 +213,7 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, CliError> {
         .map_err(|error| CliError::io(format!("listen on {address}"), error))
 }
 
-/// What the configuration says to the server of the protocol; certificates are read.
+/// Builds the protocol server's configuration, and loads the TLS certificates.
 pub(super) fn server_config(
     config: &Config,
     random: &dyn Random,
@@ -242,7 +243,7 @@ pub(super) fn server_config(
     })
 }
 
-/// What the configuration says of the console.
+/// Builds the console's options from the server configuration.
 pub(super) fn console_options(config: &Config) -> ConsoleOptions {
     let proof = |method| match method {
         AuthMethod::Trust => Proof::Nothing,
@@ -258,7 +259,8 @@ pub(super) fn console_options(config: &Config) -> ConsoleOptions {
     }
 }
 
-/// The address under which this machine reaches a server that listens on `address`.
+/// Returns the address at which a local client reaches a listener: loopback for a wildcard address, and otherwise
+/// `address` itself.
 fn reachable(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(address) if address.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -267,12 +269,13 @@ fn reachable(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Catches the signal that has a server read its configuration again, from now on: nobody ends it so.
+/// Installs the SIGHUP handler, so that the signal no longer terminates the process. Returns the stream of signals.
 pub(crate) fn hangups() -> Result<Signal, CliError> {
     signal(SignalKind::hangup()).map_err(|error| CliError::io("listen for signals", error))
 }
 
-/// Catches the signals that ask a process to stop, from now on; the future gives the first one.
+/// Installs the SIGTERM and SIGINT handlers immediately. The returned future yields the name of the first signal
+/// received.
 pub(crate) fn stop_signal() -> Result<impl Future<Output = &'static str>, CliError> {
     let catch =
         || io::Result::Ok((signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?));

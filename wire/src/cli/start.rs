@@ -1,4 +1,4 @@
-//! `rotabase start`.
+//! `rotabase start`: opens the database and serves it, restarting the process when corruption needs repair.
 
 use std::ffi::OsString;
 use std::net::SocketAddr;
@@ -20,13 +20,13 @@ use crate::database::{Database, DatabaseConfig, needs_repair};
 use crate::descriptors::Share;
 use crate::env::{SystemClock, SystemRandom};
 
-/// Starts the server and serves until it is asked to stop.
+/// Starts the server and serves until a signal or a fatal error stops it.
 pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let StartArguments { data, server, peer, join, replica } = arguments;
     let data = data.data.as_path();
     let mut settings = server.settings();
     settings.extend(peer.iter().map(|peer| ("peer".to_owned(), peer.clone())));
-    // Checked before a directory is made for it.
+    // Validate the configuration before creating the data directory.
     let source = Source { data: data.to_owned(), file: server.config.clone(), flags: settings };
     let mut config = source.load()?;
     let peer = peer_options(&config, data, join.as_deref())?;
@@ -51,7 +51,8 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         } else {
             Probes::default()
         };
-        // A new replica waits for an upstream, and for its projections, for as long as it takes.
+        // A new replica waits indefinitely for an upstream and for its projections, so a stop signal must interrupt
+        // both waits.
         let opened = tokio::select! {
             opened = Database::open_with(database_config) => opened?,
             _ = &mut asked_to_stop => return Ok(()),
@@ -84,12 +85,12 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     }
 }
 
-/// Starts the program again in this process, where clients find it as before: what is damaged is mended when the
-/// database is opened. Returns only if that cannot be done.
+/// Re-executes the program in this process with the same addresses, so that reopening the database repairs the
+/// corruption. Returns only if the `exec` fails.
 fn start_again((clients, http): (SocketAddr, SocketAddr)) -> CliError {
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     for (flag, address) in [("--listen", clients), ("--http", http)] {
-        // A port that was left to the system was picked once.
+        // Pass the bound address, so that port 0 does not select a different port.
         let value = arguments.iter().position(|argument| argument == flag).map(|at| at + 1);
         if let Some(value) = value.and_then(|at| arguments.get_mut(at)) {
             *value = address.to_string().into();
@@ -103,7 +104,7 @@ fn start_again((clients, http): (SocketAddr, SocketAddr)) -> CliError {
     CliError::io("start again", error)
 }
 
-/// How the node finds the others of its cluster; none for a node alone.
+/// Returns the cluster options, or `None` for a single node.
 fn peer_options(
     config: &Config,
     data: &Path,
@@ -127,7 +128,7 @@ fn peer_options(
     Ok(Some(PeerOptions { address, join: join.map_err(CliError::Cluster)?, security }))
 }
 
-/// How the database of a server is opened.
+/// Builds the database configuration from the server's settings.
 pub(crate) fn database_config(
     data: &Path,
     config: &Config,

@@ -1,4 +1,4 @@
-//! `rotabase promote` and `recover`: a directory that is left becomes a database.
+//! `rotabase promote` and `recover`: convert a surviving replica or cluster member into a standalone database.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub(super) struct RecoverArguments {
     yes: bool,
 }
 
-/// Makes a database of a read replica.
+/// Converts a read replica into a writable single-node database.
 pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
     let data = maintain::existing(&arguments.data.data)?.to_owned();
     let survivor = examine(&data)?;
@@ -61,7 +61,7 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
     )
 }
 
-/// Makes a lone database of one member of a cluster.
+/// Converts a cluster member into a single-node database after permanent quorum loss.
 pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     let data = maintain::existing(&arguments.data.data)?.to_owned();
     let survivor = examine(&data)?;
@@ -108,7 +108,7 @@ fn required_archive(
     Ok(archive)
 }
 
-/// Says what is there and what may be missing.
+/// Prints how current the surviving data is, and which acknowledged writes may be lost.
 fn tell(survivor: &Survivor, others: &str) -> Result<(), CliError> {
     let newest = survivor.newest.map_or_else(|| "none".to_owned(), moment::show);
     match &survivor.complete {

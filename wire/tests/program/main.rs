@@ -1,4 +1,4 @@
-//! The program from outside: its commands, its signals, its settings.
+//! Black-box tests of the `rotabase` executable: its subcommands, signals and settings.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
@@ -125,7 +125,7 @@ fn a_second_process_on_a_directory_is_refused() {
 }
 
 #[test]
-fn flags_override_the_environment_and_that_the_file() {
+fn flags_override_environment_which_overrides_file() {
     let directory = directory();
     fs::write(
         directory.path().join("rotabase.toml"),
@@ -183,7 +183,7 @@ fn init_makes_a_database_once_and_verify_and_rebuild_leave_it_sound() {
 }
 
 #[test]
-fn a_port_in_use_is_said() {
+fn port_in_use_is_reported() {
     let directory = directory();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
@@ -220,7 +220,7 @@ fn the_demo_shows_violations_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn who_connects_where_is_checked() {
+fn login_checks_role_password_and_database() {
     let directory = directory();
     let started = Started::new(directory.path(), &[]);
     let created = started.psql("CREATE ROLE anna LOGIN PASSWORD 'secret'");

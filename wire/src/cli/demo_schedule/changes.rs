@@ -1,10 +1,10 @@
-//! What two planners have done to the schedule, each for a reason. Some of it went wrong.
+//! The edits that the demo's two planners make, each with a note. Some deliberately cause violations.
 
 use super::network::airport_ground;
 use super::plan::Schedule;
 use super::{CARRIER, Step, date, leg_id, rotation_id, run};
 
-/// The roles of the demo: two planners, and a guest who only looks.
+/// The SQL that creates the demo's roles: two planners and a read-only guest.
 pub(super) const ROLES: &str = "\
     CREATE ROLE planners;
     GRANT ALL ON ALL TABLES IN SCHEMA public TO planners;
@@ -13,7 +13,7 @@ pub(super) const ROLES: &str = "\
     CREATE ROLE guest LOGIN;
     GRANT SELECT ON ALL TABLES IN SCHEMA public TO guest";
 
-/// The changes, in the order in which they are made.
+/// Returns the planners' edits in execution order.
 pub(super) fn steps(schedule: &Schedule) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut change = |role, note: &str, sql: String| {
@@ -28,7 +28,7 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<Step> {
     );
     change("ben", "gate at DEL closes earlier", gate);
     change("anna", "later slots at JFK", moved(&legs(schedule, "JFK", 2..5, "359"), 10));
-    // The airport's minimum counts at LHR, the airplane's at NAP.
+    // These edits violate the airport's minimum ground time at LHR, and the airplane's at NAP.
     let slots = legs(schedule, "LHR", 2..5, "320");
     let by = standing(schedule, &slots, airport_ground("LHR") - 15);
     change("ben", "earlier slots at LHR", moved(&slots, by));
@@ -50,7 +50,7 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<Step> {
     steps
 }
 
-/// The legs that leave an airport after a turn, one each day.
+/// Returns, for each of `days`, the index of the first leg that departs from `airport` after a turnaround.
 fn legs(
     schedule: &Schedule,
     airport: &str,
@@ -60,7 +60,7 @@ fn legs(
     days.filter_map(|day| schedule.turn(airport, day, aircraft_type)).collect()
 }
 
-/// By how many minutes legs have to move, so that the first of them stands only so long before.
+/// Returns the shift in minutes that leaves the first of `legs` with `minutes` of ground time before its departure.
 fn standing(schedule: &Schedule, legs: &[usize], minutes: i64) -> i64 {
     legs.first().map_or(0, |leg| minutes - schedule.ground(*leg))
 }

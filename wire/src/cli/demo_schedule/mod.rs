@@ -1,5 +1,5 @@
-//! The schedule of the demo: four weeks around a day, the same every time for the same day. Two planners have changed
-//! some of it, with mistakes that validation finds.
+//! Generates the demo's schedule: four weeks around a given day, deterministic for that day. It includes edits by two
+//! planners, some of which cause violations.
 
 mod changes;
 mod network;
@@ -15,16 +15,16 @@ use plan::Schedule;
 /// The carrier of all flights.
 const CARRIER: &str = "RB";
 
-/// What makes a part of the schedule, as the role that does it.
+/// One SQL script that loads part of the demo, and the role that runs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
     pub(crate) role: &'static str,
     pub(crate) sql: String,
-    /// The rows that a COPY takes.
+    /// The input data, if the statement is a COPY.
     pub(crate) rows: Option<String>,
 }
 
-/// All steps, around a day that is given in days since 2000-01-01.
+/// Returns the steps that load a schedule centred on `today`, in days since 2000-01-01.
 pub(crate) fn steps(today: i64) -> Vec<Step> {
     let schedule = Schedule::new(today);
     let mut steps = vec![
@@ -106,13 +106,13 @@ fn leg_id(place: usize) -> String {
     format!("00000000-0000-4000-9000-{:012}", place + 1)
 }
 
-/// A day since 2000-01-01 as text.
+/// Formats days since 2000-01-01 as `YYYY-MM-DD`.
 fn date(day: i64) -> String {
     let calendar::Civil { year, month, day } = calendar::civil(day);
     format!("{year:04}-{month:02}-{day:02}")
 }
 
-/// Minutes since the beginning of a day as text.
+/// Formats the UTC timestamp that is `minutes` after the start of `day`.
 fn instant(day: i64, minutes: i64) -> String {
     let (day, minute) = (day + minutes.div_euclid(1440), minutes.rem_euclid(1440));
     format!("{} {:02}:{:02}Z", date(day), minute / 60, minute % 60)
@@ -125,14 +125,14 @@ mod tests {
     use super::network::airport_ground;
     use super::*;
 
-    /// Days around which clocks are put forward, put back, and left alone, and one at the end of a year.
+    /// Returns test dates near the start and end of daylight saving time, in midsummer, and at the end of a year.
     fn days() -> [i64; 4] {
         [(2027, 3, 25), (2026, 10, 26), (2026, 7, 8), (2026, 12, 31)]
             .map(|(year, month, day)| calendar::days(year, month, day))
     }
 
     #[test]
-    fn airplanes_are_where_they_have_to_be() {
+    fn base_schedule_keeps_continuity_and_ground_times() {
         for today in days() {
             let schedule = Schedule::new(today);
             let mut last: BTreeMap<usize, &plan::PlannedLeg> = BTreeMap::new();
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn it_has_the_size_of_an_airline() {
+    fn schedule_has_the_expected_airplane_and_leg_counts() {
         for today in days() {
             let schedule = Schedule::new(today);
             assert_eq!(schedule.airplanes.len(), 60);
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_the_same_every_time() {
+    fn schedule_is_deterministic_for_a_day() {
         let [today, other, ..] = days();
         assert_eq!(steps(today), steps(today));
         assert_ne!(steps(today), steps(other));

@@ -1,13 +1,12 @@
-//! What the airline flies each day, the same every day: from its hub and back in waves, so that passengers can change.
+//! The demo airline's daily flight pattern: round trips from the hub, in waves that let passengers connect.
 //!
-//! A duty is a day's work of one airplane. The duties of a fleet form a ring, each beginning where the one before has
-//! ended: an airplane that takes the next one every day is always where it has to be.
+//! A duty is one airplane's legs for one day. A fleet's duties form a cycle in which each starts where the previous one
+//! ends, so an airplane that flies the next duty each day keeps its continuity.
 
 /// The airport where most flights begin or end.
 pub(super) const HUB: &str = "FRA";
 
-/// An airport: code, time zone, the minutes that airplanes have to stand there, and how many hours its clocks are ahead
-/// of the hub's in winter.
+/// An airport's code, time zone, minimum ground time in minutes, and offset in hours from the hub's time in winter.
 pub(super) type Airport = (&'static str, &'static str, i64, i64);
 
 pub(super) const AIRPORTS: [Airport; 33] = [
@@ -46,18 +45,18 @@ pub(super) const AIRPORTS: [Airport; 33] = [
     ("ZRH", "Europe/Zurich", 40, 0),
 ];
 
-/// Airplanes of one type that share a ring of duties; one more of them is kept in reserve.
+/// Airplanes of one type that share a cycle of duties, plus any reserve airplanes.
 pub(super) struct Fleet {
-    /// What its rotations are called.
+    /// The prefix of the fleet's rotation names.
     pub(super) name: &'static str,
     pub(super) aircraft_type: &'static str,
-    /// The minutes that its airplanes have to stand between two legs.
+    /// The minimum ground time of the fleet's airplanes, in minutes.
     pub(super) ground: i64,
-    /// What its registrations begin with.
+    /// The prefix of the fleet's registrations.
     pub(super) registrations: &'static str,
-    /// How many airplanes of the same letters come before.
+    /// The number of registrations with the same prefix that earlier fleets use.
     pub(super) before: usize,
-    /// The airplanes without a duty.
+    /// The number of reserve airplanes, which have no duty.
     pub(super) reserve: usize,
     pub(super) duties: Vec<Duty>,
 }
@@ -65,22 +64,22 @@ pub(super) struct Fleet {
 /// A day's legs of one airplane.
 pub(super) type Duty = Vec<DutyLeg>;
 
-/// A leg of a duty. Times are minutes since the hub's midnight at the beginning of the duty's day.
+/// A leg of a duty. Times are minutes after midnight, hub time, on the duty's day.
 #[derive(Clone, Debug)]
 pub(super) struct DutyLeg {
     pub(super) number: usize,
-    /// The days from the duty's to that on which the flight begins, where it begins.
+    /// The offset in days from the duty's day to the flight's local day of origin.
     pub(super) day: i64,
     pub(super) from: &'static str,
     pub(super) to: &'static str,
     pub(super) departure: i64,
     pub(super) arrival: i64,
     pub(super) service: char,
-    /// Whether it is one of two that are left out on Saturdays.
+    /// Whether the leg belongs to a round trip that does not operate on Saturdays.
     pub(super) rests_on_saturdays: bool,
 }
 
-/// An airport that is reached from the hub: code, minutes there and back, and its first flight number.
+/// A destination served from the hub: its code, outbound and return block times in minutes, and first flight number.
 type Spoke = (&'static str, i64, i64, usize);
 
 const EUROPE: [Spoke; 12] = [
@@ -110,17 +109,17 @@ const SOUTH: [Spoke; 9] = [
     ("AGP", 175, 170, 760),
 ];
 
-/// When a wave of departures begins at the hub, and how far waves are apart.
+/// The time of the first departure wave in minutes after midnight. `WAVE` is the interval between waves.
 const FIRST_WAVE: i64 = 390;
 const WAVE: i64 = 120;
 
-/// The wave before which the last trip of a day is over.
+/// The index of the wave by which the day's last trip must have ended.
 const LAST_WAVE: i64 = 8;
 
-/// What airplanes stand at the hub at least between two short trips.
+/// The minimum ground time at the hub between two short-haul trips, in minutes.
 const HUB_GROUND: i64 = 50;
 
-/// All fleets.
+/// Returns all fleets with their duties.
 pub(super) fn fleets() -> Vec<Fleet> {
     let fleet = |name, aircraft_type, ground, registrations, before, reserve, duties| Fleet {
         name,
@@ -140,8 +139,8 @@ pub(super) fn fleets() -> Vec<Fleet> {
     ]
 }
 
-/// Legs of one flight, one after the other: where it begins and when, then for each leg the airport that it leads to,
-/// its minutes, and the minutes on the ground behind it.
+/// Builds the consecutive legs of one flight. Each item of `legs` holds the arrival airport, the block time and the
+/// following ground time, in minutes.
 fn flight(
     number: usize,
     from: &'static str,
@@ -162,7 +161,7 @@ fn flight(
     legs.iter().map(leg).collect()
 }
 
-/// A flight from the hub and one back, with the next number.
+/// Builds a round trip from the hub. The return flight gets the next flight number.
 fn there_and_back(
     number: usize,
     to: &'static str,
@@ -174,7 +173,7 @@ fn there_and_back(
     duty
 }
 
-/// Some flights stop on their way, and are back on the next day.
+/// Returns the Asian duties. Some flights have an intermediate stop and return the next day.
 fn asia() -> Vec<Duty> {
     vec![
         flight(144, HUB, 810, &[("DEL", 450, 130), ("BKK", 250, 0)]),
@@ -186,7 +185,7 @@ fn asia() -> Vec<Duty> {
     ]
 }
 
-/// Out around noon, back in the morning.
+/// Returns the North American duties, which depart around noon and return the next morning.
 fn america() -> Vec<Duty> {
     vec![
         there_and_back(870, "JFK", 660, [530, 130, 440]),
@@ -199,7 +198,7 @@ fn america() -> Vec<Duty> {
     ]
 }
 
-/// The first and the last flights of the day between the hub and other German airports, and mail at night.
+/// Returns the duties between the hub and other German airports, including night mail flights.
 fn domestic() -> Vec<Duty> {
     let trip = |number, to, departure, minutes| {
         there_and_back(number, to, departure, [minutes, 40, minutes])
@@ -230,8 +229,8 @@ fn domestic() -> Vec<Duty> {
     ]
 }
 
-/// Trips from the hub and back, from wave to wave. Every third airplane is elsewhere for the night, and the last duty
-/// is to stand by.
+/// Builds `count` duties of round trips from the hub, aligned to the waves. Every third duty ends with a night stop
+/// away from the hub, and the last one is an empty standby duty.
 fn short_trips(count: usize, ground: i64, spokes: &[Spoke]) -> Vec<Duty> {
     let mut board = Numbers { spokes, next: 0, given: vec![0; spokes.len()] };
     let mut duties = Vec::new();
@@ -249,7 +248,7 @@ fn short_trips(count: usize, ground: i64, spokes: &[Spoke]) -> Vec<Duty> {
         let last = LAST_WAVE - i64::from(stays_away);
         while let Some((number, spoke, waves)) = board.trip(ground, last - wave) {
             let (to, there, back, _) = spoke;
-            // What is left of the time until the next wave is spent half there and half at the hub.
+            // Split the slack before the next wave evenly between the destination and the hub.
             let least = turn(to, ground);
             let spare = waves * WAVE - HUB_GROUND - there - least - back;
             let stands = least + spare / 10 * 5;
@@ -272,17 +271,17 @@ fn short_trips(count: usize, ground: i64, spokes: &[Spoke]) -> Vec<Duty> {
     duties
 }
 
-/// What an airplane stands somewhere at least, and five minutes more.
+/// Returns the planned turnaround time in minutes: the greater of the airport's and the airplane's minimum, plus five.
 fn turn(airport: &str, ground: i64) -> i64 {
     airport_ground(airport).max(ground) + 5
 }
 
-/// The minimum of an airport.
+/// Returns an airport's minimum ground time in minutes.
 pub(super) fn airport_ground(code: &str) -> i64 {
     AIRPORTS.iter().find(|(other, ..)| *other == code).map_or(0, |it| it.2)
 }
 
-/// Gives spokes in turn, and each flight to them its number.
+/// Selects destinations round-robin and assigns their flight numbers.
 struct Numbers<'s> {
     spokes: &'s [Spoke],
     next: usize,
@@ -290,7 +289,8 @@ struct Numbers<'s> {
 }
 
 impl Numbers<'_> {
-    /// The next spoke that an airplane can reach and come back from in so many waves, and how many it takes.
+    /// Selects the next destination whose round trip fits in `waves_max` waves. Returns the flight number, the
+    /// destination and the waves needed.
     fn trip(&mut self, ground: i64, waves_max: i64) -> Option<(usize, Spoke, i64)> {
         let waves = |&(code, there, back, _): &Spoke| {
             (there + back + turn(code, ground) + HUB_GROUND + WAVE - 1) / WAVE
@@ -300,7 +300,7 @@ impl Numbers<'_> {
         Some((self.number(place), self.spokes[place], waves(&self.spokes[place])))
     }
 
-    /// The next spoke that is near enough for the night.
+    /// Selects the next destination that is close enough for a night stop. Returns it with its flight number.
     fn night(&mut self) -> (usize, Spoke) {
         let mut places = (0..self.spokes.len()).map(|step| (self.next + step) % self.spokes.len());
         let place = places.find(|place| self.spokes[*place].1 <= 125).unwrap_or(0);
@@ -326,7 +326,7 @@ mod tests {
         assert_eq!(airplanes, 60);
     }
 
-    /// An airplane can take the next duty every day, also where clocks are put forward by an hour in between.
+    /// Each duty can follow the previous one, even if the clocks go forward an hour overnight.
     #[test]
     fn duties_form_rings() {
         for fleet in fleets() {
@@ -344,7 +344,7 @@ mod tests {
                         );
                     }
                 }
-                // The next duty is that of the next day.
+                // The next duty is flown one day later.
                 if let Some(last) = &mut before {
                     last.arrival -= 1440;
                 }
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn flights_have_numbers_of_their_own() {
+    fn flight_numbers_are_unique_per_departure_airport() {
         let mut seen = BTreeSet::new();
         for leg in fleets().iter().flat_map(|fleet| fleet.duties.iter().flatten()) {
             assert!(seen.insert((leg.number, leg.from)), "{leg:?}");

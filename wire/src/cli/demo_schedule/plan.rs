@@ -1,13 +1,13 @@
-//! Four weeks of an airline: who flies what, in rotations of a week, and what is still open.
+//! Expands the daily flight pattern into four weeks of airplanes, weekly rotations, charters and open legs.
 
 use rotabase_queries::types::datetime::calendar;
 
 use super::network::{DutyLeg, Fleet, HUB, fleets};
 
-/// The days that are planned, from the day that is asked for.
+/// The scheduled days, relative to the reference day.
 pub(super) const DAYS: std::ops::Range<i64> = -14..14;
 
-/// An airplane of the plan.
+/// An airplane of the demo. `ground` is its minimum ground time in minutes.
 #[derive(Clone, Debug)]
 pub(super) struct Airplane {
     pub(super) registration: String,
@@ -15,20 +15,20 @@ pub(super) struct Airplane {
     pub(super) ground: i64,
 }
 
-/// A rotation and the place of the airplane that flies it, if there is one.
+/// A rotation, with the index of its assigned airplane if it has one.
 #[derive(Clone, Debug)]
 pub(super) struct Rotation {
     pub(super) name: String,
     pub(super) airplane: Option<usize>,
 }
 
-/// A leg; times are minutes since midnight, UTC, at the beginning of the day that the plan is made around.
+/// A dated leg. Times are minutes after midnight UTC on the reference day.
 #[derive(Clone, Debug)]
 pub(super) struct PlannedLeg {
-    /// The place of its rotation; none for an open leg.
+    /// The index of the leg's rotation, or `None` for an open leg.
     pub(super) rotation: Option<usize>,
     pub(super) number: usize,
-    /// The day of its flight, from the day that the plan is made around.
+    /// The flight's day of origin, relative to the reference day.
     pub(super) day: i64,
     pub(super) from: &'static str,
     pub(super) to: &'static str,
@@ -38,10 +38,10 @@ pub(super) struct PlannedLeg {
     pub(super) aircraft_type: &'static str,
 }
 
-/// All of it, as it is before anybody changes anything.
+/// The demo's base schedule, before the planners' edits.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Schedule {
-    /// The day that it is made around, since 2000-01-01.
+    /// The reference day on which the schedule is centred, in days since 2000-01-01.
     pub(super) today: i64,
     pub(super) airplanes: Vec<Airplane>,
     pub(super) rotations: Vec<Rotation>,
@@ -73,7 +73,7 @@ impl Schedule {
         }
     }
 
-    /// The duties of an airplane, one of the ring after the other. A rotation ends with a week.
+    /// Adds an airplane's legs, advancing through the fleet's duty cycle each day. Each ISO week starts a new rotation.
     fn add_duties(&mut self, fleet: &Fleet, place: usize, airplane: usize) {
         let count = i64::try_from(fleet.duties.len()).unwrap_or(1);
         let place_now = i64::try_from(place).unwrap_or(0);
@@ -117,7 +117,7 @@ impl Schedule {
         });
     }
 
-    /// To the islands and back, every other day. They have rotations, but no airplanes.
+    /// Adds charter trips to Palma on every other day. They have rotations but no airplanes.
     fn add_charters(&mut self) {
         for (place, day) in DAYS.step_by(2).enumerate() {
             self.rotations
@@ -147,7 +147,8 @@ impl Schedule {
         }
     }
 
-    /// Flights for a fair in the week to come that nobody flies yet: a pair each day. Two have numbers that others have.
+    /// Adds a daily pair of open legs for a trade fair in the coming week. One pair deliberately reuses existing flight
+    /// numbers.
     fn add_open_legs(&mut self) {
         for day in 1..8 {
             let (to, minutes) = if day % 2 == 1 { ("MUC", 60) } else { ("HAM", 65) };
@@ -173,7 +174,7 @@ impl Schedule {
         }
     }
 
-    /// The place of the leg that follows a turn at an airport, on a day and by a type: the first one of that day.
+    /// Returns the index of the day's first leg of `aircraft_type` that departs from `airport` after a turnaround.
     pub(super) fn turn(&self, airport: &str, day: i64, aircraft_type: &str) -> Option<usize> {
         let places = 1..self.legs.len();
         let mut turns = places.filter(|place| {
@@ -189,14 +190,14 @@ impl Schedule {
         turns.next()
     }
 
-    /// The minutes between a leg and the one before it in its rotation.
+    /// Returns the ground time in minutes before the leg at index `place`.
     pub(super) fn ground(&self, place: usize) -> i64 {
         self.legs[place].departure - self.legs[place - 1].arrival
     }
 }
 
-/// The minutes that clocks at the hub are ahead of UTC at noon: summer time is from the last Sunday in March to the last
-/// one in October.
+/// Returns the hub's UTC offset in minutes at noon on `day`. Daylight saving time lasts from the last Sunday in March
+/// to the last Sunday in October.
 fn hub_offset(day: i64) -> i64 {
     let year = calendar::civil(day).year;
     let [begin, end] = [3, 10].map(|month| {
