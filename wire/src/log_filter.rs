@@ -27,7 +27,7 @@ pub(crate) fn filter(level: &str) -> Result<EnvFilter, String> {
     let level = if level.eq_ignore_ascii_case("off") {
         "off".to_owned()
     } else {
-        // A bare level does not apply to openraft, which would log every step of every shard.
+        // With a bare level, limit openraft to errors. It would otherwise log every step of every shard.
         let quiet = if level.contains(['=', ',']) { "" } else { ",openraft=error" };
         // Session logging has its own settings, so it stays enabled at every level.
         format!("{level}{quiet},{LOG_TARGET}=info")

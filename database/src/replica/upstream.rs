@@ -31,7 +31,7 @@ pub(crate) const BARRIER: &str = "rotabase.barrier";
 /// Like [`BARRIER`], but covers every change with a timestamp up to now, acknowledged or not.
 pub(crate) const INSTANT_BARRIER: &str = "rotabase.instant_barrier";
 
-/// The setting through which a backup notifies the node that it has completed.
+/// The setting that a backup queries with `SHOW` to notify the node that it has saved all entries so far.
 pub(crate) const BACKED_UP: &str = "rotabase.backed_up";
 
 /// The timeout for establishing a connection.
@@ -199,7 +199,7 @@ impl Upstream {
         Ok(Entries(Box::pin(stream.ready_chunks(MESSAGES_AT_ONCE))))
     }
 
-    /// Queries the positions of a barrier. `name` is [`BARRIER`] or [`INSTANT_BARRIER`].
+    /// Queries the positions of a barrier. `name` is a setting such as [`BARRIER`].
     pub(crate) async fn barrier(&self, name: &str) -> Result<Positions, UpstreamError> {
         let answer = self.client.simple_query(&format!("SHOW {name}")).await?;
         let text = answer.iter().find_map(|message| match message {
