@@ -1,8 +1,7 @@
 //! Rotabase: a flight schedule database that speaks the PostgreSQL protocol.
 //!
 //! This crate is the server around [`rotabase_database`]. It owns the sockets, the configuration file and the command
-//! line, and delegates statements and storage to that library. It re-exports the library's API, so a program needs to
-//! depend only on `rotabase`.
+//! line, and delegates statements and storage to that library. It also re-exports the library's API.
 //!
 //! # The life of a connection
 //!
