@@ -82,7 +82,8 @@ pub struct ConsoleOptions {
     pub plain_networks: Vec<Network>,
     /// The reverse proxies whose `X-Forwarded-For` and `X-Forwarded-Proto` headers identify the client.
     pub trusted_proxies: Vec<Network>,
-    /// The authentication required with the startup key, for local and for remote clients.
+    /// Whether a client that presents the startup key (see `Console::key`) also needs a password. The first element
+    /// applies to local clients, and the second to remote clients.
     pub proofs: [Proof; 2],
     /// For development: a directory from which to serve the assets instead of the embedded ones.
     pub directory: Option<PathBuf>,

@@ -39,7 +39,7 @@ pub enum Bug {
     ResumeOffByOne,
     /// A read replica that reconnects misses the next log entry.
     RowsResumeGap,
-    /// A multi-shard transaction becomes visible one shard at a time.
+    /// The bug that makes a multi-shard transaction visible one shard at a time instead of atomically.
     HalfShown,
     /// A restarted node resumes its former leadership without an election.
     LeaderRestored,

@@ -93,7 +93,7 @@ pub(crate) struct CommandSink {
     notices: Vec<Notice>,
     /// The airports that the input's legs use.
     airports: Airports,
-    /// Where the ids of the legs come from, in the commands that are sent from now on.
+    /// The current source of leg ids, which is copied into each chunk when the chunk is sent.
     pub(crate) leg_ids: LegIdSource,
 }
 

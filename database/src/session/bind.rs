@@ -129,7 +129,8 @@ async fn bind_again(
     Ok(bound)
 }
 
-/// Plans a part of a running statement.
+/// Plans `part`, a statement nested in the running statement `whole`, such as a data-modifying CTE or the statement
+/// under `EXPLAIN`.
 pub(crate) async fn plan_part(
     whole: &Arc<BoundStatement>,
     statement: &running::Statement,

@@ -190,7 +190,7 @@ async fn load(
     Ok(own)
 }
 
-/// Ends the outage once the storage responds again.
+/// Polls the storage during an outage, and clears the outage once the storage responds again.
 async fn probe(location: Location, databases: Vec<String>, state: Arc<Mutex<State>>) {
     loop {
         tokio::time::sleep(PROBE_INTERVAL).await;

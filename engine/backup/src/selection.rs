@@ -42,7 +42,8 @@ pub(crate) struct Survey {
     latest_named: u64,
     /// The upper bound for timestamps, in microseconds.
     latest: Option<i64>,
-    /// The timestamps shortly before the upper bound and after it.
+    /// The log's timestamps that exceed `latest` or are within `ROOM_MICROSECONDS` below it. A restore may have to
+    /// lower them, so that all timestamps stay in order and none exceeds `latest`.
     late: BTreeSet<u64>,
 }
 

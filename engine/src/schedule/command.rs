@@ -27,7 +27,7 @@ pub enum Command {
     ChangeAirplane {
         /// The new aircraft type. `Some(None)` clears it.
         aircraft_type: Option<Option<AircraftType>>,
-        /// The new minimum ground time.
+        /// The minimum ground time to set, or `None` to keep the current one.
         minimum_ground_time: Option<MinimumGroundTime>,
         /// The rotation that replaces the current one. `Some(None)` unassigns it. Naming a rotation that is already
         /// assigned keeps all of the airplane's rotations.

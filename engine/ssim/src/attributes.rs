@@ -40,7 +40,7 @@ const ARRIVAL_DIFFERS: u8 = 1 << 1;
 /// Flags a blank passenger time.
 const DEPARTURE_BLANK: u8 = 1 << 2;
 const ARRIVAL_BLANK: u8 = 1 << 3;
-/// Flags an aircraft arrival at midnight that is written as `0000` of the next day instead of `2400`.
+/// The flag bit for an aircraft arrival at midnight that is written as `0000` of the next day instead of `2400`.
 const MIDNIGHT_STARTS: u8 = 1 << 4;
 /// Like [`MIDNIGHT_STARTS`], for the passenger arrival.
 const PASSENGER_MIDNIGHT_STARTS: u8 = 1 << 5;

@@ -29,7 +29,7 @@ pub(super) fn of_segment(before: Option<Carrier>, element: &str, data: &str) -> 
     }
 }
 
-/// Whether a segment data element can name the operating carrier.
+/// Returns whether `element` identifies a kind of segment data that can name the operating carrier.
 pub(super) fn is_named_by(element: &str) -> bool {
     matches!(element, OPERATED_FLIGHT | DISCLOSURE)
 }

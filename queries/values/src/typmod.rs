@@ -150,7 +150,7 @@ impl IntervalFields {
         let place = |name: &str| Self::ORDER.iter().position(|(it, _)| *it == name);
         let start = place(first)?;
         let end = place(last.unwrap_or(first))?;
-        // Years and months do not mix with days and times.
+        // Reject a reversed range, and one that mixes years or months with days or times, such as `MONTH TO DAY`.
         if end < start || (start < 2) != (end < 2) {
             return None;
         }

@@ -47,7 +47,7 @@ impl<K: Copy + Ord, V: Copy> Sequence<K, V> {
         visit(member, next)
     }
 
-    /// The values of the first and the last member.
+    /// Returns the values of the members that depart first and last, or `None` if the sequence is empty.
     pub(super) fn ends(&self) -> Option<(V, V)> {
         Some((*self.order.first_key_value()?.1, *self.order.last_key_value()?.1))
     }

@@ -47,7 +47,8 @@ struct Rewriter<'a> {
     open: Vec<Parenthesis>,
 }
 
-/// Rewrites the tokens of a query or a writing statement. Copies nothing if no such clause can occur in them.
+/// Rewrites the clauses that `sqlparser` cannot represent, such as `SEARCH` and `CYCLE`, in the tokens of a query or a
+/// writing statement. Borrows the tokens unchanged if they contain no keyword of such a clause.
 pub(super) fn rewrite_clauses<'a>(cursor: &TokenCursor<'a>) -> Result<Cow<'a, [TokenWithSpan]>> {
     let tokens = cursor.rest();
     let mut words = tokens.iter().filter_map(word_of);

@@ -40,47 +40,47 @@ macro_rules! arguments {
 }
 
 arguments! {
-    /// A `bool`.
+    /// Reads a `bool` argument.
     bool: bool, Datum::Bool(it) => *it, "boolean";
-    /// An `int2`.
+    /// Reads an `int2` argument.
     int2: i16, Datum::Int2(it) => *it, "smallint";
-    /// An `int4`.
+    /// Reads an `int4` argument.
     int4: i32, Datum::Int4(it) => *it, "integer";
-    /// An `int8`.
+    /// Reads an `int8` argument.
     int8: i64, Datum::Int8(it) => *it, "bigint";
-    /// A `float4`.
+    /// Reads a `float4` argument.
     float4: f32, Datum::Float4(it) => *it, "real";
-    /// A `float8`.
+    /// Reads a `float8` argument.
     float8: f64, Datum::Float8(it) => *it, "double precision";
-    /// A `numeric`.
+    /// Reads a `numeric` argument.
     numeric: &Numeric, Datum::Numeric(it) => it, "numeric";
-    /// A string type.
+    /// Reads a string argument.
     text: &str, Datum::Text(it) => it, "text";
-    /// A `"char"`.
+    /// Reads a `"char"` argument.
     char: u8, Datum::Char(it) => *it, "\"char\"";
-    /// A `bytea`.
+    /// Reads a `bytea` argument.
     bytea: &[u8], Datum::Bytea(it) => it, "bytea";
-    /// A `date`.
+    /// Reads a `date` argument.
     date: i32, Datum::Date(it) => *it, "date";
-    /// A `time`.
+    /// Reads a `time` argument.
     time: i64, Datum::Time(it) => *it, "time";
-    /// A `timetz`.
+    /// Reads a `timetz` argument.
     time_tz: (i64, i32), Datum::TimeTz(time, zone) => (*time, *zone), "time with time zone";
-    /// A `timestamp`.
+    /// Reads a `timestamp` argument.
     timestamp: i64, Datum::Timestamp(it) => *it, "timestamp";
-    /// A `timestamptz`.
+    /// Reads a `timestamptz` argument.
     timestamp_tz: i64, Datum::TimestampTz(it) => *it, "timestamp with time zone";
-    /// An `interval`.
+    /// Reads an `interval` argument.
     interval: Interval, Datum::Interval(it) => *it, "interval";
-    /// An `oid` or a `reg*`.
+    /// Reads an `oid` or a `reg*` argument.
     oid: u32, Datum::Oid(it) => *it, "oid";
-    /// A `json`.
+    /// Reads a `json` argument.
     json: &Arc<str>, Datum::Json(it) => it, "json";
-    /// A `jsonb`.
+    /// Reads a `jsonb` argument.
     jsonb: &Arc<Jsonb>, Datum::Jsonb(it) => it, "jsonb";
-    /// An array.
+    /// Reads an array argument.
     array: &Arc<ArrayValue>, Datum::Array(it) => it, "array";
-    /// A record.
+    /// Reads a record argument.
     record: &[(PgType, Datum)], Datum::Record(it) => it, "record";
 }
 

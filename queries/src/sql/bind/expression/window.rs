@@ -275,7 +275,7 @@ impl Binder<'_> {
             }
         };
         let bound = self.in_clause(Clause::WindowFrame, |binder| binder.bind_expr(offset))?;
-        // A RANGE offset is never rounded to the type of the key.
+        // Reject a `RANGE` offset that has no implicit cast to the offset type of the sort key, instead of rounding it.
         let given = bound.ty();
         if let (FrameUnit::Range, [key]) = (unit, order)
             && !can_coerce(&[given], &[wanted], CoercionContext::Implicit)

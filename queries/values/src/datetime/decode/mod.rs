@@ -64,7 +64,7 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    /// Days since 2000-01-01.
+    /// Returns the date fields as a number of days since 2000-01-01.
     pub(super) fn days(&self) -> i64 {
         calendar::days(self.year, self.month, self.day)
     }
