@@ -1,4 +1,4 @@
-// The address holds the view, so copying it is sharing it. Without one, the board opens as it was left.
+// Stores the view in the URL so that it can be shared. A URL without a query restores the last view.
 
 import { LAST } from './early.js';
 import { setZone } from './tools.js';
@@ -7,14 +7,14 @@ import { HOUR, isoTime } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
-/** How long nothing moves before the address follows. */
+/** The idle time before the URL is updated, in milliseconds. */
 const RESTS_FOR = 300;
 
-/** The legs that an address names at most. */
+/** The maximum number of selected legs in the URL. */
 const PICKED_MAX = 20;
 
 /**
- * The view as the query of an address.
+ * Returns the current view as a URL query string.
  * @param {Board} board
  */
 export function currentView(board) {
@@ -32,12 +32,12 @@ export function currentView(board) {
     if (board.remote.asOf) query.set('as_of', board.remote.asOf);
     if (board.past.comparedWith) query.set('with', board.past.comparedWith);
     for (const id of [...board.picked].slice(0, PICKED_MAX)) query.append('leg', id);
-    // Colons and slashes mean nothing in a query, and addresses are read by people.
+    // Colons and slashes are legal in a query, so leave them unescaped for readability.
     return query.toString().replaceAll('%3A', ':').replaceAll('%2F', '/');
 }
 
 /**
- * Shows what an address says; what it does not say stays as it is.
+ * Opens the view that a query string describes.
  * @param {Board} board @param {string} text
  */
 export async function openView(board, text) {
@@ -48,7 +48,7 @@ export async function openView(board, text) {
 }
 
 /**
- * How lines are shown, which has to be known before they are read.
+ * Applies the filter, scale and display settings of a query. Call it before loading the lines.
  * @param {Board} board @param {URLSearchParams} query
  */
 export function takeSettings(board, query) {
@@ -69,7 +69,7 @@ export function takeSettings(board, query) {
 }
 
 /**
- * Which lines and legs are seen.
+ * Applies the scroll position, comparison and selection of a query.
  * @param {Board} board @param {URLSearchParams} query
  */
 export async function takePlace(board, query) {
@@ -87,7 +87,7 @@ export async function takePlace(board, query) {
 }
 
 /**
- * Has the address follow the view.
+ * Keeps the URL and the stored last view in sync with the board.
  * @param {Board} board
  */
 export function attachAddress(board) {

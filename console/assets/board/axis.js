@@ -1,4 +1,4 @@
-// Days and hours above the lines.
+// Draws the time axis above the lines.
 
 import { font, widthOf } from './bar.js';
 import { hoursStep } from './scale.js';
@@ -7,16 +7,18 @@ import { DAY, HOUR, clock, dateOf, dayName, dayOf, monthName, weekday, weekdayNa
 /** @typedef {import('./theme.js').Look} Look */
 /** @typedef {import('./draw.js').Part} Part */
 /** @typedef {{ start: number, end: number, texts: string[], isMarked?: boolean, widths?: number[], font?: string }} Span
- *    widths: of the texts in that font, once they were measured */
+ *    widths: the cached widths of `texts` in `font` */
 
-/** @typedef {(first: number, last: number, look: Look) => Span[]} Maker Makes the spans of some days. */
+/** @typedef {(first: number, last: number, look: Look) => Span[]} Maker Generates the spans for a range of days. */
 
-/** What was made last by each.
- * @type {Map<Maker, { name: string, first: number, last: number, spans: Span[] }>} */
+/**
+ * The most recent spans of each generator.
+ * @type {Map<Maker, { name: string, first: number, last: number, spans: Span[] }>}
+ */
 const made = new Map();
 
 /**
- * The spans of a part. Those at both sides are made with them, so that few frames have to make any while the board moves.
+ * Returns the axis spans of a part. Also caches spans on both sides, so that few frames compute any while scrolling.
  * @param {Maker} make @param {Part} part @param {Look} look
  */
 function spansOf(make, { left, width, perPixel }, look) {
@@ -91,9 +93,11 @@ function hours(first, last, look) {
     return spans;
 }
 
-/** Draws two rows: days and hours, months and days, or months and weeks.
+/**
+ * Draws the two rows of the axis: days and hours, months and days, or months and weeks.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {number} x @param {number} y
- * @param {number} height @param {Look} look */
+ * @param {number} height @param {Look} look
+ */
 export function drawAxis(context, part, x, y, height, look) {
     const { theme, hour } = look;
     context.fillStyle = theme.ground;
@@ -128,13 +132,13 @@ function drawSpans(context, { left, width, perPixel }, spans, x, y, height, look
     context.font = ofFont;
     context.textAlign = 'left';
     context.textBaseline = 'middle';
-    // Names of one row have one form.
+    // All labels in a row use the same format.
     const form = spans.reduce((most, span) => {
         const room = (span.end - span.start) / perPixel - space - 2;
         return span.isMarked ? most : Math.max(most, widthsOf(span, ofFont).findIndex(it => it <= room));
     }, 0);
     for (const span of spans) {
-        // The name of a day that has begun before stays at the edge.
+        // Pin the label to the left edge if its span starts out of view.
         const from = Math.max(at(span.start), 0) + space;
         const room = at(span.end) - from - 2;
         const first = isStrong || span.isMarked ? 0 : form;

@@ -1,4 +1,4 @@
-// A leg as a bar: its colour, and what it says by its width.
+// Draws a leg as a bar, with as much text as its width allows.
 
 import { LEVEL, levelOf } from './scale.js';
 import { look as screen } from './theme.js';
@@ -8,22 +8,24 @@ import { clock } from './time.js';
 /** @typedef {import('./theme.js').Look} Look */
 /**
  * @typedef {{ look?: Look, isPicked?: boolean, isPending?: boolean, isEmpty?: boolean, isSilent?: boolean }} BarState
- *    isPending: striped, since it is not stored yet; isEmpty: an edge alone, for what is only in another plan; isSilent:
- *    without its text, since there is another bar.
+ *    isPending: striped, for unsaved changes; isEmpty: outline only, for a leg's earlier version; isSilent:
+ *    no text, because another bar overlaps it.
  */
 
 /** @param {Look} look @param {boolean} [isStrong] @param {number} [size] */
 export const font = (look, isStrong = false, size = 11.5) =>
     `${isStrong ? '600 ' : ''}${Math.round(size * look.em * 10) / 10}px system-ui, sans-serif`;
 
-/** The widths of characters by font.
- * @type {Map<string, Float64Array>} */
+/**
+ * Cached character widths, by font.
+ * @type {Map<string, Float64Array>}
+ */
 const widths = new Map();
 /** @type {CanvasRenderingContext2D|null} */
 let measuring = null;
 
 /**
- * The width of a text. Each character is measured once, since most texts are numbers that come once as well.
+ * Returns the width of a text. Widths are cached per character because most texts are numbers that occur only once.
  * @param {string} text @param {string} ofFont
  */
 export function widthOf(text, ofFont) {
@@ -45,12 +47,16 @@ function measure(ofFont) {
     return known;
 }
 
-/** Flight number with suffix, and with its carrier where there is room.
- * @param {Leg} leg @param {boolean} [isLong] */
+/**
+ * Returns the flight number and suffix, preceded by the carrier if `isLong` is set.
+ * @param {Leg} leg @param {boolean} [isLong]
+ */
 export const flightOf = (leg, isLong = true) => `${isLong ? leg.carrier : ''}${leg.number}${leg.suffix}`;
 
-/** Whether a bar of this width says its airports itself.
- * @param {Leg} leg @param {number} width @param {Look} look */
+/**
+ * Returns whether a bar of this width has space for its airport codes.
+ * @param {Leg} leg @param {number} width @param {Look} look
+ */
 export function saysAirports(leg, width, look) {
     if (levelOf(look.hour) < LEVEL.numbers) return false;
     const number = widthOf(flightOf(leg, false), font(look, true));
@@ -69,7 +75,7 @@ export function drawBar(context, leg, x, y, width, height, state = {}) {
     const left = Math.round(x);
     const wide = Math.max(2, Math.round(x + width) - left);
     if (!state.isEmpty) {
-        // Edges of the narrowest bars would leave nothing of their fill.
+        // The narrowest bars have no space for both outline and fill.
         context.fillStyle = state.isPicked ? theme.picked.fill : wide < 4 ? colours.edge : colours.fill;
         context.fillRect(left, y, wide, height);
     }
@@ -127,9 +133,11 @@ function drawText(context, leg, x, middle, width, colour, look) {
     context.fillText(leg.to, x + width - space, middle + 0.5);
 }
 
-/** The times of a leg below the ends of its bar. `taken` is how far what stands below the gaps reaches into it.
+/**
+ * Draws the times of a leg below its bar. `taken` is the width that violation labels occupy at each end.
  * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {number} x @param {number} middle
- * @param {number} width @param {Look} look @param {[number, number]} taken */
+ * @param {number} width @param {Look} look @param {[number, number]} taken
+ */
 export function drawTimes(context, leg, x, middle, width, look, [before, after]) {
     const small = font(look, false, 10);
     const space = 3 * look.em;

@@ -1,8 +1,7 @@
-// The board: lines of airplanes with their legs. What else there is on the page, planning included, goes by what this
-// class offers. Instants are microseconds since 1970.
-//
-// Picking belongs to the board (a click, with Ctrl and Shift, or a frame on the ground) as long as nobody has called
-// `preventDefault()` on the event of the pointer. `surface` is the element that gets these events.
+// The board: a Gantt chart with one line (row) of legs per aircraft. The rest of the page, including planning, builds
+// on this class. Timestamps are microseconds since 1970. The board handles selection (click, Ctrl-click, Shift-click,
+// or a rectangle on the background) unless a listener calls `preventDefault()` on the pointer event. The `surface`
+// element receives these events.
 
 import { Remote } from './fetch.js';
 import { Findings } from './findings.js';
@@ -25,7 +24,7 @@ import { DAY, HOUR } from './time.js';
 /** @typedef {import('./fetch.js').ApiError} ApiError */
 /** @typedef {{ kind: string, value: string }} Word */
 
-/** The width of an hour at first. */
+/** The initial width of an hour, in pixels. */
 const HOUR_WIDTH = 26;
 
 export class Board extends EventTarget {
@@ -37,11 +36,15 @@ export class Board extends EventTarget {
     schedule = readSchedule({ airports: [], airplanes: [], rotations: [], flown: [], in_view: [], violations: [] });
     /** Whether the schedule has been read. */
     isRead = false;
-    /** Legs that the strips leave out, while they are in the hand.
-     * @type {Set<string>} */
+    /**
+     * The ids of legs that the strips omit while they are being dragged.
+     * @type {Set<string>}
+     */
     hidden = new Set();
-    /** What `/api/me` says.
-     * @type {any} */
+    /**
+     * The response of `/api/me`.
+     * @type {any}
+     */
     me = null;
     isDense = false;
     /** @type {import('./lines.js').Sorting} */
@@ -49,13 +52,17 @@ export class Board extends EventTarget {
     isGrouped = false;
     /** @type {Word[]} */
     filter = [];
-    /** What bars have their colours by. */
+    /** The attribute that determines the colour of bars. */
     colours = 'service';
-    /** Newest first.
-     * @type {Map<string, { title: string, run: () => unknown }[]>} */
+    /**
+     * The handlers of each keyboard shortcut, newest first.
+     * @type {Map<string, { title: string, run: () => unknown }[]>}
+     */
     keys = new Map();
-    /** What the menu of views offers beside them.
-     * @type {{ name: string, title: string, run: () => void }[]} */
+    /**
+     * Additional commands for the views menu.
+     * @type {{ name: string, title: string, run: () => void }[]}
+     */
     commands = [];
     past = new Past(this);
     /** @type {ReadonlySet<string>} */
@@ -79,9 +86,9 @@ export class Board extends EventTarget {
         });
     }
 
-    /** Lines as they are shown, top to bottom. */
+    /** The displayed lines, from top to bottom. */
     get lines() { return this.rows.lines; }
-    /** What gets the events of pointers and keys. */
+    /** The element that receives pointer and keyboard events. */
     get surface() { return this.parts.sheet; }
     get panel() { return this.parts.panel; }
     get panelActions() { return this.parts.actions; }
@@ -89,15 +96,19 @@ export class Board extends EventTarget {
     get airplanes() { return this.schedule.airplanes; }
     get picked() { return this.#picked; }
     get lineHeight() { return this.sheet.lineHeight; }
-    /** The width of the heads at the left; lines begin behind it. */
+    /** The width of the row headers on the left, where the chart area starts. */
     get headWidth() { return this.sheet.headWidth; }
-    /** The instants at both edges.
-     * @returns {[number, number]} */
+    /**
+     * The timestamps at the left and right edges of the view.
+     * @returns {[number, number]}
+     */
     get span() { return [this.scale.time(0), this.scale.time(this.sheet.planWidth)]; }
-    /** Whether legs cannot be told apart. */
+    /** Whether the view is zoomed out too far to show individual legs. */
     get isFar() { return levelOf(this.scale.hour) === LEVEL.days; }
-    /** The schedule's first departure and last arrival, open legs included.
-     * @returns {[number, number]} */
+    /**
+     * The schedule's first departure and last arrival, including unassigned legs.
+     * @returns {[number, number]}
+     */
     get season() {
         const { schedule: { season }, reading: { openDays } } = this;
         const open = [...openDays.keys()];
@@ -109,8 +120,8 @@ export class Board extends EventTarget {
     get hasLegs() { return this.schedule.season !== null || this.reading.openDays.size > 0; }
 
     /**
-     * Legs in memory that overlap a span of time, by departure.
-     * @param {Line|null} line null for open legs @param {number} from @param {number} to
+     * Returns the cached legs of a line that overlap a time range, ordered by departure.
+     * @param {Line|null} line null for unassigned legs @param {number} from @param {number} to
      * @returns {Leg[]}
      */
     legsOf(line, from, to) {
@@ -126,7 +137,7 @@ export class Board extends EventTarget {
     lineOf(leg) { return this.rows.lineOf(leg.rotation); }
 
     /**
-     * Pixels from the canvas's left edge.
+     * Converts a timestamp to pixels from the left edge of the canvas.
      * @param {number} time
      */
     x(time) { return this.headWidth + this.scale.x(time); }
@@ -135,18 +146,18 @@ export class Board extends EventTarget {
     time(x) { return this.scale.time(x - this.headWidth); }
 
     /**
-     * The top of a line, or null if it is out of sight.
+     * Returns the y coordinate of a line's top, or null if the line is out of view.
      * @param {Line|null} line
      */
     y(line) { return this.scene.y(line); }
 
     /**
-     * What is under a pointer.
+     * Returns the line, leg and time under the pointer.
      * @param {{ clientX: number, clientY: number }} event
      */
     hit(event) { return this.scene.hit(event); }
 
-    /** What is drawn and where, in pixels of the window. */
+    /** Returns the visible lines, legs and markers with their window coordinates. */
     drawn() { return this.scene.drawn(); }
 
     /** @param {Iterable<string>} ids */
@@ -157,7 +168,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Has something drawn on the top canvas whenever that is drawn, until the function is called that comes back.
+     * Adds a painter that runs on every redraw of the overlay canvas. Returns a function that removes it.
      * @param {(context: CanvasRenderingContext2D) => void} paint
      */
     layer(paint) {
@@ -172,7 +183,7 @@ export class Board extends EventTarget {
     redraw() { this.sheet.request(true); }
 
     /**
-     * Has the lines of legs drawn again.
+     * Redraws the lines that contain the given legs.
      * @param {Iterable<string>} ids
      */
     redrawLegs(ids) {
@@ -182,13 +193,13 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Reads what has changed; done when it is drawn.
+     * Reloads changed data and resolves once it is drawn.
      * @param {import('./reading.js').Note} [note] everything if not given
      */
     refresh(note) { return this.reading.refresh(note); }
 
     /**
-     * Goes to a leg, a rotation or an instant, and picks the leg.
+     * Scrolls to a leg, a rotation or a timestamp, and selects the leg if one is given.
      * @param {{ leg?: Leg|string|null, rotation?: string|null, time?: number|null }} where
      */
     async show({ leg, rotation = null, time = null }) {
@@ -211,7 +222,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Moves the view, if it has to.
+     * Scrolls a rotation and a timestamp into view if necessary.
      * @param {string|null} rotation @param {number|null} time
      */
     goTo(rotation, time) {
@@ -230,7 +241,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Moves the view as little as it has to for a leg to be seen beside its card.
+     * Scrolls just enough to keep a leg visible beside the details panel.
      * @param {Leg} leg
      */
     reveal(leg) {
@@ -242,7 +253,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Shows a line, whatever it flies now.
+     * Scrolls to a line, even if it has no legs in view.
      * @param {string} id
      */
     goToLine(id) {
@@ -253,7 +264,7 @@ export class Board extends EventTarget {
         this.moved();
     }
 
-    /** Shows lines without legs in view, or folds them. */
+    /** Expands or collapses the lines that have no legs in view. */
     unfold() {
         this.rows.isOpen = !this.rows.isOpen;
         this.fold();
@@ -276,7 +287,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Says something below the board; a live region speaks it.
+     * Shows a message in the status bar, which is a live region for screen readers.
      * @param {string} text @param {{ name: string, run: () => void }[]} [actions]
      */
     say(text, actions = []) {
@@ -285,7 +296,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Says what went wrong, as the database does.
+     * Shows the message, detail and hint of an error in the status bar.
      * @param {ApiError} error
      */
     fail(error) {
@@ -294,23 +305,24 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Asks the server below `/api/`; an ApiError says why it does not do it.
-     * @param {string} path @param {object|null} [body] none for a GET
+     * Sends a request to a path under `/api/`. Rejects with an `ApiError` on failure.
+     * @param {string} path @param {object|null} [body] null for a GET
      * @returns {Promise<any>}
      */
     api(path, body = null) { return this.remote.json(path, body); }
 
     /**
-     * Gives a key something to do while the board has the focus. What was given last comes first; if that returns false,
-     * what was given before it has its turn.
-     * @param {string} key as events name it, letters large, behind `Ctrl+`, `Alt+` and `Shift+` @param {string} title
+     * Registers a keyboard shortcut that applies while the board has focus. The newest handler runs first. If it
+     * returns false, the previous handler runs.
+     * @param {string} key the event's `key`, with letters in upper case, after any `Ctrl+`, `Alt+` and `Shift+`
+     * @param {string} title
      * @param {() => unknown} run
      */
     key(key, title, run) { this.keys.set(key, [{ title, run }, ...this.keys.get(key) ?? []]); }
 
     /**
-     * Reads who flies what.
-     * @param {boolean} [isSorted] whether lines may get other places
+     * Loads the aircraft and their rotations.
+     * @param {boolean} [isSorted] whether existing lines may be reordered
      */
     readLines(isSorted = true) { return this.reading.lines(isSorted); }
 
@@ -321,14 +333,14 @@ export class Board extends EventTarget {
         const places = () => this.rows.rows.map(it => it.line?.id).join(' ');
         const before = places();
         this.rows.take(this.schedule, order, this.span, isSorted);
-        // Lines that stay where they are do not blink.
+        // If the order is unchanged, redraw without clearing to avoid flicker.
         if (isSorted || places() !== before) this.sheet.clear();
         else this.sheet.renew();
         this.dispatchEvent(new Event('lines'));
         this.moved();
     }
 
-    /** Folds lines without legs in view; the line at the top stays where it is. */
+    /** Collapses the lines that have no legs in view, keeping the top line in position. */
     fold() {
         const { rows, sheet, lineHeight } = this;
         const first = rows.rows.slice(Math.floor(sheet.top / lineHeight)).find(it => it.line)?.line;
@@ -341,7 +353,7 @@ export class Board extends EventTarget {
         this.moved();
     }
 
-    /** Called whenever the view has moved. */
+    /** Clamps the scroll position and schedules drawing and loading. Call it after every change of the view. */
     moved() {
         const { sheet } = this;
         if (!sheet) return;
@@ -353,7 +365,7 @@ export class Board extends EventTarget {
         this.dispatchEvent(new Event('view'));
     }
 
-    /** Settles once everything is drawn. */
+    /** Resolves once everything is drawn. */
     settled() {
         this.sheet.request();
         return new Promise(done => this.#waiting.push(() => done(undefined)));

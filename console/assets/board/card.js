@@ -1,4 +1,4 @@
-// The card at the right: what is known of the leg that is picked, or of several.
+// The details panel on the right, which describes the selected legs.
 
 import { History } from './history.js';
 import { rotationsBeside } from './lines.js';
@@ -11,7 +11,7 @@ import { blockOf, serviceOf, staysOf, timeOf, titleOf } from './words.js';
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./words.js').Stay} Stay */
 
-/** The legs that are named where several are picked. */
+/** The maximum number of legs listed for a multiple selection. */
 const NAMED_MAX = 12;
 
 export class Card {
@@ -41,7 +41,7 @@ export class Card {
             return;
         }
         const content = legs.length === 1 ? this.#one(first) : this.#several(legs);
-        // What is read stays where it is, unless something else is to be said.
+        // Keep the existing elements unless their text has changed.
         const name = [first.id, ...content.map(it => it.textContent)].join();
         if (name === this.#shown) return;
         this.#shown = name;
@@ -69,7 +69,7 @@ export class Card {
     }
 
     /**
-     * Both times, in UTC and by the clocks of the airports.
+     * Builds the table of departure and arrival times, in UTC and local time.
      * @param {Leg} leg
      */
     #times(leg) {
@@ -83,7 +83,7 @@ export class Card {
     }
 
     /**
-     * The time on ground before and after it, and what is wrong there.
+     * Builds the list of the leg's inbound and outbound turns and its violations.
      * @param {Leg} leg
      */
     #stays(leg) {

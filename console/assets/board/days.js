@@ -1,10 +1,10 @@
-// Sums for each rotation and day, for views of so much time that legs cannot be told apart.
+// Daily totals per rotation, for views that are zoomed out too far to show individual legs.
 
 import { DAY, isoTime } from './time.js';
 
 /** @typedef {{ first: number, minutes: Uint16Array, legs: Uint8Array }} Sums */
 
-/** The rotations of one question. */
+/** The maximum number of rotations per request. */
 const ROTATIONS_MAX = 100;
 
 export class Days {
@@ -13,8 +13,10 @@ export class Days {
     /** @type {Set<string>} */
     #asked = new Set();
     #isRunning = false;
-    /** What was wanted last, which is read behind what is on its way.
-     * @type {[string[], number, number]} */
+    /**
+     * The latest arguments of `want`, which are loaded after the request in flight.
+     * @type {[string[], number, number]}
+     */
     #wanted = [[], 0, 0];
 
     /**
@@ -28,7 +30,7 @@ export class Days {
     }
 
     /**
-     * Has the whole season of rotations read, unless it is there.
+     * Loads the totals of the whole season for the rotations that are not cached.
      * @param {string[]} rotations most important first @param {number} from @param {number} to of the season
      */
     async want(rotations, from, to) {
@@ -65,7 +67,7 @@ export class Days {
     }
 
     /**
-     * Block minutes of some rotations on a day.
+     * Returns the total block minutes of the rotations on a day.
      * @param {{ id: string }[]} rotations @param {number} day
      */
     minutes(rotations, day) {

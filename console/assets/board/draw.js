@@ -1,4 +1,4 @@
-// A part of a line: the ground, legs, and what is between them. The same code draws on a canvas and to SVG.
+// Draws a section of a line: the background, the legs and the gaps between them. Works for both canvas and SVG.
 
 import { drawBar, drawTimes, font, saysAirports, widthOf } from './bar.js';
 import { WHOLE } from './lines.js';
@@ -15,11 +15,13 @@ import { DAY, HOUR, MINUTE, dayOf, weekday } from './time.js';
  * @typedef {{ legs: Leg[], after: (leg: Leg) => Violation[], hidden: ReadonlySet<string>, isPool?: boolean,
  *    track?: (leg: Leg) => import('./lines.js').Track, next?: ReadonlyMap<string, Leg>,
  *    day?: (day: number) => { minutes: number, worst: string|null } }} Content
- *    Where rotations overlap, `track` says the place of a leg, and `next` what follows it.
+ *    For overlapping rotations, `track` returns a leg's track and `next` maps its id to its successor.
  */
 
-/** Where things are in a line of some height.
- * @param {number} height @param {Look} look @param {import('./lines.js').Track} track */
+/**
+ * Returns the vertical layout of a line of the given height.
+ * @param {number} height @param {Look} look @param {import('./lines.js').Track} track
+ */
 export function rowOf(height, look, { at, count } = WHOLE) {
     if (count > 1) {
         const [top, end] = [at, at + 1].map(it => Math.round(1 + it * (height - 2) / count));
@@ -31,9 +33,11 @@ export function rowOf(height, look, { at, count } = WHOLE) {
     return { top, bar: height - top - below - (below ? 1 : 3), below, middle: height - below / 2 - 0.5 };
 }
 
-/** Weekends, nights, hours and days.
+/**
+ * Draws the background: weekend and night shading, and grid lines for hours and days.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {number} y @param {number} height
- * @param {Look} look */
+ * @param {Look} look
+ */
 export function drawGround(context, part, y, height, look) {
     const { left, width, perPixel } = part;
     const { theme, zone, hour } = look;
@@ -65,15 +69,17 @@ export function drawGround(context, part, y, height, look) {
     context.fillRect(0, y + height - 1, width, 1);
 }
 
-/** Legs with what is between them.
+/**
+ * Draws legs with their ground times and violations.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {Content} content @param {number} y
- * @param {number} height @param {Look} look */
+ * @param {number} height @param {Look} look
+ */
 export function drawLegs(context, part, content, y, height, look) {
     const { left, perPixel } = part;
     const whole = rowOf(height, look);
     const level = levelOf(look.hour);
     const legs = content.hidden.size ? content.legs.filter(leg => !content.hidden.has(leg.id)) : content.legs;
-    /** How far to the right something is written below gaps. */
+    /** The right edge of the last violation label. */
     let written = -Infinity;
     for (const [index, leg] of legs.entries()) {
         const x = leg.departure / perPixel - left;
@@ -99,21 +105,25 @@ export function drawLegs(context, part, content, y, height, look) {
     }
 }
 
-/** Where a violation is: in the middle of a gap, or where two rotations begin to overlap.
- * @param {Violation} violation @param {Leg} leg @param {Leg|undefined} next @param {Part} part */
+/**
+ * Returns the x coordinate of a violation: the middle of the gap, or the start of the overlap of two rotations.
+ * @param {Violation} violation @param {Leg} leg @param {Leg|undefined} next @param {Part} part
+ */
 function placeOf(violation, leg, next, { left, perPixel }) {
     if (violation.kind === 'airplane') return Math.round(leg.departure / perPixel - left);
     const end = Math.min(next?.departure ?? leg.arrival, leg.arrival + DAY);
     return Math.round((leg.arrival + end) / 2 / perPixel - left);
 }
 
-/** Draws a sign, with what it says where there is room, and tells how far that reaches.
+/**
+ * Draws a violation marker, with a label if it fits. Returns the right edge of the occupied space.
  * @param {CanvasRenderingContext2D} context @param {Violation} violation @param {number} x @param {number} written
- * @param {number} y @param {ReturnType<typeof rowOf>} row @param {Look} look @param {number} level */
+ * @param {number} y @param {ReturnType<typeof rowOf>} row @param {Look} look @param {number} level
+ */
 function drawViolation(context, violation, x, written, y, row, look, level) {
     const size = 8 * look.em;
     if (violation.kind === 'airplane') {
-        // Before the rotation that begins while another is flown, its track is free.
+        // The track is empty before the overlapping rotation starts, so draw the marker there.
         drawMark(context, violation.kind, x - size / 2 - 1, y + row.top + row.bar / 2, size, look);
         return written;
     }
@@ -121,7 +131,7 @@ function drawViolation(context, violation, x, written, y, row, look, level) {
     drawMark(context, violation.kind, x, middle, size, look);
     const edge = x + size / 2 + 2;
     if (!row.below || level < LEVEL.numbers) return edge;
-    // The sign stands right below its gap: what is behind it says how short it is, or what is at both sides.
+    // The marker is centred below the gap. Its label shows the actual and minimum ground time, or the two airports.
     const isBroken = violation.kind === 'continuity';
     const [left, right] = isBroken ? (violation.detail ?? '').split(' ') : ['', `${violation.stood}/${violation.needed}`];
     const small = font(look, true, 10);
@@ -137,9 +147,11 @@ function drawViolation(context, violation, x, written, y, row, look, level) {
     return edge + widthOf(right ?? '', small);
 }
 
-/** Minutes on ground, and what joins the legs of a through flight.
+/**
+ * Draws the ground time between two legs, or the connector of a through flight.
  * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {Leg} next @param {Part} part @param {number} y
- * @param {ReturnType<typeof rowOf>} row @param {Look} look @param {boolean} isWrong */
+ * @param {ReturnType<typeof rowOf>} row @param {Look} look @param {boolean} isWrong
+ */
 function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, isWrong) {
     const start = leg.arrival / perPixel - left;
     const end = next.departure / perPixel - left;
@@ -164,13 +176,15 @@ function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, is
     context.fillText(text, (start + end) / 2, y + row.top + row.bar / 2 + 0.5);
 }
 
-/** Whether two legs are one flight, which goes on under its number.
- * @param {Leg} leg @param {Leg} next */
+/**
+ * Returns whether two legs are consecutive legs of one through flight.
+ * @param {Leg} leg @param {Leg} next
+ */
 export const isThrough = (leg, next) => leg.number === next.number && leg.carrier === next.carrier
     && leg.suffix === next.suffix && leg.day === next.day && leg.to === next.from;
 
 /**
- * The sign of a shared designator, in the corner of a bar and free of its text.
+ * Draws the duplicate flight number marker in the corner of a bar, clear of its text.
  * @param {CanvasRenderingContext2D} context @param {number} x @param {number} y @param {Look} look
  */
 function drawCorner(context, x, y, look) {
@@ -180,11 +194,11 @@ function drawCorner(context, x, y, look) {
     drawMark(context, 'designator', x - size / 2, y + size / 2 - 2, size, look);
 }
 
-/** The block minutes of a day that fill a line. */
+/** The daily block minutes at which a cell reaches full height. */
 const DAY_FULL = 18 * 60;
 
 /**
- * A cell for each day: block hours as its height, and the worst violation.
+ * Draws one cell per day, with a height proportional to its block hours and a marker for its worst violation.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {Content} content @param {number} y
  * @param {number} height @param {Look} look
  */

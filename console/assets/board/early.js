@@ -1,40 +1,42 @@
-// Asks for what every board begins with while the browser still reads the other modules, so it imports none of them.
+// Starts the board's initial requests while the other modules are still loading. It must not import any of them.
 
-/** Where the last view is kept in this browser. */
+/** The `localStorage` key of the last view. */
 export const LAST = 'rotabase.board';
 
 /**
- * What the address asks for or, if it asks for nothing, the last view.
+ * Returns the URL's query parameters or, if there are none, those of the last view.
  * @returns {URLSearchParams}
  */
 export function asked() {
     const query = new URLSearchParams(location.search);
-    // The key that logs in is nobody else's business.
+    // The login key is secret and must not become part of a view.
     query.delete('key');
     if ([...query].length) return query;
     return new URLSearchParams(localStorage.getItem(LAST) ?? '');
 }
 
 /**
- * Whether lines go by their legs in view, which the server then has to sum up.
+ * Returns whether filtering or sorting requires the server to aggregate the legs in view.
  * @param {unknown[]} filter @param {string|null} sorting
  */
 export const needsSums = (filter, sorting) => filter.length > 0 || sorting === 'hours' || sorting === 'departure';
 
-/** By path and body.
- * @type {Map<string, Promise<Response>>} */
+/**
+ * Prefetched responses, by path and body.
+ * @type {Map<string, Promise<Response>>}
+ */
 const answers = new Map();
 
 /** @param {string} path @param {string} [body] */
 function ask(path, body) {
     const answer = fetch(`/api/${path}`, body ? { method: 'POST', headers: { 'Content-Type': 'application/json' }, body } : {});
-    // What went wrong is for whoever takes the answer.
+    // The caller of `takeEarly` handles any error.
     answer.catch(() => {});
     answers.set(`${path} ${body}`, answer);
 }
 
 /**
- * The answer to a question that has been asked early; only the first who wants it gets it.
+ * Removes and returns the prefetched response to a request, if there is one.
  * @param {string} path @param {string} [body]
  */
 export function takeEarly(path, body) {

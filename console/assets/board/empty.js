@@ -1,4 +1,4 @@
-// What stands on a board where there is nothing to see: how to load a schedule, or where it is.
+// The board's empty states, which explain how to import a schedule or where to find its legs.
 
 import { goToDay } from './go.js';
 import { copyButton } from './history.js';
@@ -26,7 +26,7 @@ export function attachEmpty(board) {
 }
 
 /**
- * What the planner looks for in vain, if anything.
+ * Returns a key for the reason that the board is empty, or an empty string if no notice is needed.
  * @param {Board} board
  */
 function whatIsMissing(board) {
@@ -47,7 +47,7 @@ function filtered(board) {
 }
 
 /**
- * The schedule is at another time.
+ * Builds the notice for a view outside the schedule's period.
  * @param {Board} board
  */
 function elsewhere(board) {
@@ -59,7 +59,7 @@ function elsewhere(board) {
 }
 
 /**
- * All legs are open, as after loading an SSIM file.
+ * Builds the notice for a schedule in which all legs are unassigned, as after an SSIM import.
  * @param {Board} board
  */
 function unbuilt(board) {
@@ -69,11 +69,11 @@ function unbuilt(board) {
 }
 
 /**
- * There are no legs at all.
+ * Builds the notice for a database without legs.
  * @param {Board} board
  */
 async function loading(board) {
-    // The page says the same to browsers without scripts.
+    // Remove the equivalent notice for browsers without JavaScript.
     document.querySelector('body > .note')?.remove();
     const [row] = await board.remote.rows("SELECT current_setting('port', true)").catch(() => []);
     const port = row?.[0] ? ` port=${row[0]}` : '';

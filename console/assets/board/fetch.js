@@ -1,4 +1,4 @@
-// What is asked of the server. Nothing else of the board knows HTTP.
+// The board's HTTP client, and the loader that fetches legs through it.
 
 import { takeEarly } from './early.js';
 import { dayName, isoTime } from './time.js';
@@ -8,12 +8,12 @@ import { OPEN, weekOf, weekStart, LEG_LONGEST } from './store.js';
 /** @typedef {{ keys: string[], first: number, last: number, controller: AbortController }} Running */
 /** @typedef {{ keys: string[], from: number, to: number }} Wanted */
 
-/** What columns are called on the board. */
+/** Display names of columns. */
 const COLUMNS = { departure_time: 'departure', arrival_time: 'arrival', rotation_id: 'rotation', day_of_origin: 'day of origin',
     aircraft_type: 'aircraft type', service_type: 'service type' };
 
 /**
- * What the database says, for planners: without ids, and with days and times as the board writes them.
+ * Rewrites a database message for planners: removes ids and uses the board's dates, times and column names.
  * @param {string} text
  */
 export const forPlanners = text => text.replace(/, id [0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '')
@@ -23,7 +23,7 @@ export const forPlanners = text => text.replace(/, id [0-9a-f]{8}(?:-[0-9a-f]{4}
     })
     .replace(/\b[a-z]+(?:_[a-z]+)+\b/g, name => COLUMNS[/** @type {keyof typeof COLUMNS} */ (name)] ?? name);
 
-/** An error as the database says it. */
+/** A failed request, with the SQLSTATE, detail and hint that the database reported. */
 export class ApiError extends Error {
     /** @param {number} status @param {{ sqlstate?: string, message?: string, detail?: string, hint?: string }} said */
     constructor(status, said) {
@@ -31,25 +31,27 @@ export class ApiError extends Error {
         this.status = status;
         this.sqlstate = said.sqlstate ?? '';
         this.detail = said.detail ? forPlanners(said.detail) : null;
-        /** It may hold a statement, which stays as it is. */
+        /** The hint may contain SQL, so it is not rewritten. */
         this.hint = said.hint ?? null;
     }
 }
 
-/** How long a question may take before the planner is told that the board waits, in milliseconds. */
+/** The time after which a pending request shows the waiting indicator, in milliseconds. */
 const LATE_AFTER = 400;
 
-/** The server, and how much of the log the browser has seen. */
+/** The API client. It tracks the latest log position that the browser has seen in each shard. */
 export class Remote {
     /** @type {Map<string, number>} */
     #positions = new Map();
-    /** An instant of the past that is looked at.
-     * @type {string|null} */
+    /**
+     * The past point in time to query, or null for the present.
+     * @type {string|null}
+     */
     asOf = null;
     /** @type {Set<Promise<Response>>} */
     #late = new Set();
 
-    /** @param {(isWaiting: boolean) => void} waits hears whether any answer is late */
+    /** @param {(isWaiting: boolean) => void} waits called with whether any response is overdue */
     constructor(waits) {
         this.waits = waits;
     }
@@ -66,8 +68,10 @@ export class Remote {
         });
     }
 
-    /** Has later answers cover this position.
-     * @param {string|null|undefined} position */
+    /**
+     * Ensures that later responses reflect at least this log position.
+     * @param {string|null|undefined} position
+     */
     follow(position) {
         for (const pair of (position ?? '').split(',')) {
             const [shard, at] = pair.split(':');
@@ -76,7 +80,7 @@ export class Remote {
         }
     }
 
-    /** @param {string} path below /api/ @param {object|null} body none for a GET @param {AbortSignal} [signal] */
+    /** @param {string} path below /api/ @param {object|null} body null for a GET @param {AbortSignal} [signal] */
     async ask(path, body, signal) {
         /** @type {Record<string, string>} */
         const headers = {};
@@ -103,26 +107,30 @@ export class Remote {
         return (await this.ask(path, body, signal)).json();
     }
 
-    /** Rows of one statement.
+    /**
+     * Runs one SQL statement and returns its rows.
      * @param {string} sql @param {unknown[]} [parameters] @param {AbortSignal} [signal]
-     * @returns {Promise<(string|null)[][]>} */
+     * @returns {Promise<(string|null)[][]>}
+     */
     async rows(sql, parameters = [], signal) {
         return (await this.json('sql', { sql, parameters }, signal)).rows;
     }
 }
 
-/** The questions that run at once, since a login has four sessions. */
+/** The maximum number of concurrent requests for legs. A login has only four database sessions. */
 const RUNNING_MAX = 3;
 
-/** The rotations of one question. */
+/** The maximum number of rotations per request. */
 const ROTATIONS_MAX = 250;
 
-/** Reads the legs that are seen, then those around them, and gives up what is out of sight again. */
+/** Loads the visible legs, then the surrounding ones, and aborts requests that are no longer needed. */
 export class Reader {
     /** @type {Running[]} */
     #running = [];
-    /** What is seen, and what is around it.
-     * @type {Wanted[][]} */
+    /**
+     * The ranges to load, by priority: visible, then surrounding.
+     * @type {Wanted[][]}
+     */
     #wanted = [];
     /** @type {(() => void)[]} */
     #waiting = [];
@@ -140,7 +148,7 @@ export class Reader {
         this.failed = failed;
     }
 
-    /** @param {Wanted[]} seen @param {Wanted[]} around read once the other is there */
+    /** @param {Wanted[]} seen @param {Wanted[]} around loaded after `seen` */
     want(seen, around) {
         this.#wanted = [seen, around];
         for (const running of [...this.#running]) {
@@ -154,13 +162,13 @@ export class Reader {
         this.#go();
     }
 
-    /** Settles when all is there that is wanted first. */
+    /** Resolves once the requested legs are loaded or a request fails. */
     async settled() {
         this.#go();
         if (this.#running.length) await new Promise(done => this.#waiting.push(() => done(undefined)));
     }
 
-    /** Whether something is on its way. */
+    /** Whether a request is in flight. */
     get isBusy() {
         return this.#running.length > 0;
     }
@@ -179,8 +187,10 @@ export class Reader {
         for (const done of this.#waiting.splice(0)) done();
     }
 
-    /** Rotations that miss the same weeks.
-     * @param {Wanted} wanted @returns {Running|null} */
+    /**
+     * Returns the next request: the largest group of rotations that lack the same weeks.
+     * @param {Wanted} wanted @returns {Running|null}
+     */
     #missing({ keys, from, to }) {
         /** @type {Map<string, Running>} */
         const groups = new Map();
@@ -232,8 +242,10 @@ export class Reader {
         running.controller.abort();
     }
 
-    /** Gives up questions whose answers would be out of date.
-     * @param {ReadonlySet<string>} [keys] all if not given */
+    /**
+     * Aborts requests whose responses would be stale.
+     * @param {ReadonlySet<string>} [keys] all if not given
+     */
     stop(keys) {
         for (const running of this.#running.filter(it => !keys || it.keys.some(key => keys.has(key)))) this.#end(running);
     }

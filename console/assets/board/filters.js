@@ -1,4 +1,4 @@
-// Filters: words with a cross. Several of one kind mean any of them, two kinds mean both.
+// Filters, shown as removable chips. Filters of one kind are combined with OR, and different kinds with AND.
 
 import { copyButton } from './history.js';
 import { KINDS } from './marks.js';
@@ -8,8 +8,10 @@ import { button, make } from './page.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./board.js').Word} Word */
 
-/** What lines can be filtered by, with an example of each.
- * @type {Record<string, string>} */
+/**
+ * The kinds of filter, each with an example value.
+ * @type {Record<string, string>}
+ */
 const WORDS = {
     airport: 'FRA', registration: 'D-RBAA', type: '359', carrier: 'RB', service: 'J', violations: 'any',
     'changed since': '2026-11-02 18:00', 'changed by': 'anna',
@@ -22,7 +24,7 @@ const nameOf = ({ kind, value }) => {
 };
 
 /**
- * Adds a word to the filter.
+ * Adds a condition to the filter unless it is already present.
  * @param {Board} board @param {Word} word
  */
 export function addWord(board, word) {
@@ -78,7 +80,7 @@ function form(board, close) {
 }
 
 /**
- * The values that there are.
+ * Returns the suggested values for a kind of filter, with their descriptions.
  * @param {Board} board @param {string} kind
  * @returns {[string, string][]}
  */

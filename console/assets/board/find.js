@@ -1,4 +1,4 @@
-// Finding anything by what it is called: a flight, an airport, an airplane, a rotation, a day, an id.
+// The search box, which finds flights, airports, aircraft, rotations, dates and ids.
 
 import { addWord } from './filters.js';
 import { goToDay, localDay } from './go.js';
@@ -8,15 +8,15 @@ import { DAY, dateOf, dayName, dayOf, isoDay } from './time.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {{ name: string, note: string, run: () => void }} Hit */
 
-/** How long nothing is typed before the database is asked. */
+/** The delay between the last keystroke and the search, in milliseconds. */
 const RESTS_FOR = 150;
 const HITS_MAX = 12;
 
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 
 /**
- * The day that a text means: `2nov`, `2 nov 2026`, `2026-11-02`, `02.11.`, `today`. Without a year it is the one that is
- * nearest to what is in view.
+ * Parses a date such as `2nov`, `2 nov 2026`, `2026-11-02`, `02.11.` or `today`. If the year is omitted, returns the
+ * matching day closest to `near`.
  * @param {string} text @param {number} near a day
  * @returns {number|null}
  */
@@ -105,7 +105,7 @@ export function attachFind(board) {
 }
 
 /**
- * What the browser knows itself.
+ * Returns the matches that need no request: dates, airports, aircraft and rotations.
  * @param {Board} board @param {string} text
  * @returns {Hit[]}
  */
@@ -129,7 +129,7 @@ function known(board, text) {
     const named = [...board.schedule.rotations.values()]
         .filter(({ id, name }) => id === text.toLowerCase() || name?.toUpperCase().includes(wanted))
         .map(it => ({ ...it, distance: timeOf(board, it.id, it.first) === null ? 0 : Math.abs((it.first ?? 0) - board.span[0]) }));
-    // Those that are flown in view, or near to it, are meant more often.
+    // Rotations in or near the view are the most likely matches, so list them first.
     for (const { id, name, first } of named.sort((a, b) => a.distance - b.distance).slice(0, Math.max(0, HITS_MAX - hits.length))) {
         hits.push({ name: name ?? 'no name', note: 'rotation', run: () => void board.show({ rotation: id, time: timeOf(board, id, first) }) });
     }
@@ -137,7 +137,7 @@ function known(board, text) {
 }
 
 /**
- * Where to look at a rotation: here, if it flies now.
+ * Returns the time to scroll to for a rotation, or null if it is already within the visible period.
  * @param {Board} board @param {string} id @param {number|null} first
  */
 function timeOf(board, id, first) {
@@ -147,7 +147,7 @@ function timeOf(board, id, first) {
 }
 
 /**
- * Flights and legs, nearest first.
+ * Queries the database for matching legs, nearest first.
  * @param {Board} board @param {string} text @param {AbortSignal} signal
  * @returns {Promise<Hit[]>}
  */
@@ -164,7 +164,7 @@ async function flights(board, text, signal) {
         const near = localDay(from);
         const day = flight[4] ? readDay(flight[4], near) : null;
         if (flight[4] && day === null) return [];
-        // Who looks for a day may mean that of origin, or that on which the flight goes on; others are near to it.
+        // The date may be the day of origin or the day of a later leg, so include the surrounding days.
         const [first, last] = day === null ? [dayOf(from), dayOf(from) + 28] : [day - 3, day + 3];
         const conditions = ['flight_number = $1', 'day_of_origin BETWEEN $2 AND $3'];
         const parameters = [flight[2], isoDay(first), isoDay(last)];
@@ -178,7 +178,7 @@ async function flights(board, text, signal) {
             const distance = row => Math.abs(dayOf(Number(row[2]) * 1e6) - day);
             rows.sort((a, b) => distance(a) - distance(b));
         }
-        // Before the season, or behind its end, there may be others.
+        // The flight may operate outside this period, so retry without the date range.
         if (!rows.length && day === null && to) {
             const anywhere = sql.replace(' AND day_of_origin BETWEEN $2 AND $3', '').replaceAll('$4', '$2').replaceAll('$5', '$3');
             rows = await board.remote.rows(anywhere, [parameters[0], ...parameters.slice(3)], signal);
@@ -198,7 +198,7 @@ function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, d
 }
 
 /**
- * The next legs from or to an airport.
+ * Returns the next legs that depart from or arrive at an airport.
  * @param {Board} board @param {string} text @param {string} columns @param {AbortSignal} signal
  */
 async function airport(board, text, columns, signal) {

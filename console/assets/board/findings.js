@@ -1,11 +1,11 @@
-// All violations of the schedule with the times of their legs: for the overview above the days, the heads of lines, and
-// the way from one to the next.
+// All violations of the schedule with the times of their legs. The season overview, the row headers and navigation
+// between violations use them.
 
 import { DAY } from './time.js';
 
 /**
  * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, time: number }} Finding
- *    time: of the first leg's departure, or of where two rotations begin to overlap.
+ *    time: the first leg's departure, or the start of the overlap of two rotations.
  */
 
 const SQL = `SELECT v.kind, v.rotation_id, v.leg_id, v.other_leg_id, extract(epoch FROM l.departure_time)::float8,
@@ -16,12 +16,14 @@ const SQL = `SELECT v.kind, v.rotation_id, v.leg_id, v.other_leg_id, extract(epo
 const COUNT = 'SELECT count(*) FROM schedule_violations';
 
 export class Findings {
-    /** By time.
-     * @type {Finding[]} */
+    /**
+     * The loaded violations, ordered by time.
+     * @type {Finding[]}
+     */
     all = [];
     /** @type {Map<string, Finding[]>} */
     #byRotation = new Map();
-    /** How many there are, which may be more than one answer holds. */
+    /** The total number of violations, which may exceed the number in one response. */
     count = 0;
     isRead = false;
 
@@ -41,9 +43,11 @@ export class Findings {
         }
     }
 
-    /** The kinds of violations that rotations have within a span of time.
+    /**
+     * Returns the kinds of violations that the rotations have within a time range.
      * @param {{ id: string }[]} rotations
-     * @param {number} from @param {number} to */
+     * @param {number} from @param {number} to
+     */
     kinds(rotations, from, to) {
         /** @type {Set<string>} */
         const kinds = new Set();
@@ -55,9 +59,11 @@ export class Findings {
         return kinds;
     }
 
-    /** The next one in a direction from an instant and leg.
+    /**
+     * Returns the next or previous violation, starting from `leg` if it has one and from `time` otherwise.
      * @param {number} time @param {string|null} leg
-     * @param {1|-1} step @param {(finding: Finding) => boolean} isWanted */
+     * @param {1|-1} step @param {(finding: Finding) => boolean} isWanted
+     */
     next(time, leg, step, isWanted) {
         const wanted = this.all.filter(isWanted);
         const here = leg === null ? -1 : wanted.findIndex(it => it.leg === leg);

@@ -1,16 +1,18 @@
-// Moving through time: days, and how many of them are seen.
+// Navigation along the time axis: scrolling to dates and zooming.
 
 import { look } from './theme.js';
 import { DAY, HOUR, dateOf, dayOf } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
-/** The day at an instant by the board's clocks.
- * @type {(time: number) => number} */
+/**
+ * Returns the day of a timestamp in the board's time zone.
+ * @type {(time: number) => number}
+ */
 export const localDay = time => dayOf(time, look.zone.offset(time));
 
 /**
- * Shows a day at the left edge.
+ * Scrolls a day to the left edge.
  * @param {Board} board @param {number} day
  */
 export function goToDay(board, day) {
@@ -19,7 +21,7 @@ export function goToDay(board, day) {
 }
 
 /**
- * Shows so many days from the one on that begins in view.
+ * Zooms to the given number of days, starting at the midnight closest to the left edge.
  * @param {Board} board @param {number} days
  */
 export function showDays(board, days) {
@@ -30,7 +32,7 @@ export function showDays(board, days) {
 }
 
 /**
- * Shows the month that is in view.
+ * Zooms to the month at the centre of the view.
  * @param {Board} board
  */
 export function showMonth(board) {
@@ -43,7 +45,7 @@ export function showMonth(board) {
 }
 
 /**
- * Shows a span of time with some space around it.
+ * Zooms to a time range with a margin on both sides.
  * @param {Board} board @param {number} from @param {number} to
  */
 function showSpan(board, from, to) {
@@ -57,7 +59,7 @@ function showSpan(board, from, to) {
 export const showSeason = board => showSpan(board, ...board.season);
 
 /**
- * Shows all legs that are picked.
+ * Zooms to the selected legs.
  * @param {Board} board
  */
 export function showPicked(board) {
@@ -72,7 +74,7 @@ export function showPicked(board) {
 }
 
 /**
- * Shows the present, a little after the left edge.
+ * Scrolls today to the left edge.
  * @param {Board} board
  */
 export function goToNow(board) {
@@ -80,7 +82,7 @@ export function goToNow(board) {
 }
 
 /**
- * Zooms around the middle.
+ * Zooms around the centre of the view.
  * @param {Board} board @param {number} factor
  */
 export function zoom(board, factor) {

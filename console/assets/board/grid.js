@@ -1,4 +1,4 @@
-// The board for those who do not see it: the line and the leg that have the focus are real elements, with a sentence.
+// Screen reader support. Mirrors the focused line and leg as DOM elements with a text description.
 
 import { make } from './page.js';
 import { sentenceOf, titleOf } from './words.js';
@@ -18,7 +18,7 @@ export function attachGrid(board) {
         const at = leg && board.scene.place(leg);
         row.hidden = !at;
         if (!at) return;
-        // Magnifiers and the marks of screen readers follow it.
+        // Screen magnifiers and the focus indicators of screen readers track this element.
         row.style.transform = `translate(${Math.round(at.x)}px, ${Math.round(at.y)}px)`;
         row.style.width = `${Math.round(at.width)}px`;
         row.style.height = `${Math.round(at.height)}px`;
@@ -33,7 +33,7 @@ export function attachGrid(board) {
         const line = board.lineOf(leg);
         const index = line ? board.lines.indexOf(line) + 1 : 0;
         row.setAttribute('aria-rowindex', String(index));
-        // Another element is read out, the same one with another text is not.
+        // Screen readers announce a new element but not a change of text, so use a new id.
         const id = `leg-${++count}`;
         const name = line ? [line.registration ?? 'no airplane', line.type].filter(Boolean).join(', ') : 'open legs';
         row.replaceChildren(make('span', { role: 'rowheader' }, name),

@@ -1,4 +1,4 @@
-// The heads of lines: who flies there, and how it is.
+// Draws the row headers: aircraft, rotation, block hours and worst violation.
 
 import { font, widthOf } from './bar.js';
 import { drawMark } from './marks.js';
@@ -7,11 +7,13 @@ import { drawMark } from './marks.js';
 /**
  * @typedef {{ title: string, type: string, rotation: string, hours: string, worst: string|null,
  *    isTitle?: boolean }} Head
- *    isTitle: it stands for other lines.
+ *    isTitle: the row is a group title or represents collapsed lines.
  */
 
-/** The longest beginning of a text that fits.
- * @param {string} text @param {string} ofFont @param {number} width */
+/**
+ * Truncates a text with an ellipsis to fit a width.
+ * @param {string} text @param {string} ofFont @param {number} width
+ */
 function shortened(text, ofFont, width) {
     if (widthOf(text, ofFont) <= width) return text;
     let length = text.length - 1;

@@ -1,4 +1,4 @@
-// Who has changed a leg, when, and from what to what; why it is as it is; and the statements that say so.
+// Shows the change history of a leg, the causes of its violations, and the SQL that queries both.
 
 import { said } from '../pages/times.js';
 import { KINDS } from './marks.js';
@@ -14,11 +14,13 @@ WHERE h.leg_id = $1 ORDER BY h.changed_at DESC LIMIT 50`;
 const CAUSES = `SELECT kind, detail, changed_at, changed_by, note FROM violation_causes($1)
 WHERE $2 IN (leg_id, other_leg_id)`;
 
-/** The legs of a change that can be undone from here; of larger ones the page Changes says more first. */
+/** The maximum number of legs in a change that can be undone here. The Changes page previews larger ones first. */
 const TOGETHER_MAX = 50;
 
-/** What a history says of fields.
- * @type {Record<string, string>} */
+/**
+ * Display names of the fields in a history entry.
+ * @type {Record<string, string>}
+ */
 const FIELDS = {
     departure_time: 'departure', arrival_time: 'arrival', rotation_id: 'rotation', aircraft_type: 'type',
     service_type: 'service', departure_airport: 'from', arrival_airport: 'to', day_of_origin: 'day', flight_number: 'number',
@@ -28,7 +30,7 @@ const FIELDS = {
 const filled = (sql, parameters) => `${sql.replace(/\$(\d)/g, (_, at) => `'${parameters[Number(at) - 1]}'`)};`;
 
 export class History {
-    /** Whether the history is shown without being asked for. */
+    /** Whether the history is expanded. The state persists when another leg is selected. */
     #isOpen = false;
     #isSql = false;
     /** @type {Leg|null} */
@@ -41,7 +43,7 @@ export class History {
     }
 
     /**
-     * What stands below a leg's card.
+     * Builds the history section below a leg's details.
      * @param {Leg} leg
      */
     of(leg) {
@@ -64,7 +66,7 @@ export class History {
         return store.after(leg).length > 0 || (before && store.after(before).length > 0);
     }
 
-    /** Shows the history of the leg that is picked, or folds it. */
+    /** Expands or collapses the history of the selected leg. */
     toggle() {
         if (!this.#leg) return;
         this.#isOpen = !this.#isOpen;
@@ -155,12 +157,14 @@ export class History {
     }
 }
 
-/** `LegRescheduled` as `leg rescheduled`.
- * @param {string} event */
+/**
+ * Converts an event name to words: `LegRescheduled` becomes `leg rescheduled`.
+ * @param {string} event
+ */
 const wordsOf = event => event.replace(/(?<=[a-z])[A-Z]/g, letter => ` ${letter}`).toLowerCase();
 
 /**
- * Copies a text, or picks it where browsers let no page copy.
+ * Creates a button that copies a text, or selects it if the browser denies clipboard access.
  * @param {string} text @param {HTMLElement} shown
  */
 export function copyButton(text, shown) {

@@ -1,5 +1,5 @@
-// The small card that appears when the pointer rests on a leg, on the head of a line or, in views of a season, on a day.
-// It hides no neighbour: it stands below or above the line.
+// The tooltip for legs, row headers and, in season views, days. It appears below or above the line so that it does not
+// cover adjacent legs.
 
 import { KINDS } from './marks.js';
 import { make } from './page.js';
@@ -10,10 +10,10 @@ import { staysOf, timeOf, titleOf } from './words.js';
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./lines.js').Line} Line */
 
-/** How long the pointer rests before the card comes. */
+/** The hover delay before the tooltip appears, in milliseconds. */
 const RESTS_FOR = 300;
 
-/** The rotations that the card of a line names. */
+/** The maximum number of rotations listed in a row header's tooltip. */
 const NAMED_MAX = 6;
 
 /** @param {Board} board */
@@ -89,8 +89,10 @@ function showHead(board, card, line) {
         ...violationsIn(board, line, from, to)]);
 }
 
-/** The kinds of violations that a line has in a span of time, as their signs and what they mean.
- * @param {Board} board @param {Line} line @param {number} from @param {number} to */
+/**
+ * Returns the symbol and description of each kind of violation that a line has in a time range.
+ * @param {Board} board @param {Line} line @param {number} from @param {number} to
+ */
 const violationsIn = (board, line, from, to) => [...board.findings.kinds(line.rotations, from, to)]
     .map(it => KINDS[/** @type {import('./marks.js').Kind} */ (it)]).map(it => `${it.sign} ${it.title}`);
 

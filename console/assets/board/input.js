@@ -1,4 +1,4 @@
-// Pointers on the board, where they do not plan: picking legs, and moving what is seen.
+// Pointer input for selecting legs and panning the view. Planning handles the gestures that edit legs.
 
 import { goToDay, localDay, showDays } from './go.js';
 import { pinch } from './wheel.js';
@@ -7,7 +7,7 @@ import { pinch } from './wheel.js';
 /** @typedef {import('./overlay.js').Overlay} Overlay */
 /** @typedef {{ x: number, y: number }} Point */
 
-/** How far a pointer may move before it is no click. */
+/** The distance in pixels at which a click becomes a drag. */
 const CLICK_MAX = 4;
 
 export class Input {
@@ -15,8 +15,10 @@ export class Input {
     #pointers = new Map();
     /** @type {{ start: Point, what: 'view'|'time'|'frame', hasMoved: boolean }|null} */
     #press = null;
-    /** The leg that a range begins with.
-     * @type {string|null} */
+    /**
+     * The id of the leg at which a range selection starts.
+     * @type {string|null}
+     */
     #anchor = null;
 
     /** @param {Board} board @param {Overlay} overlay */
@@ -43,7 +45,7 @@ export class Input {
         const point = { x: event.clientX, y: event.clientY };
         this.#pointers.set(event.pointerId, point);
         const { y } = board.hit(event);
-        // Where single legs are not seen, there is nothing to draw a frame around.
+        // Rectangle selection needs individual legs, so a drag pans when they are not shown.
         const isView = event.button === 1 || event.pointerType === 'touch' || board.isFar;
         const what = y < board.sheet.axisHeight ? 'time' : isView ? 'view' : 'frame';
         this.#press = { start: point, what, hasMoved: false };
@@ -55,13 +57,13 @@ export class Input {
         const last = this.#pointers.get(event.pointerId);
         const press = this.#press;
         if (!last || !press) return;
-        // Planning has taken the leg.
+        // Planning has started to drag the leg.
         if (event.defaultPrevented) return this.#end(event);
         const point = { x: event.clientX, y: event.clientY };
         if (!press.hasMoved) {
             if (Math.hypot(point.x - press.start.x, point.y - press.start.y) < CLICK_MAX) return;
             const { leg, x } = this.board.hit({ clientX: press.start.x, clientY: press.start.y });
-            // A leg that nobody may move is not the corner of a frame, and neither is a head.
+            // A selection rectangle cannot start on a row header or, without Shift, on a leg, even a read-only one.
             if (press.what === 'frame' && (x < this.board.headWidth || (leg && !event.shiftKey))) return this.#end(event);
             press.hasMoved = true;
             this.board.surface.setPointerCapture(event.pointerId);

@@ -1,4 +1,4 @@
-// Keys of the board. They count only while it has the focus, so letters can be written everywhere else.
+// Keyboard shortcuts. They apply only while the board has focus, so they do not interfere with typing elsewhere.
 
 import { goToNow, showDays, showMonth, showPicked, showSeason, zoom } from './go.js';
 import { DAY } from './time.js';
@@ -6,11 +6,11 @@ import { DAY } from './time.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
 
-/** How far along its line the next leg is looked for. */
+/** How far to search along a line for the next leg. */
 const FAR = 21 * DAY;
 
 /**
- * The name of a key: letters are large, and Shift counts where it does not make another character.
+ * Returns the shortcut name of a key event. Letters are upper case. `Shift+` is omitted for other characters.
  * @param {{ key: string, ctrlKey: boolean, metaKey: boolean, altKey: boolean, shiftKey: boolean }} event
  */
 export function nameOf({ key, ctrlKey, metaKey, altKey, shiftKey }) {
@@ -20,7 +20,7 @@ export function nameOf({ key, ctrlKey, metaKey, altKey, shiftKey }) {
 }
 
 /**
- * The leg that keys go on from: the last that was picked, or the first in view.
+ * Returns the most recently selected leg, from which keyboard navigation starts.
  * @param {Board} board
  */
 function current(board) {
@@ -39,7 +39,7 @@ function firstInView(board) {
 }
 
 /**
- * The next leg of a line.
+ * Returns the next or previous leg on the same line.
  * @param {Board} board @param {Leg} leg @param {1|-1} step
  */
 function along(board, leg, step) {
@@ -48,7 +48,7 @@ function along(board, leg, step) {
 }
 
 /**
- * The nearest leg of the next line that has one.
+ * Returns the closest leg on the next line, above or below, that has one nearby.
  * @param {Board} board @param {Leg} leg @param {1|-1} step
  */
 function across(board, leg, step) {
@@ -74,7 +74,7 @@ function go(board, find, isRange = false) {
 }
 
 /**
- * Goes to the next violation of the lines that are shown.
+ * Selects the next or previous violation on the lines that match the filter.
  * @param {Board} board @param {1|-1} step
  */
 async function goToViolation(board, step) {
@@ -123,7 +123,7 @@ export function attachKeys(board) {
     });
     board.surface.addEventListener('keydown', event => {
         if (event.defaultPrevented || event.target !== board.surface) return;
-        // The newest use of a key comes first, and may leave it to an older one.
+        // The newest handler runs first and returns false to pass the key to an older one.
         const uses = board.keys.get(nameOf(event)) ?? [];
         if (!uses.length) return;
         event.preventDefault();

@@ -1,4 +1,4 @@
-// The lines of the board: airplanes with their rotations, and rotations without an airplane, packed.
+// Builds the board's lines (rows): one per aircraft, plus shared lines for rotations that have no aircraft.
 
 import { DAY } from './time.js';
 
@@ -7,7 +7,7 @@ import { DAY } from './time.js';
  * @typedef {{ id: string, name: string|null, first: number|null, last: number|null }} Rotation
  * @typedef {{ id: string, registration: string|null, type: string|null, rotations: Rotation[] }} Line
  * @typedef {{ legs: number, minutes: number, first: number, kinds: Map<string, number> }} Sum
- *    Of a rotation: legs, block minutes and the first departure in view, and violations by kind.
+ *    A rotation's totals: leg count, block minutes and first departure in view, and violations by kind.
  * @typedef {{ airports: Map<string, { minutes: number, zone: string|null }>,
  *    airplanes: Map<string, { type: string|null, minutes: number }>, rotations: Map<string, Rotation>,
  *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, hasMore: boolean,
@@ -16,8 +16,10 @@ import { DAY } from './time.js';
  * @typedef {'name'|'type'|'departure'|'violations'|'hours'} Sorting
  */
 
-/** What the server says about lines, by names.
- * @param {any} answer of /api/lines @returns {Schedule} */
+/**
+ * Converts the server's row arrays into a `Schedule`.
+ * @param {any} answer of /api/lines @returns {Schedule}
+ */
 export function readSchedule(answer) {
     /** @type {Schedule} */
     const schedule = {
@@ -27,7 +29,7 @@ export function readSchedule(answer) {
     for (const [code, minutes, zone] of answer.airports) schedule.airports.set(code, { minutes, zone });
     for (const [registration, type, minutes] of answer.airplanes) schedule.airplanes.set(registration, { type, minutes });
     for (const [id, name, , first, last] of answer.rotations) {
-        // Whole seconds come as milliseconds.
+        // The server sends whole seconds as milliseconds. Convert them to microseconds.
         const rotation = { id, name, first: first === null ? null : first * 1000, last: last === null ? null : last * 1000 };
         schedule.rotations.set(id, rotation);
         if (rotation.first === null || rotation.last === null) continue;
@@ -52,15 +54,19 @@ export function readSchedule(answer) {
     return schedule;
 }
 
-/** Compares names as people do, `Asia 2` before `Asia 10`. */
+/** Compares names in natural order: `Asia 2` precedes `Asia 10`. */
 const names = new Intl.Collator('en', { numeric: true });
 
-/** Rotations by their first departures; those without legs come last.
- * @param {Rotation} a @param {Rotation} b */
+/**
+ * Orders rotations by first departure, with empty rotations last.
+ * @param {Rotation} a @param {Rotation} b
+ */
 const byFirst = (a, b) => (a.first ?? Infinity) - (b.first ?? Infinity) || names.compare(a.name ?? '', b.name ?? '');
 
-/** All lines, in the order of names.
- * @param {Schedule} schedule @returns {Line[]} */
+/**
+ * Returns all lines: the aircraft by name, then the rotations without an aircraft.
+ * @param {Schedule} schedule @returns {Line[]}
+ */
 export function allLines(schedule) {
     /** @type {Line[]} */
     const lines = [];
@@ -75,8 +81,11 @@ export function allLines(schedule) {
     return [...lines, ...packed(free)];
 }
 
-/** Rotations that do not overlap share a line: first those whose names differ in the last word alone, as of weeks or days.
- * @param {Rotation[]} rotations @returns {Line[]} */
+/**
+ * Packs non-overlapping rotations onto shared lines. Prefers to group names that differ only in the last word, such as
+ * a week or day.
+ * @param {Rotation[]} rotations @returns {Line[]}
+ */
 function packed(rotations) {
     /** @typedef {{ line: Line, end: number }} Place */
     /** @type {Place[]} */
@@ -98,8 +107,10 @@ function packed(rotations) {
     return open.map(it => it.line);
 }
 
-/** The sums of a line's rotations.
- * @param {Line} line @param {Schedule} schedule */
+/**
+ * Returns the totals of a line's rotations.
+ * @param {Line} line @param {Schedule} schedule
+ */
 function sumOf(line, schedule) {
     const total = { legs: 0, minutes: 0, first: Infinity, violations: 0 };
     for (const { id } of line.rotations) {
@@ -114,8 +125,8 @@ function sumOf(line, schedule) {
 }
 
 /**
- * What a line flies in a span of time: the name of the rotation that takes most days of it, and how many others there are.
- * Where it flies nothing, the next rotation is named, or the last.
+ * Returns a label for a line's rotations in a time range: the name of the one that covers the most days, and the number
+ * of others. If the range has none, returns the name of the next or the last rotation.
  * @param {Line} line @param {number} from @param {number} to
  */
 export function rotationsIn(line, from, to) {
@@ -129,14 +140,18 @@ export function rotationsIn(line, from, to) {
     return `${most.name ?? 'no name'}${others.length ? ` +${others.length}` : ''}`;
 }
 
-/** Whether a line has something to fly within a span of time.
+/**
+ * Returns whether any rotation of a line overlaps a time range.
  * @param {Line} line @param {number} from
- * @param {number} to */
+ * @param {number} to
+ */
 export const fliesIn = (line, from, to) => line.rotations.some(it =>
     it.first !== null && it.last !== null && it.first < to && it.last > from);
 
-/** Puts lines in order; airplanes stay before rotations without one.
- * @param {Line[]} lines @param {Schedule} schedule @param {Sorting} sorting @param {boolean} isGrouped by type */
+/**
+ * Sorts lines. Aircraft always precede rotations that have no aircraft.
+ * @param {Line[]} lines @param {Schedule} schedule @param {Sorting} sorting @param {boolean} isGrouped by type
+ */
 export function sortLines(lines, schedule, sorting, isGrouped) {
     /** @type {Map<Line, number>} */
     const values = new Map();
@@ -154,21 +169,26 @@ export function sortLines(lines, schedule, sorting, isGrouped) {
         || names.compare(name(a), name(b)));
 }
 
-// Rotations that an airplane is to fly at once share the height of its line: each has a track of its own while another one
-// is flown.
+// Overlapping rotations of an aircraft share the height of its line. Each uses a separate track during the overlap.
 
-/** Which part of a line's height a leg has, and of how many.
- *  @typedef {{ at: number, count: number }} Track */
+/**
+ * The index of a leg's track and the number of tracks.
+ * @typedef {{ at: number, count: number }} Track
+ */
 
 /** @type {Track} */
 export const WHOLE = { at: 0, count: 1 };
 
-/** By line; null where no rotations overlap, as on nearly all lines.
- * @type {WeakMap<Line, Map<string, number>|null>} */
+/**
+ * Cached tracks by line. Null means that no rotations overlap, which is the usual case.
+ * @type {WeakMap<Line, Map<string, number>|null>}
+ */
 const known = new WeakMap();
 
-/** The track of each rotation: the first one that is free when it begins.
- * @param {Line} line */
+/**
+ * Assigns each rotation to the first track that is free when it starts.
+ * @param {Line} line
+ */
 function tracksOf(line) {
     const there = known.get(line);
     if (there !== undefined) return there;
@@ -189,7 +209,7 @@ function tracksOf(line) {
 }
 
 /**
- * Where a leg is on its line.
+ * Returns the track of a leg within its line.
  * @param {Line|null} line @param {Leg} leg
  * @returns {Track}
  */
@@ -202,15 +222,15 @@ export function trackOf(line, leg) {
 }
 
 /**
- * The other rotations of a line that are flown at a leg's time.
+ * Returns the other rotations of a line that overlap a leg in time.
  * @param {Line} line @param {Leg} leg
  */
 export const rotationsBeside = (line, leg) => line.rotations.filter(({ id, first, last }) =>
     id !== leg.rotation && first !== null && last !== null && first < leg.arrival && last > leg.departure);
 
 /**
- * What follows each leg on a line: the next leg of its rotation or, behind the last one, the first leg of the rotation that
- * begins next, unless that begins too early.
+ * Maps each leg to its successor: the next leg of its rotation or, after the last leg, the first leg of the aircraft's
+ * next rotation, unless the two overlap.
  * @param {Line} line @param {readonly Leg[]} legs by departure
  * @returns {Map<string, Leg>}
  */
@@ -235,7 +255,7 @@ export function followers(line, legs) {
 }
 
 /**
- * What drawing has to know of a line besides its legs, if rotations overlap there or have nothing to do with each other.
+ * Returns the tracks and successors needed to draw a line whose rotations overlap or have no aircraft.
  * @param {Line} line @param {readonly Leg[]} legs by departure
  * @returns {Partial<import('./draw.js').Content>}
  */

@@ -1,4 +1,4 @@
-// Begins the board, and planning on it.
+// The entry point of the board page. Sets up the board and planning.
 
 import { attachAddress, takePlace, takeSettings } from './address.js';
 import { Board } from './board.js';
@@ -22,7 +22,7 @@ import { attach } from '../plan/main.js';
 const element = document.getElementById('board');
 if (element) {
     const board = new Board(element);
-    // Tests ask it what is drawn.
+    // Expose the board so that tests can inspect the drawing.
     Object.assign(element, { board });
     attachTools(board);
     attachWheel(board);
@@ -46,7 +46,7 @@ if (element) {
 }
 
 /**
- * Shows what the address asks for.
+ * Opens the view that the URL specifies.
  * @param {Board} board
  */
 async function begin(board) {
@@ -58,14 +58,14 @@ async function begin(board) {
 }
 
 /**
- * Reads everything. Where nothing else is asked for, today is shown or, if nothing flies today, the first day.
+ * Loads the initial data. Unless the URL specifies a time, shows today or, outside the season, the first day.
  * @param {Board} board @param {boolean} isPlaced
  */
 async function start(board, isPlaced) {
     const { reading } = board;
     board.me = await board.api('me');
     await board.readLines().catch(error => {
-        // An address may hold a filter that means nothing.
+        // The URL may contain an invalid filter.
         if (!board.filter.length || error.status !== 400) throw error;
         board.say(`All lines are shown: ${error.message}`);
         board.filter = [];
@@ -73,7 +73,7 @@ async function start(board, isPlaced) {
     });
     const { hasMore, rotations } = board.schedule;
     if (hasMore) board.say(`Only the first ${rotations.size.toLocaleString('en')} rotations by name are shown; psql has all.`);
-    // Without rotations, open legs alone say when there is something to see.
+    // Without rotations, only the unassigned legs determine the schedule's period.
     const hasSeason = board.schedule.season !== null;
     if (!hasSeason) await reading.findings();
     const [first, last] = board.season;
@@ -82,7 +82,7 @@ async function start(board, isPlaced) {
         board.scale.from = look.zone.start(dayOf(first, look.zone.offset(first)));
         board.arrange();
     }
-    // The first bars come before what is said of the whole season.
+    // Load the visible legs before the season-wide violations and counts.
     reading.look();
     if (hasSeason) void reading.reader.settled().then(() => reading.findings());
 }

@@ -1,8 +1,8 @@
-// The signs of violations. They are drawn as lines, since fonts draw these characters in different sizes.
+// Violation markers. They are drawn as paths because the size of these characters varies between fonts.
 
 /** @typedef {import('./theme.js').Look} Look */
 
-/** Kinds of violations, worst first: what their sign is in a text, and what they are called. */
+/** The text symbol and names of each kind of violation, most severe first. */
 export const KINDS = {
     continuity: { sign: '≠', name: 'continuity', title: 'The next leg departs elsewhere' },
     airplane: { sign: '‖', name: 'two rotations at once', title: 'One airplane flies two rotations at once' },
@@ -15,15 +15,17 @@ export const KINDS = {
 /** @type {Kind[]} */
 export const WORST_FIRST = ['continuity', 'airplane', 'ground_time', 'designator'];
 
-/** The worst of some kinds.
- * @param {Iterable<string>} kinds @returns {Kind|null} */
+/**
+ * Returns the most severe of the given kinds.
+ * @param {Iterable<string>} kinds @returns {Kind|null}
+ */
 export function worst(kinds) {
     const there = new Set(kinds);
     return WORST_FIRST.find(kind => there.has(kind)) ?? null;
 }
 
 /**
- * Draws a sign around a point.
+ * Draws a marker centred on a point.
  * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
  * @param {number} size @param {Look} look
  */

@@ -1,12 +1,13 @@
-// Buttons that open something below them.
+// Drop-down menus and their controls.
 
 import { button, make } from './page.js';
 
 /** @typedef {HTMLElement & { showPopover(): void, hidePopover(): void }} Popover */
 
 /**
- * A button with what it opens. The browser closes it when something else is clicked, or by Escape.
- * @param {string} name @param {string} title @param {(close: () => void) => (Node|string)[]} content made when it opens
+ * Creates a button with a popover. The browser closes the popover on an outside click or Escape.
+ * @param {string} name @param {string} title
+ * @param {(close: () => void) => (Node|string)[]} content called each time the menu opens
  */
 export function menu(name, title, content) {
     const box = /** @type {Popover} */ (/** @type {HTMLElement} */ (make('div', { class: 'menu', popover: 'auto' })));
@@ -21,7 +22,7 @@ export function menu(name, title, content) {
         if (first instanceof HTMLElement) first.focus();
     }, title);
     opener.setAttribute('aria-haspopup', 'true');
-    // The press that opens it would close it first otherwise, and the click open it again.
+    // Otherwise, pressing the button would close an open popover and the click would reopen it.
     opener.addEventListener('pointerdown', event => {
         if (box.matches(':popover-open')) event.preventDefault();
     });
@@ -30,7 +31,7 @@ export function menu(name, title, content) {
 }
 
 /**
- * A choice of one of several.
+ * Creates a labelled drop-down list.
  * @param {string} label @param {[string, string][]} options values and names @param {string} chosen
  * @param {(value: string) => void} choose
  */
@@ -42,7 +43,7 @@ export function choice(label, options, chosen, choose) {
 }
 
 /**
- * Something that is on or off.
+ * Creates a labelled checkbox.
  * @param {string} label @param {boolean} isOn @param {(isOn: boolean) => void} set
  */
 export function toggle(label, isOn, set) {

@@ -1,4 +1,4 @@
-// What is on top of the pictures: the present, what is picked, and a frame that is being drawn.
+// Draws the overlay above the strips: the current-time marker, the selected legs and the selection rectangle.
 
 import { drawBar } from './bar.js';
 import { make } from './page.js';
@@ -6,12 +6,14 @@ import { look } from './theme.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
-/** The least time between two drawings of the line for the present, in milliseconds. */
+/** The minimum interval between timed updates of the current-time marker, in milliseconds. */
 const NOW_EVERY = 20_000;
 
 export class Overlay {
-    /** Two corners.
-     * @type {[number, number, number, number]|null} */
+    /**
+     * Two opposite corners of the selection rectangle.
+     * @type {[number, number, number, number]|null}
+     */
     frame = null;
     #timer = 0;
     now = make('div', { class: 'now' });
@@ -31,7 +33,7 @@ export class Overlay {
         });
     }
 
-    /** Moves the line for the present; nothing is done before it has moved by a pixel. */
+    /** Positions the current-time marker. The next update waits until the marker would move by at least a pixel. */
     #placeNow() {
         const { board, now } = this;
         clearTimeout(this.#timer);
@@ -55,7 +57,7 @@ export class Overlay {
             const leg = board.hidden.has(id) ? undefined : board.leg(id);
             const place = leg && board.scene.place(leg);
             if (!leg || !place || place.x > width || place.x + place.width < board.headWidth) continue;
-            // Lines end where lanes begin.
+            // Keep bars from crossing the boundary between the lines and the lanes of unassigned legs.
             if (leg.rotation !== null && place.y > axisHeight + planHeight - 2) continue;
             if (leg.rotation === null && place.y < lanesTop - laneHeight) continue;
             const height = leg.rotation === null ? place.height : Math.min(place.height, axisHeight + planHeight - place.y);

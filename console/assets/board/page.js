@@ -1,7 +1,7 @@
-// The elements of the board's page.
+// Builds the DOM elements of the board page.
 
 /**
- * Makes an element. Texts are text, whatever is in them.
+ * Creates an element. String children become text nodes and are never parsed as HTML.
  * @template {keyof HTMLElementTagNameMap} T
  * @param {T} tag @param {Record<string, string>} [attributes] @param {...(Node|string)} children
  * @returns {HTMLElementTagNameMap[T]}
@@ -13,8 +13,10 @@ export function make(tag, attributes = {}, ...children) {
     return element;
 }
 
-/** A button with a name and what it does.
- * @param {string} name @param {() => void} run @param {string} [title] */
+/**
+ * Creates a button with a label and a click handler.
+ * @param {string} name @param {() => void} run @param {string} [title]
+ */
 export function button(name, run, title = '') {
     const element = make('button', { type: 'button' }, name);
     if (title) element.title = title;
@@ -22,8 +24,10 @@ export function button(name, run, title = '') {
     return element;
 }
 
-/** What the board consists of.
- * @param {HTMLElement} main */
+/**
+ * Creates the board's top-level elements inside `main`.
+ * @param {HTMLElement} main
+ */
 export function makeParts(main) {
     const parts = {
         tools: make('div', { class: 'tools', role: 'toolbar', 'aria-label': 'View' }),

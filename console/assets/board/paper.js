@@ -1,4 +1,5 @@
-// The board on paper: some lines and some days a page, with head, legend and date. The browser makes a PDF of it.
+// Printing and PNG export. Each page shows a range of lines and days with a title, legend and date. The browser
+// produces the PDF.
 
 import { drawAxis } from './axis.js';
 import { font, widthOf } from './bar.js';
@@ -17,7 +18,7 @@ import { DAY, HOUR, dayName } from './time.js';
 /** @typedef {import('./lines.js').Line} Line */
 /** @typedef {{ lines: Line[], from: number, to: number, title: string, foot: string }} Page */
 
-/** An A4 page across, in pixels that are smaller than those of screens. */
+/** The size of an A4 landscape page, in units smaller than screen pixels. */
 const [WIDTH, HEIGHT] = [1780, 1214];
 const HEAD = 52;
 const AXIS = 38;
@@ -26,7 +27,7 @@ const NAMES = 172;
 const FOOT = 26;
 const LINES_MAX = Math.floor((HEIGHT - HEAD - AXIS - FOOT) / LINE);
 
-/** What is printed at once at most. */
+/** The maximum number of pages per print job. */
 const PAGES_MAX = 60;
 
 /**
@@ -101,7 +102,7 @@ function drawLegend(context, look, y, width, foot) {
 }
 
 /**
- * Has the legs of lines and days read.
+ * Loads the legs of the given lines in a time range.
  * @param {Board} board @param {Line[]} lines @param {number} from @param {number} to
  */
 async function read(board, lines, from, to) {
@@ -157,7 +158,7 @@ async function print(board, days, daysAPage, isAll) {
 }
 
 /**
- * Asks what is to be on paper.
+ * Opens the print options dialog.
  * @param {Board} board
  */
 export function askToPrint(board) {
@@ -182,7 +183,7 @@ export function askToPrint(board) {
 }
 
 /**
- * Saves what is in view as a picture of twice its size.
+ * Downloads the current view as a PNG at twice its size.
  * @param {Board} board
  */
 export function savePicture(board) {

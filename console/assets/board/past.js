@@ -1,4 +1,4 @@
-// The plan as it was at an instant, and what has changed since.
+// Shows the schedule at a past point in time, or compares it with the present.
 
 import { drawBar } from './bar.js';
 import { choice, menu } from './menu.js';
@@ -14,8 +14,10 @@ const SQL = 'SELECT leg_id, effect, before, after, changed_by FROM changes_since
 const VIOLATIONS = 'SELECT kind, leg_id, other_leg_id FROM schedule_violations';
 const AIRPLANES = 'SELECT count(DISTINCT registration) FROM airplane_rotations';
 
-/** A leg as histories have it.
- * @param {string|null} text @returns {Leg|null} */
+/**
+ * Parses a leg from the JSON format of the change history.
+ * @param {string|null} text @returns {Leg|null}
+ */
 function readLeg(text) {
     const it = JSON.parse(text ?? 'null');
     if (!it) return null;
@@ -37,13 +39,15 @@ export class Past {
     comparedWith = null;
     /** @type {Map<string, Change>} */
     #changes = new Map();
-    /** Legs as they were, by rotation.
-     * @type {Map<string, Leg[]>} */
+    /**
+     * The earlier versions of moved and removed legs, by rotation.
+     * @type {Map<string, Leg[]>}
+     */
     #before = new Map();
     #isOnly = false;
     #hasMore = false;
     #isReading = false;
-    /** Violations that there were not, and those that there are not any more, and how many airplanes more are flown. */
+    /** The numbers of new and resolved violations, and the change in the number of aircraft in use. */
     #effect = { come: 0, gone: 0, airplanes: 0 };
     #stop = () => {};
 
@@ -51,14 +55,14 @@ export class Past {
     constructor(board) {
         this.board = board;
         this.place = make('div', { class: 'past', hidden: '' });
-        // What is changed meanwhile is compared as well.
+        // Update the comparison when the schedule changes.
         board.addEventListener('findings', () => {
             const { comparedWith } = this;
             if (comparedWith) this.#read(comparedWith).then(() => board.redraw(), error => board.fail(error));
         });
     }
 
-    /** What the menu of the board's tools shows. */
+    /** Builds the toolbar's Compare menu. */
     menu() {
         return menu('Compare', 'Look at the plan as it was, or at what has changed since', close => {
             const input = make('input', { type: 'datetime-local', 'aria-label': 'Instant', value: localInput(Date.now() - 864e5) });
@@ -81,7 +85,7 @@ export class Past {
     }
 
     /**
-     * Shows the plan as it was; nothing can be changed there.
+     * Shows the schedule at a past point in time, read-only.
      * @param {string|null} instant null for the present
      */
     async lookAt(instant) {
@@ -95,7 +99,7 @@ export class Past {
     }
 
     /**
-     * Shows what has changed since an instant.
+     * Shows the changes since a point in time.
      * @param {string} instant
      */
     async compare(instant) {
@@ -154,7 +158,7 @@ export class Past {
         this.board.arrange(false);
     }
 
-    /** Says which plan is shown, if it is not the present one alone. */
+    /** Updates the banner that identifies a past view or a comparison. */
     say() {
         const { board, comparedWith } = this;
         const { asOf } = board.remote;
@@ -174,7 +178,7 @@ export class Past {
         }
     }
 
-    /** What has changed, in numbers. */
+    /** Returns a numeric summary of the changes. */
     #sum() {
         const all = [...this.#changes.values()];
         const { come, gone, airplanes } = this.#effect;
@@ -200,7 +204,7 @@ export class Past {
     }
 
     /**
-     * Edges where legs were and arrows to where they are, and a sign at those that are new.
+     * Draws outlines at the legs' old positions, arrows to their new positions, and a plus sign on added legs.
      * @param {CanvasRenderingContext2D} context
      */
     #draw(context) {
@@ -221,7 +225,7 @@ export class Past {
                 drawBar(context, leg, place.x, place.y, place.width, place.height, { isEmpty: true, isSilent });
                 const now = board.leg(leg.id);
                 const there = now && board.scene.place(now);
-                // Where both overlap, it can be seen without an arrow.
+                // No arrow is needed if the old and new bars overlap.
                 if (!there || (there.y === place.y && Math.abs(there.x - place.x) < place.width)) continue;
                 drawArrow(context, place.x + 6, place.y + place.height / 2, there.x + 6, there.y + there.height / 2);
             }
@@ -240,7 +244,7 @@ export class Past {
 
 /** @param {CanvasRenderingContext2D} context @param {number} x @param {number} y */
 function drawPlus(context, x, y) {
-    // In the corner, where it is free of the bar's text.
+    // Draw in the corner, clear of the bar's text.
     context.fillStyle = look.theme.ground;
     context.fillRect(x - 5, y - 5, 10, 10);
     context.fillStyle = look.theme.text;
@@ -264,7 +268,9 @@ function drawArrow(context, x, y, toX, toY) {
     context.stroke();
 }
 
-/** An instant as an input has it, by the clocks of whoever reads it.
- * @param {number} milliseconds */
+/**
+ * Formats a timestamp for a `datetime-local` input, in the browser's time zone.
+ * @param {number} milliseconds
+ */
 const localInput = milliseconds =>
     isoTime((milliseconds - new Date(milliseconds).getTimezoneOffset() * 60e3) * 1000).slice(0, 16);

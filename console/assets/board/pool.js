@@ -1,16 +1,18 @@
-// Open legs below the lines: some lanes, and counts of what has no place in them.
+// The pool of unassigned legs below the lines: lanes of bars, and counts for the legs that are not drawn.
 
 import { font, widthOf } from './bar.js';
 import { DAY, weekday } from './time.js';
 
 /** @typedef {import('./store.js').Leg} Leg */
 
-/** The lanes that are shown at most. */
+/** The maximum number of lanes. */
 export const LANES_MAX = 10;
 
-/** Puts legs where none is in the way of another.
- * @param {Leg[]} legs by departure @param {number} space between two
- * @param {number} [shortest] what a leg takes at least @returns {{ lanes: Leg[][], more: Leg[] }} */
+/**
+ * Distributes legs over lanes so that none overlap. Legs that do not fit are returned in `more`.
+ * @param {Leg[]} legs by departure @param {number} space the minimum gap between legs
+ * @param {number} [shortest] the minimum duration that a leg occupies @returns {{ lanes: Leg[][], more: Leg[] }}
+ */
 export function lanesOf(legs, space, shortest = 0) {
     /** @type {Leg[][]} */
     const lanes = [];
@@ -35,7 +37,7 @@ export function lanesOf(legs, space, shortest = 0) {
 }
 
 /**
- * How many open legs each day has, or each week where days are too narrow.
+ * Draws the number of unassigned legs per day, or per week if days are too narrow.
  * @param {CanvasRenderingContext2D} context @param {import('./draw.js').Part} part
  * @param {ReadonlyMap<number, number>} counts by day @param {number} x @param {number} middle
  * @param {import('./theme.js').Look} look

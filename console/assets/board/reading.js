@@ -1,4 +1,4 @@
-// Keeps what the board shows as the database has it: reads what comes into view, and what has changed.
+// Keeps the board in sync with the database by loading data that scrolls into view or has changed.
 
 import { showViolations } from '../pages/parts.js';
 import { Days } from './days.js';
@@ -11,11 +11,13 @@ import { DAY, isoTime } from './time.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {{ rotations?: Record<string, string>|string[], kinds?: string[], position?: string }} Note */
 
-/** How long the view moves before legs are asked for, and how long it rests before sums are made. */
+/** The delay before loading legs while scrolling, and the idle time before updating totals, in milliseconds. */
 const ASKS_AFTER = 60;
 const RESTS_AFTER = 160;
 
-/** The open legs that are read at once, which leaves room in memory for those of lines. More are only counted. */
+/**
+ * The maximum number of unassigned legs to load, which leaves memory for assigned legs. Above it, only counts appear.
+ */
 const OPEN_MAX = 120_000;
 
 const OPEN_DAYS = 'SELECT departure_time::date, count(*) FROM open_legs GROUP BY 1';
@@ -25,15 +27,19 @@ const ROTATIONS = `SELECT id, name, floor(extract(epoch FROM first_departure) * 
 export class Reading {
     #asking = 0;
     #resting = 0;
-    /** The number of the last question for lines, and of the one whose answer is shown. */
+    /** The sequence numbers of the latest request for lines and of the response on display. */
     #lines = { asked: 0, shown: 0 };
-    /** The newest reading of the season's findings, and whether it still waits for the one before it. */
+    /** The latest load of the season's violations, and whether it is still queued behind the previous one. */
     #findings = { read: Promise.resolve(), isWaiting: false };
-    /** What lines were filtered by legs of.
-     * @type {[number, number]} */
+    /**
+     * The time range to which the filter was last applied.
+     * @type {[number, number]}
+     */
     #filtered = [0, 0];
-    /** How many open legs there are on each day.
-     * @type {Map<number, number>} */
+    /**
+     * The number of unassigned legs on each day.
+     * @type {Map<number, number>}
+     */
     openDays = new Map();
 
     /** @param {Board} board */
@@ -45,7 +51,7 @@ export class Reading {
         this.days = new Days(board.remote, rotations => this.renew(rotations), failed);
     }
 
-    /** The view has moved. */
+    /** Schedules loading after the view has moved. */
     moved() {
         if (!this.#asking) {
             this.#asking = setTimeout(() => {
@@ -57,7 +63,7 @@ export class Reading {
         this.#resting = setTimeout(() => this.#rest(), RESTS_AFTER);
     }
 
-    /** Has what is seen read, then half a screen around it. */
+    /** Loads the visible legs, then half a screen around them. */
     look() {
         const { board } = this;
         const { sheet, rows } = board;
@@ -74,16 +80,16 @@ export class Reading {
             void this.days.want([...new Set([...seen, ...around])], ...board.season);
             return;
         }
-        // A line says how a leg in the hand would fit once its neighbours there are known.
+        // Checking whether a dragged leg fits on a line requires its neighbours there, so load at least that far.
         const half = Math.max((to - from) / 2, AROUND + LEG_LONGEST);
-        /** @param {number} more time at both sides */
+        /** @param {number} more the margin on both sides of the view */
         const open = more => (this.readsOpen(from - more, to + more) ? [OPEN] : []);
         this.reader.want([{ keys: seen, from, to }, { keys: open(0), from, to }],
             [{ keys: [...around, ...open(half)], from: from - half, to: to + half }]);
     }
 
     /**
-     * The open legs that depart on the days of a span of time.
+     * Returns the number of unassigned legs that depart on the days of a time range.
      * @param {number} from @param {number} to
      */
     countOpen(from, to) {
@@ -93,14 +99,14 @@ export class Reading {
     }
 
     /**
-     * Whether the open legs of a span of time are read one by one.
+     * Returns whether the unassigned legs of a time range are loaded individually rather than only counted.
      * @param {number} from @param {number} to
      */
     readsOpen(from, to) {
         return !this.board.isFar && this.countOpen(weekStart(weekOf(from - LEG_LONGEST)), weekStart(weekOf(to) + 1)) <= OPEN_MAX;
     }
 
-    /** What says something of all that is in view is made anew once the view rests. */
+    /** Updates everything that depends on the whole visible range, once scrolling has stopped. */
     #rest() {
         const { board } = this;
         const [from, to] = board.span;
@@ -125,7 +131,7 @@ export class Reading {
     }
 
     /**
-     * Has the lines of rotations drawn again.
+     * Redraws the lines that contain the given rotations.
      * @param {Iterable<string>} rotations @param {number} [from] @param {number} [to]
      */
     renew(rotations, from = -Infinity, to = Infinity) {
@@ -137,8 +143,8 @@ export class Reading {
     }
 
     /**
-     * Reads who flies what.
-     * @param {boolean} isSorted whether lines may get other places
+     * Loads the aircraft and their rotations.
+     * @param {boolean} isSorted whether existing lines may be reordered
      */
     async lines(isSorted) {
         const { board } = this;
@@ -154,7 +160,9 @@ export class Reading {
         board.arrange(isSorted);
     }
 
-    /** Reads what is said of the whole season, one reading at a time however many changes come. */
+    /**
+     * Loads the season's violations and counts of unassigned legs. Runs one load at a time and coalesces waiting calls.
+     */
     findings() {
         const state = this.#findings;
         if (!state.isWaiting) {
@@ -186,16 +194,16 @@ export class Reading {
     }
 
     /**
-     * Reads what has changed; done when it is drawn.
+     * Reloads changed data and resolves once it is drawn.
      * @param {Note} [note] everything if not given
      */
     async refresh(note) {
         const { board } = this;
         board.remote.follow(note?.position);
         const rotations = note && (Array.isArray(note.rotations) ? note.rotations : Object.keys(note.rotations ?? {}));
-        // Airports and airplanes have minimums, which any line may go by.
+        // The minimum ground times of airports and aircraft can affect any line, so reload everything if they change.
         const some = note?.kinds?.some(it => it !== 'open') ? undefined : rotations;
-        // What lies between two rotations of an airplane is read with the earlier one.
+        // Violations between two rotations of an aircraft are loaded with the earlier one, so reload the whole line.
         this.#outdate(some && [OPEN, ...some.flatMap(id => board.rows.lineOf(id)?.rotations.map(it => it.id) ?? id)]);
         if (!some || await this.#areOther(some)) {
             await this.lines(false);
@@ -207,7 +215,7 @@ export class Reading {
     }
 
     /**
-     * Has legs read again.
+     * Marks legs as stale and reloads them.
      * @param {string[]} [keys] rotations or OPEN; all if not given
      */
     #outdate(keys) {
@@ -218,7 +226,7 @@ export class Reading {
     }
 
     /**
-     * Whether rotations are new or gone, or have other names, beginnings or ends than their lines go by.
+     * Returns whether any of the rotations was added, removed or renamed, or has a different start or end.
      * @param {string[]} ids
      */
     async #areOther(ids) {
@@ -230,7 +238,7 @@ export class Reading {
         });
     }
 
-    /** Reads the findings, and legs of any rotation that a change has made share their designator, or no longer. */
+    /** Reloads the violations, then the rotations in which a leg has gained or lost a duplicate flight number. */
     async #followDesignators() {
         const shared = () => new Map(this.board.findings.all.filter(it => it.kind === 'designator').map(it => [it.leg, it.rotation]));
         const before = shared();
@@ -240,7 +248,7 @@ export class Reading {
         if (changed.length) this.#outdate(changed.map(([, rotation]) => rotation ?? OPEN));
     }
 
-    /** Forgets everything, for another plan. */
+    /** Discards the cached legs and totals before switching to another point in time. */
     clear() {
         this.reader.stop();
         this.board.store.clear();

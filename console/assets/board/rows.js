@@ -1,4 +1,4 @@
-// Which lines are shown, and in which order. Lines stay where they are until the planner asks for another order.
+// Determines which lines are shown and in which order. The order is stable until the user sorts again.
 
 import { allLines, fliesIn, sortLines } from './lines.js';
 
@@ -6,18 +6,22 @@ import { allLines, fliesIn, sortLines } from './lines.js';
 /** @typedef {import('./lines.js').Schedule} Schedule */
 /**
  * @typedef {{ line: Line|null, title: string, note: string, isFold: boolean }} Row
- *    A line, the title of a type, or what stands for all lines without legs in view.
+ *    A line, the title of an aircraft type group, or the expander for lines without legs in view.
  * @typedef {{ sorting: import('./lines.js').Sorting, isGrouped: boolean, isFiltered: boolean }} Order
  */
 
 export class Rows {
-    /** All lines of the schedule that the filter lets through, in their order.
-     * @type {Line[]} */
+    /**
+     * All lines that match the filter, in display order.
+     * @type {Line[]}
+     */
     #all = [];
     /** @type {Row[]} */
     rows = [];
-    /** The lines among them.
-     * @type {Line[]} */
+    /**
+     * The lines in `rows`, without group titles and the expander row.
+     * @type {Line[]}
+     */
     lines = [];
     /** @type {Map<string, number>} */
     #rowOf = new Map();
@@ -26,14 +30,16 @@ export class Rows {
     #folded = '';
     /** Whether lines without legs in view are shown as well. */
     isOpen = false;
-    /** The rotations whose lines are shown alone.
-     * @type {ReadonlySet<string>|null} */
+    /**
+     * If set, only the lines of these rotations are shown.
+     * @type {ReadonlySet<string>|null}
+     */
     only = null;
 
     /**
-     * Takes another schedule.
+     * Rebuilds the rows from a new schedule.
      * @param {Schedule} schedule @param {Order} order @param {[number, number]} span in view
-     * @param {boolean} isSorted whether lines that were there may get other places
+     * @param {boolean} isSorted whether existing lines may be reordered
      */
     take(schedule, order, span, isSorted) {
         const places = new Map(this.#all.map((line, place) => [line.id, place]));
@@ -45,7 +51,7 @@ export class Rows {
         if (only) lines = lines.filter(line => line.rotations.some(it => only.has(it.id)));
         lines = sortLines(lines, schedule, order.sorting, order.isGrouped);
         if (!isSorted && places.size) {
-            // What is new comes behind what was there before it.
+            // Insert each new line after its predecessor in sort order.
             let place = -1;
             const wanted = new Map(lines.map(line => [line, (place = places.get(line.id) ?? place + 1e-6)]));
             lines.sort((a, b) => (wanted.get(a) ?? 0) - (wanted.get(b) ?? 0));
@@ -56,7 +62,7 @@ export class Rows {
     }
 
     /**
-     * Folds lines without legs in view, and tells whether others are shown than before.
+     * Collapses the lines that have no legs in view. Returns whether the rows changed.
      * @param {[number, number]} span @param {boolean} isGrouped
      */
     fold([from, to], isGrouped) {
@@ -88,7 +94,7 @@ export class Rows {
     }
 
     /**
-     * The row of a line, or -1.
+     * Returns the row index of a line, or -1.
      * @param {Line|null|undefined} line
      */
     indexOf(line) {
@@ -96,7 +102,7 @@ export class Rows {
     }
 
     /**
-     * The line that a rotation is on, shown or not.
+     * Returns the line that contains a rotation, even if the line is collapsed.
      * @param {string|null} rotation
      */
     lineOf(rotation) {
@@ -104,7 +110,7 @@ export class Rows {
     }
 
     /**
-     * The rows of rotations.
+     * Returns the row indexes of the given rotations.
      * @param {Iterable<string>} rotations
      */
     ofRotations(rotations) {

@@ -1,14 +1,14 @@
-// Time and pixels.
+// Conversion between time and pixels, and the levels of detail.
 
 import { DAY, HOUR } from './time.js';
 
-/** The widest and the narrowest hour, in pixels. */
+/** The maximum and minimum width of an hour, in pixels. */
 const HOUR_MAX = 600;
 const HOUR_MIN = 0.12;
 
-/** Which instant is at which pixel. Its left edge is at a whole pixel, so that pictures stay sharp when they move. */
+/** Maps timestamps to pixels. The left edge is rounded to a whole pixel to keep the strips sharp while scrolling. */
 export class Scale {
-    /** @param {number} from the instant at the left edge @param {number} perPixel microseconds */
+    /** @param {number} from the timestamp at the left edge @param {number} perPixel microseconds */
     constructor(from, perPixel) {
         this.from = from;
         this.perPixel = perPixel;
@@ -34,8 +34,10 @@ export class Scale {
         return (x + this.left) * this.perPixel;
     }
 
-    /** Moves what is seen.
-     * @param {number} pixels */
+    /**
+     * Scrolls horizontally.
+     * @param {number} pixels
+     */
     scroll(pixels) {
         this.from += pixels * this.perPixel;
     }
@@ -49,15 +51,17 @@ export class Scale {
         this.from = time - x * this.perPixel;
     }
 
-    /** Shows a span of time on a width.
-     * @param {number} from @param {number} to @param {number} width */
+    /**
+     * Fits a time range into a width in pixels.
+     * @param {number} from @param {number} to @param {number} width
+     */
     fit(from, to, width) {
         this.perPixel = Math.min(HOUR / HOUR_MIN, Math.max(HOUR / HOUR_MAX, (to - from) / Math.max(1, width)));
         this.from = from;
     }
 }
 
-/** What there is to see by the width of an hour: sums of days, colours, numbers, airports, times. */
+/** The levels of detail, by increasing zoom: daily totals, plain bars, flight numbers, airports, times. */
 export const LEVEL = { days: 0, colours: 1, numbers: 2, airports: 3, times: 4 };
 
 /** @param {number} hour its width in pixels */
@@ -68,12 +72,16 @@ export function levelOf(hour) {
     return hour >= 2 ? LEVEL.colours : LEVEL.days;
 }
 
-/** The hours from one line on the ground to the next, none if only days have lines.
- * @param {number} hour */
+/**
+ * Returns the hours between grid lines, or 0 if only days have grid lines.
+ * @param {number} hour
+ */
 export function hoursStep(hour) {
     return [1, 2, 3, 6, 12].find(step => step * hour >= 34) ?? 0;
 }
 
-/** Whether days are wide enough to be told apart.
- * @param {number} hour */
+/**
+ * Returns whether days are wide enough for their own grid lines.
+ * @param {number} hour
+ */
 export const hasDays = hour => (hour * DAY) / HOUR >= 15;

@@ -1,4 +1,4 @@
-// What the board shows where: lines, heads, lanes of open legs, and what is under a pointer.
+// The layout of lines, row headers and lanes of unassigned legs, and hit testing.
 
 import { rowOf } from './draw.js';
 import { rotationsIn, trackOf, tracksOn } from './lines.js';
@@ -30,7 +30,7 @@ export class Scene {
     get rows() { return this.board.rows.rows.length; }
 
     /**
-     * The top of a line in the canvas, or null if it is out of sight.
+     * Returns the canvas y coordinate of a line's top, or null if the line is out of view.
      * @param {Line|null} line
      */
     y(line) {
@@ -65,15 +65,17 @@ export class Scene {
         return { line, leg, time, inPool, x, y };
     }
 
-    /** Whether a leg is drawn at this height.
-     * @param {Leg} leg @param {number} y */
+    /**
+     * Returns whether a leg's bar covers a y coordinate.
+     * @param {Leg} leg @param {number} y
+     */
     #isAt(leg, y) {
         const place = this.place(leg);
         return place !== null && y >= place.y - 1 && y <= place.y + place.height;
     }
 
     /**
-     * Where a leg is drawn, or null if its line is out of sight.
+     * Returns the rectangle of a leg's bar, or null if its line is out of view.
      * @param {Leg} leg
      * @returns {Place|null}
      */
@@ -95,7 +97,7 @@ export class Scene {
     }
 
     /**
-     * What a part of a line or lane consists of.
+     * Returns the data needed to draw a section of a line or lane.
      * @param {number} index @param {import('./draw.js').Part} part @param {boolean} isPool
      * @returns {import('./draw.js').Content|null}
      */
@@ -137,13 +139,13 @@ export class Scene {
     }
 
     /**
-     * The head of a line for a span of time.
+     * Returns the row header of a line for a time range.
      * @param {Line} line @param {number} from @param {number} to
      * @returns {import('./heads.js').Head}
      */
     headOf(line, from, to) {
         const { board } = this;
-        // Days before the schedule begins, or behind its end, are no days off.
+        // Days outside the season do not count towards the daily average.
         const [first, last] = board.season;
         const days = (Math.min(to, last) - Math.max(from, first)) / DAY;
         const minutes = this.#minutes(line, from, to);
@@ -157,14 +159,14 @@ export class Scene {
     }
 
     /**
-     * Block minutes in view.
+     * Returns a line's block minutes in a time range.
      * @param {Line} line @param {number} from @param {number} to
      */
     #minutes(line, from, to) {
         const { board } = this;
         let minutes = 0;
         if (board.isFar) {
-            // Of the days at both edges, only a part is in view.
+            // Prorate the partly visible days at both edges.
             for (let day = Math.floor(from / DAY); day < to / DAY; day++) {
                 const part = (Math.min(to, (day + 1) * DAY) - Math.max(from, day * DAY)) / DAY;
                 minutes += part * board.reading.days.minutes(line.rotations, day);
@@ -175,19 +177,19 @@ export class Scene {
         return minutes;
     }
 
-    /** The open legs that depart in view; where single ones are not read, the days say how many. */
+    /** Counts the unassigned legs in view, using the daily counts if the legs are not loaded. */
     #countOpen() {
         const { board } = this;
         const [from, to] = board.span;
         return board.reading.readsOpen(from, to) ? board.store.legs(OPEN, from, to).length : board.reading.countOpen(from, to);
     }
 
-    /** Makes anew what stands above the heads and lanes. */
+    /** Updates the titles above the row headers and the lanes. */
     entitle() {
         const { board } = this;
         const count = board.rows.lines.length;
         const open = this.#countOpen();
-        // Nothing is said of a schedule that is not read yet.
+        // Leave the titles blank until the schedule is loaded.
         this.titles = !board.isRead ? { lines: '', hours: '', pool: '' } : {
             lines: `${count.toLocaleString('en')} ${count === 1 ? 'line' : 'lines'}`,
             hours: count ? 'h/day' : '',
@@ -196,7 +198,7 @@ export class Scene {
     }
 
     /**
-     * Puts open legs into lanes.
+     * Distributes the unassigned legs over lanes.
      * @param {boolean} hasNew
      */
     arrangePool(hasNew) {
@@ -210,14 +212,14 @@ export class Scene {
             || [...lanes].some(([id, lane]) => this.#laneOf.get(id) !== lane);
         this.pool = pool;
         this.#laneOf = lanes;
-        // Lanes that are empty in view take no room.
+        // Omit trailing lanes that have no legs in view.
         const isSeen = (/** @type {Leg} */ leg) => leg.departure < to && leg.arrival > from;
         board.sheet.lanes = pool.lanes.reduce((count, lane, index) => (lane.some(isSeen) ? index + 1 : count), 0);
         if (isOther || hasNew) board.sheet.pool.renew(null);
         this.entitle();
     }
 
-    /** What is drawn and where, in pixels of the window. */
+    /** Returns the visible lines, legs and markers with their window coordinates. */
     drawn() {
         const { board } = this;
         const frame = board.surface.getBoundingClientRect();

@@ -1,4 +1,4 @@
-// The whole season above the days, with all violations. Dragging in it is the fastest way to another month.
+// The season overview above the time axis. It shows all violations, and dragging in it scrolls the board.
 
 import { font, widthOf } from './bar.js';
 import { drawMark } from './marks.js';
@@ -7,12 +7,12 @@ import { DAY, dateOf, dayOf, monthName } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
-/** The kinds of violations that share a row. */
+/** The kinds of violations in each row of the overview. */
 const ROWS = [['continuity', 'airplane'], ['ground_time'], ['designator']];
 
 export class Season {
     #isWaiting = false;
-    /** Asking the page for it would have it laid out in each frame. */
+    /** Cached because reading the width from the DOM would force a layout in every frame. */
     #width = 1;
 
     /** @param {Board} board */
@@ -64,7 +64,7 @@ export class Season {
         requestAnimationFrame(() => this.draw());
     }
 
-    /** Shows which part of it is in view. */
+    /** Positions the indicator of the visible range. */
     #place() {
         const [first] = this.board.season;
         const [from, to] = this.board.span;
@@ -115,8 +115,10 @@ export class Season {
         }
     }
 
-    /** A sign for each kind where there is one, in a row of its own.
-     * @param {CanvasRenderingContext2D} context @param {number} width @param {number} top @param {number} height */
+    /**
+     * Draws the violation markers, with one row for each group of kinds that occurs.
+     * @param {CanvasRenderingContext2D} context @param {number} width @param {number} top @param {number} height
+     */
     #drawFindings(context, width, top, height) {
         const { findings, season: [first] } = this.board;
         const perPixel = this.#perPixel;

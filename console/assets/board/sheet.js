@@ -1,5 +1,5 @@
-// Where the board draws: pictures of lines, what stands around them, and a canvas on top for what follows the pointer. A
-// frame is drawn when something has changed, and never else.
+// The board's drawing surface: cached tiles of lines, the headers and axis around them, and an overlay canvas for
+// pointer feedback. Frames are drawn only when something has changed.
 
 import { drawAxis } from './axis.js';
 import { font } from './bar.js';
@@ -13,20 +13,20 @@ import { look } from './theme.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
-/** What drawing pictures may take of a frame while the board moves, and while it rests, in milliseconds. */
+/** The time budget per frame for drawing tiles while scrolling and while idle, in milliseconds. */
 const WORK_MAX = 3;
 const REST_WORK_MAX = 11;
 
-/** What it may take where frames are slow anyway. */
+/** The maximum budget when frames are already slow. */
 const SLOW_WORK_MAX = 28;
 
-/** How long after its last move the board rests. */
+/** The time after the last movement at which the board counts as idle, in milliseconds. */
 const RESTS_AFTER = 120;
 
-/** How long nothing is zoomed before everything gets sharp. */
+/** The delay after zooming before tiles are redrawn at the new scale, in milliseconds. */
 const SHARP_AFTER = 100;
 
-/** What leaves something on a canvas. */
+/** The canvas methods that paint pixels. */
 const DRAWING = /** @type {const} */ (['fill', 'stroke', 'fillRect', 'strokeRect', 'fillText', 'strokeText', 'drawImage']);
 
 export class Sheet {
@@ -43,10 +43,12 @@ export class Sheet {
     #zooming = 0;
     #size = '';
     #frameAt = 0;
-    /** When the board was moved last. */
+    /** The time of the last change of the view. */
     movedAt = 0;
-    /** Called before each frame, for what moves by itself; true as long as it does.
-     * @type {((now: number) => boolean)|null} */
+    /**
+     * An animation callback that runs before each frame. It returns true while the animation continues.
+     * @type {((now: number) => boolean)|null}
+     */
     motion = null;
 
     /** @param {HTMLElement} element @param {Board} board */
@@ -71,7 +73,7 @@ export class Sheet {
         this.#watch(this.over);
         new ResizeObserver(() => this.resize()).observe(element);
         this.resize();
-        // The board does not know the sheet yet, and has to be told its size once more.
+        // The board has no reference to the sheet yet, so force the next resize to notify it.
         this.#size = '';
     }
 
@@ -85,7 +87,7 @@ export class Sheet {
     }
 
     /**
-     * Notes whether anything is drawn: a large canvas that stays empty costs nothing.
+     * Tracks whether anything is drawn on a context, so that an empty overlay costs no rendering time.
      * @param {CanvasRenderingContext2D} context
      */
     #watch(context) {
@@ -105,7 +107,7 @@ export class Sheet {
     #paint(context, index, part, y, height, isPool) {
         const content = this.board.scene.content(index, part, isPool);
         if (!content) {
-            // The title of a group, or what stands for other lines.
+            // The row is a group title or represents collapsed lines.
             context.fillStyle = index < this.board.scene.rows ? look.theme.weekend : look.theme.ground;
             context.fillRect(0, y, part.width, height);
             return;
@@ -115,21 +117,21 @@ export class Sheet {
         else drawLegs(context, part, content, y, height, look);
     }
 
-    // Sizes follow that of the browser's text.
+    // This and the following sizes scale with the browser's font size.
     get axisHeight() { return Math.round(38 * look.em); }
     get headWidth() { return Math.round(172 * look.em); }
     get laneHeight() { return Math.round(21 * look.em); }
     get lineHeight() { return Math.round((this.board.isDense ? 20 : 32) * look.em); }
     get poolTitle() { return Math.round(19 * look.em); }
     get poolHeight() { return this.poolTitle + this.lanes * this.laneHeight + 2; }
-    /** Where lanes begin. */
+    /** The y coordinate of the first lane of unassigned legs. */
     get lanesTop() { return this.height - this.poolHeight + this.poolTitle; }
-    /** The height in which lines are seen. */
+    /** The height of the area that shows lines. */
     get planHeight() { return Math.max(0, this.height - this.axisHeight - this.poolHeight); }
-    /** The width in which time is seen. */
+    /** The width of the chart area, excluding the row headers. */
     get planWidth() { return Math.max(1, this.width - this.headWidth); }
 
-    /** Goes by the size that the page gives it. */
+    /** Resizes the canvases to match the element. */
     resize() {
         const { clientWidth, clientHeight } = this.element;
         look.em = parseFloat(getComputedStyle(document.documentElement).fontSize) / 16 || 1;
@@ -145,7 +147,7 @@ export class Sheet {
         this.heads.width = this.headWidth;
         this.#sharpen();
         this.board.moved();
-        // A canvas is empty after it has got another size, and that would be seen.
+        // Resizing clears a canvas, so draw immediately to avoid flicker.
         this.#draw();
     }
 
@@ -158,7 +160,7 @@ export class Sheet {
         this.request();
     }
 
-    /** Has sharp pictures drawn once zooming has ended. */
+    /** Schedules a redraw of the tiles at the new scale for when zooming stops. */
     zoomed() {
         clearTimeout(this.#zooming);
         if (this.plan.isFar(this.board.scale.perPixel)) this.#sharpen();
@@ -166,19 +168,21 @@ export class Sheet {
         this.request();
     }
 
-    /** Forgets all pictures: there are other lines or colours. */
+    /** Discards all tiles after the lines or colours have changed. */
     clear() {
         for (const strips of [this.plan, this.pool, this.heads]) strips.clear();
         this.#sharpen();
     }
 
-    /** Has all pictures drawn again; the old ones stay until then. */
+    /** Marks all tiles for redrawing. The old content stays visible until then. */
     renew() {
         for (const strips of [this.plan, this.pool, this.heads]) strips.renew(null);
     }
 
-    /** Has a frame drawn.
-     * @param {boolean} [isTopAlone] */
+    /**
+     * Requests a frame. `isTopAlone` limits it to the overlay.
+     * @param {boolean} [isTopAlone]
+     */
     request(isTopAlone = false) {
         if (!isTopAlone) this.#isBaseOld = true;
         if (this.#isRequested) return;
@@ -194,7 +198,7 @@ export class Sheet {
         const isResting = start - this.movedAt > RESTS_AFTER;
         const until = start + (isResting ? Math.max(REST_WORK_MAX, Math.min(SLOW_WORK_MAX, (start - this.#frameAt) / 2)) : WORK_MAX);
         this.#frameAt = start;
-        // What is seen comes first, open legs included; then what is next to it.
+        // Draw visible tiles first, including unassigned legs, then adjacent ones.
         for (const isSeen of [true, false]) {
             for (const strips of [this.heads, this.pool, this.plan]) {
                 if (performance.now() < until && strips.isBusy && strips.work(until, isSeen)) this.#isBaseOld = true;
@@ -251,8 +255,10 @@ export class Sheet {
         axis.fillText(board.scene.titles.hours, headWidth - 8 * em, axisHeight - 11 * em);
     }
 
-    /** The title of open legs.
-     * @param {import('./draw.js').Part} part */
+    /**
+     * Draws the title bar of the unassigned legs.
+     * @param {import('./draw.js').Part} part
+     */
     #drawBand(part) {
         const { band, board, headWidth, poolTitle, ratio, width } = this;
         const { theme, em } = look;
@@ -263,7 +269,7 @@ export class Sheet {
         band.fillStyle = theme.day;
         band.fillRect(0, 0, width, 1);
         band.fillRect(headWidth - 1, 0, 1, poolTitle);
-        // At the right there may be a button.
+        // Leave space on the right for a button.
         const free = { ...part, width: part.width - (this.lanes ? 120 * em : 0) };
         drawCounts(band, free, board.reading.openDays, headWidth, poolTitle / 2 + 0.5, look);
         band.textBaseline = 'middle';
@@ -283,7 +289,7 @@ export class Sheet {
             paint(over);
             over.restore();
         }
-        // Where the processor puts canvases together, one as large as the board takes its time even if it is empty.
+        // With software compositing, a board-sized canvas is expensive even when it is empty, so hide it.
         over.canvas.style.visibility = this.#hasDrawnOver ? 'visible' : 'hidden';
     }
 }

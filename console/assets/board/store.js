@@ -1,5 +1,5 @@
-// Legs in memory, as the server sends them: column after column, read in place. They are kept by rotation and week, so
-// that what is missing can be asked for, and what has not been seen for long can go.
+// The in-memory cache of legs. It reads the server's columnar responses in place and indexes them by rotation and week,
+// so that missing weeks can be requested and the least recently used ones evicted.
 
 import { DAY, MINUTE } from './time.js';
 
@@ -7,27 +7,29 @@ import { DAY, MINUTE } from './time.js';
  * @typedef {{ id: string, rotation: string|null, carrier: string, number: number, suffix: string, service: string,
  *    type: string, from: string, to: string, day: number, departure: number, arrival: number, departureOffset: number,
  *    arrivalOffset: number, isShared: boolean }} Leg
- *    Instants are microseconds since 1970, the day of origin days since then, offsets minutes; isShared: another leg has
- *    its designator.
+ *    Timestamps are microseconds since 1970, `day` is days since 1970, and offsets are minutes. isShared: another leg
+ *    has the same designator.
  * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null,
  *    stood: number|null, needed: number|null }} Violation
  * @typedef {{ block: Block, start: number, end: number, isOutdated: boolean }} Piece
  */
 
-/** The legs that are kept. */
+/** The number of cached legs above which responses are evicted. */
 const LEGS_MAX = 200_000;
 
-/** The longest leg that is looked for before the span of time that is asked for. */
+/** How far before a time range to search for legs that extend into it. */
 export const LEG_LONGEST = DAY;
 
-/** How far around a leg its neighbours are looked for. */
+/** How far to search around a leg for its neighbours. */
 export const AROUND = 3 * DAY;
 
-/** What open legs are kept under. */
+/** The key for unassigned legs, used in place of a rotation id. */
 export const OPEN = '';
 
-/** The week of an instant, from Monday on.
- * @param {number} time */
+/**
+ * Returns the week number of a timestamp. Weeks start on Monday.
+ * @param {number} time
+ */
 export const weekOf = time => Math.floor((time / DAY + 3) / 7);
 
 /** @param {number} week */
@@ -35,7 +37,7 @@ export const weekStart = week => (week * 7 - 3) * DAY;
 
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
-/** One answer of the server. */
+/** One columnar response from the server. */
 class Block {
     /** @type {(Leg|undefined)[]} */
     #made = [];
@@ -49,8 +51,10 @@ class Block {
         this.head = JSON.parse(text);
         this.count = this.head.legs;
         let at = 8 + length;
-        /** Where the next column begins.
-         * @param {number} bytes of a value */
+        /**
+         * Returns the offset of the next column and advances past it.
+         * @param {number} bytes of a value
+         */
         const next = bytes => {
             const here = at;
             at += Math.ceil((this.count * bytes) / 8) * 8;
@@ -77,7 +81,7 @@ class Block {
         this.shared = new Set(this.head.violations.filter(it => it[0] === 'designator').map(it => it[2]));
     }
 
-    /** Rows by rotation and departure, which is how they come as a rule. */
+    /** Returns the row indexes ordered by rotation and departure. Responses usually have this order already. */
     #sorted() {
         const order = Uint32Array.from({ length: this.count }, (_, row) => row);
         /** @param {number} a @param {number} b */
@@ -100,8 +104,10 @@ class Block {
         return id;
     }
 
-    /** The leg of a row, made once.
-     * @param {number} row @returns {Leg} */
+    /**
+     * Returns the leg in a row, creating the object on first access.
+     * @param {number} row @returns {Leg}
+     */
     leg(row) {
         const made = this.#made[row];
         if (made) return made;
@@ -130,8 +136,10 @@ class Block {
         return leg;
     }
 
-    /** The row with an id, or -1.
-     * @param {Uint8Array} id */
+    /**
+     * Returns the index of the row with this id, or -1.
+     * @param {Uint8Array} id
+     */
     find(id) {
         const { ids } = this;
         for (let at = 0; at < ids.length; at += 16) {
@@ -144,22 +152,30 @@ class Block {
 }
 
 export class Store {
-    /** By rotation, or OPEN, and week.
-     * @type {Map<string, Map<number, Piece>>} */
+    /**
+     * Cached legs by rotation id (or `OPEN`), then by week.
+     * @type {Map<string, Map<number, Piece>>}
+     */
     #pieces = new Map();
     /** @type {Set<Block>} */
     #blocks = new Set();
-    /** By rotation, and there by the first of both legs.
-     * @type {Map<string, Map<string, Violation[]>>} */
+    /**
+     * Violations by rotation, then by the id of the earlier leg.
+     * @type {Map<string, Map<string, Violation[]>>}
+     */
     #violations = new Map();
-    /** Rotations that one airplane flies at once, by the first leg of the later one.
-     * @type {Map<string, Violation>} */
+    /**
+     * Overlapping rotations of an aircraft, by the first leg of the later rotation.
+     * @type {Map<string, Violation>}
+     */
     #overlaps = new Map();
     #clock = 0;
 
-    /** Takes an answer that has all legs of these rotations and weeks.
+    /**
+     * Caches a response that contains all legs of the given rotations and weeks.
      * @param {ArrayBuffer} buffer
-     * @param {string[]} keys rotations, or OPEN @param {number} first week @param {number} last week */
+     * @param {string[]} keys rotations, or OPEN @param {number} first week @param {number} last week
+     */
     put(buffer, keys, first, last) {
         const block = new Block(buffer);
         block.used = ++this.#clock;
@@ -174,8 +190,10 @@ export class Store {
         this.#tidy();
     }
 
-    /** Where each rotation begins and ends.
-     * @param {Block} block */
+    /**
+     * Returns the range of each rotation in a block's sort order.
+     * @param {Block} block
+     */
     #starts(block) {
         /** @type {Map<number, [number, number]>} */
         const starts = new Map();
@@ -225,7 +243,7 @@ export class Store {
         }
     }
 
-    /** Lets go what has not been seen for longest. */
+    /** Evicts the least recently used blocks and those that are no longer referenced. */
     #tidy() {
         let count = 0;
         for (const block of [...this.#blocks].sort((a, b) => b.used - a.used)) {
@@ -240,16 +258,20 @@ export class Store {
         for (const block of this.#blocks) if (!used.has(block)) this.#blocks.delete(block);
     }
 
-    /** Whether the legs of a rotation and week are there, and as they are now.
+    /**
+     * Returns whether the legs of a rotation and week are cached and up to date.
      * @param {string} key
-     * @param {number} week */
+     * @param {number} week
+     */
     has(key, week) {
         const piece = this.#pieces.get(key)?.get(week);
         return piece !== undefined && !piece.isOutdated;
     }
 
-    /** Has rotations read again; what is there is shown meanwhile.
-     * @param {Iterable<string>} [keys] all if not given */
+    /**
+     * Marks rotations as stale. Their cached legs stay visible until they are reloaded.
+     * @param {Iterable<string>} [keys] all if not given
+     */
     outdate(keys = this.#pieces.keys()) {
         for (const key of keys) {
             for (const piece of this.#pieces.get(key)?.values() ?? []) piece.isOutdated = true;
@@ -263,8 +285,10 @@ export class Store {
         this.#overlaps.clear();
     }
 
-    /** Visits the legs that overlap a span of time, by departure.
-     * @param {string} key @param {number} from @param {number} to @param {(block: Block, row: number) => void} visit */
+    /**
+     * Visits the legs that overlap a time range, in order of departure.
+     * @param {string} key @param {number} from @param {number} to @param {(block: Block, row: number) => void} visit
+     */
     #visit(key, from, to, visit) {
         const weeks = this.#pieces.get(key);
         if (!weeks) return;
@@ -281,8 +305,10 @@ export class Store {
         }
     }
 
-    /** Legs that overlap a span of time, by departure.
-     * @param {string} key @param {number} from @param {number} to */
+    /**
+     * Returns the legs that overlap a time range, ordered by departure.
+     * @param {string} key @param {number} from @param {number} to
+     */
     legs(key, from, to) {
         /** @type {Leg[]} */
         const found = [];
@@ -290,8 +316,10 @@ export class Store {
         return found;
     }
 
-    /** Block minutes within a span of time.
-     * @param {string} key @param {number} from @param {number} to */
+    /**
+     * Returns the block minutes within a time range.
+     * @param {string} key @param {number} from @param {number} to
+     */
     minutes(key, from, to) {
         let sum = 0;
         this.#visit(key, from, to, ({ departure, arrival }, row) => {
@@ -309,14 +337,16 @@ export class Store {
             if (row < 0) continue;
             const leg = block.leg(row);
             const piece = this.#pieces.get(leg.rotation ?? OPEN)?.get(weekOf(leg.departure));
-            // A newer answer may have it in another rotation, or not at all.
+            // Ignore superseded blocks: a newer response may have moved or removed the leg.
             if (piece?.block === block) return leg;
         }
         return undefined;
     }
 
-    /** Violations between a leg and the next, or another one at its time.
-     * @param {Leg} leg @returns {Violation[]} */
+    /**
+     * Returns the violations between a leg and its successor, and any overlap of rotations that starts at the leg.
+     * @param {Leg} leg @returns {Violation[]}
+     */
     after(leg) {
         const found = this.#violations.get(leg.rotation ?? OPEN)?.get(leg.id) ?? [];
         const overlap = this.#overlaps.get(leg.id);

@@ -1,46 +1,55 @@
-// Pictures of some lines and some time. They are drawn once, when there is time for it, and the browser moves them while
-// the planner scrolls; while she zooms they are stretched, until sharp ones are there.
+// A cache of canvas tiles (strips), each covering several lines and a time range. Tiles are drawn once, within a time
+// budget per frame, and moved by the browser during scrolling. During zooming they are stretched until tiles at the new
+// scale are ready.
 
 import { make } from './page.js';
 
 /**
  * @typedef {{ context: CanvasRenderingContext2D|null, column: number, row: number, todo: Set<number>,
  *    isWhole: boolean }} Strip
- *    It has no canvas before it is drawn.
+ *    A tile. `context` is null until the tile is first drawn.
  * @typedef {{ element: HTMLElement, strips: Map<string, Strip>, perPixel: number, anchor: number }} Layer
- *    Pictures of one zoom. Their places count from the column that is the anchor, since elements cannot be far away.
+ *    The tiles of one zoom level. Positions are relative to the anchor column because browsers limit CSS offsets.
  * @typedef {{ x: number, y: number, width: number, height: number }} Area
  * @typedef {{ left: number, top: number, count: number, perPixel: number }} View
- *    left and top: pixels to what is at the area's corner; count: of all lines.
+ *    left and top: the scroll offsets in pixels; count: the total number of lines.
  */
 
-/** What all pictures of one kind may take. */
+/** The memory limit for the tiles of one `Strips` instance. */
 const BYTES_MAX = 96 << 20;
 
-/** The canvases that wait to be used again, and how many are made for when they are needed. */
+/** The maximum number of spare canvases, and the number created in advance. */
 const SPARE_MAX = 24;
 const READY = 8;
 
-/** Runs something between frames; not every browser says when it has time.
- * @type {(run: () => void) => void} */
+/**
+ * Runs a callback between frames. Not every browser has `requestIdleCallback`.
+ * @type {(run: () => void) => void}
+ */
 const betweenFrames = globalThis.requestIdleCallback ?? (run => setTimeout(run, 50));
 
-/** How much pictures are stretched before others are drawn while the planner still zooms. */
+/** The stretch factor above which tiles are redrawn while zooming is still in progress. */
 const STRETCH_MAX = 1.9;
 
 export class Strips {
     /** @type {Layer} */
     #layer;
-    /** Pictures of another zoom, shown below until there are new ones.
-     * @type {Layer|null} */
+    /**
+     * Tiles of the previous zoom level, shown underneath until the new ones are ready.
+     * @type {Layer|null}
+     */
     #old = null;
-    /** What is seen first, nearest first.
-     * @type {Strip[]} */
+    /**
+     * The required tiles: visible ones first, then by distance from the centre.
+     * @type {Strip[]}
+     */
     #wanted = [];
-    /** How many of these are seen. */
+    /** The number of visible tiles at the start of `#wanted`. */
     #seen = 0;
-    /** Canvases to be used again: to make one takes longer than to draw on it.
-     * @type {CanvasRenderingContext2D[]} */
+    /**
+     * Canvases for reuse. Creating a canvas takes longer than drawing on it.
+     * @type {CanvasRenderingContext2D[]}
+     */
     #spare = [];
     #isPreparing = false;
     lineHeight = 32;
@@ -48,8 +57,8 @@ export class Strips {
 
     /**
      * @param {HTMLElement} parent
-     * @param {number} width of a picture
-     * @param {number} lines of a picture
+     * @param {number} width of a tile
+     * @param {number} lines per tile
      * @param {(context: CanvasRenderingContext2D, line: number, left: number, width: number, y: number,
      *    perPixel: number) => void} paint draws one line
      */
@@ -72,8 +81,8 @@ export class Strips {
     }
 
     /**
-     * Has everything drawn anew at a size. What is there is shown meanwhile, if it still fits.
-     * @param {number} perPixel @param {number} lineHeight @param {number} ratio device pixels in a pixel
+     * Switches to a new scale or size. If only the scale changed, the old tiles stay visible until they are replaced.
+     * @param {number} perPixel @param {number} lineHeight @param {number} ratio device pixels per CSS pixel
      */
     resize(perPixel, lineHeight, ratio) {
         const isStretched = lineHeight === this.lineHeight && ratio === this.ratio;
@@ -95,7 +104,7 @@ export class Strips {
         this.#layer = this.#newLayer(perPixel);
     }
 
-    /** Forgets all pictures, for other lines. */
+    /** Discards all tiles. */
     clear() {
         const { perPixel } = this;
         this.#forget(this.#layer);
@@ -118,7 +127,7 @@ export class Strips {
     }
 
     /**
-     * Has lines drawn again, of which the old ones stay until then.
+     * Marks lines for redrawing. The old content stays visible until then.
      * @param {Iterable<number>|null} lines all if null @param {number} [from] pixels @param {number} [to]
      */
     renew(lines, from = -Infinity, to = Infinity) {
@@ -132,7 +141,7 @@ export class Strips {
     }
 
     /**
-     * Shows what there is of a view.
+     * Positions the existing tiles for a view and queues the missing ones.
      * @param {Area} area @param {View} view
      */
     show(area, view) {
@@ -155,8 +164,10 @@ export class Strips {
         if (this.#old) this.#move(this.#old, area, view);
     }
 
-    /** Whether pictures are so much stretched that others should be drawn already.
-     * @param {number} perPixel */
+    /**
+     * Returns whether the tiles are stretched so far that they should be redrawn immediately.
+     * @param {number} perPixel
+     */
     isFar(perPixel) {
         const stretch = this.perPixel / perPixel;
         return stretch > STRETCH_MAX || stretch < 1 / STRETCH_MAX;
@@ -166,12 +177,12 @@ export class Strips {
     #move({ element, strips, perPixel, anchor }, area, { left, top, perPixel: wanted }) {
         if (Number.isNaN(anchor)) return;
         const stretch = perPixel / wanted;
-        // Pictures are sharp where their pixels are those of the screen.
+        // Align with device pixels to keep the tiles sharp.
         const x = Math.round((anchor * this.width * stretch - left) * this.ratio) / this.ratio;
         const y = Math.round(-top * this.ratio) / this.ratio;
         const scale = Math.abs(stretch - 1) < 1e-9 ? '' : ` scaleX(${stretch})`;
         element.style.transform = `translate(${x}px, ${y}px)${scale}`;
-        // Without a graphics card, the browser copies each canvas of the page in each frame, in sight or not.
+        // Without a GPU, the browser copies every canvas in every frame, so hide those that are out of view.
         const [width, height] = [this.width * stretch, this.lines * this.lineHeight];
         for (const { context, column, row } of strips.values()) {
             const isHidden = (column + 1) * width <= left || column * width >= left + area.width
@@ -180,15 +191,17 @@ export class Strips {
         }
     }
 
-    /** Notes which pictures are needed: what is seen, then what is next to it.
-     * @param {Area} area @param {View} view */
+    /**
+     * Determines the required tiles: the visible ones, then their neighbours.
+     * @param {Area} area @param {View} view
+     */
     #want(area, { left, top, count }) {
         const height = this.lines * this.lineHeight;
         const [firstColumn, lastColumn] = [Math.floor(left / this.width), Math.ceil((left + area.width) / this.width) - 1];
         const [firstRow, lastRow] = [Math.floor(top / height), Math.ceil((top + area.height) / height) - 1];
         const rows = Math.ceil(count / this.lines);
         const [x, y] = [(firstColumn + lastColumn) / 2, (firstRow + lastRow) / 2];
-        // Heads are one column alone.
+        // Row headers have only one column of tiles.
         const side = left === 0 && area.width <= this.width ? 0 : 1;
         /** @type {[number, number, number][]} */
         const places = [];
@@ -219,7 +232,7 @@ export class Strips {
         return strip;
     }
 
-    /** @param {number} most pictures */
+    /** @param {number} most the maximum number of tiles */
     #tidy(most) {
         const { strips } = this.#layer;
         if (strips.size <= most) return;
@@ -232,7 +245,7 @@ export class Strips {
         }
     }
 
-    /** Makes canvases while there is time: it takes longer than drawing on them. */
+    /** Creates spare canvases during idle time, because creating one takes longer than drawing on it. */
     #prepare() {
         if (this.#isPreparing || this.#spare.length >= READY) return;
         this.#isPreparing = true;
@@ -250,21 +263,23 @@ export class Strips {
         canvas.height = Math.round(this.lines * this.lineHeight * this.ratio);
         canvas.style.width = `${this.width}px`;
         canvas.style.height = `${this.lines * this.lineHeight}px`;
-        // Drawing by the processor takes its time at once, so the time that a frame gives is kept.
+        // Software rendering is synchronous, which makes the frame's time budget enforceable.
         const context = canvas.getContext('2d', { alpha: false, willReadFrequently: true });
         if (!context) throw new Error('This browser draws on no canvas.');
         context.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
         return context;
     }
 
-    /** Draws until a moment what is missing, and tells whether anything was drawn.
-     * @param {number} until @param {boolean} isSeen whether only what is seen counts */
+    /**
+     * Draws pending lines until the deadline `until`. Returns whether anything was drawn.
+     * @param {number} until @param {boolean} isSeen whether to draw only visible tiles
+     */
     work(until, isSeen) {
         let hasDrawn = false;
         let [now, took] = [performance.now(), 0];
         for (const strip of isSeen ? this.#wanted.slice(0, this.#seen) : this.#wanted) {
             for (const line of strip.todo) {
-                // The next line will take about as long as the last one.
+                // Assume that the next line takes as long as the previous one.
                 if (hasDrawn && now + took > until) return true;
                 this.#draw(strip, line);
                 hasDrawn = true;
@@ -303,7 +318,7 @@ export class Strips {
         layer.element.append(canvas);
     }
 
-    /** Whether something is still to be drawn. */
+    /** Whether any required tile has lines left to draw. */
     get isBusy() {
         return this.#wanted.some(it => it.todo.size > 0);
     }

@@ -1,4 +1,4 @@
-// What the board's drawing code needs of a canvas's context, writing SVG: paper is sharp at each size.
+// Implements the subset of the canvas API that the board uses, producing SVG so that prints are sharp at any size.
 
 const SPACE = 'http://www.w3.org/2000/svg';
 
@@ -33,8 +33,10 @@ export class SvgContext {
         this.group = this.element;
     }
 
-    /** It stands for a context wherever the board draws.
-     * @returns {CanvasRenderingContext2D} */
+    /**
+     * This object typed as a canvas context, for the board's drawing functions.
+     * @returns {CanvasRenderingContext2D}
+     */
     get context() {
         return /** @type {any} */ (this);
     }

@@ -1,4 +1,4 @@
-// The same lines and days as a plain table.
+// Shows the board's lines and days as an HTML table.
 
 import { KINDS } from './marks.js';
 import { button, make } from './page.js';
@@ -10,7 +10,7 @@ import { flightOf } from './bar.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
 
-/** The lines that are shown at once. */
+/** The number of lines per page of the table. */
 const LINES_MAX = 30;
 
 export class Table {

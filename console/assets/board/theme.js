@@ -1,5 +1,5 @@
-// Colours of the board. Fills, edges and marks are computed to be told apart, also with each kind of colour blindness,
-// and to be read on what they stand on; whoever changes one has to compute them again.
+// The board's colours. Fills, outlines and markers were calculated to be distinguishable with every type of colour
+// blindness and to contrast with their backgrounds. Check both properties again after changing a colour.
 
 import { UTC } from './time.js';
 
@@ -10,9 +10,9 @@ import { UTC } from './time.js';
  *    cell: string, row: string, hour: string, day: string, weekend: string, night: string, now: string, focus: string }} Theme
  * @typedef {{ theme: Theme, hour: number, em: number, zone: import('./time.js').Zone,
  *    colour: (leg: { service: string, type: string, carrier: string }) => keyof Theme & string, legend: () => Entry[] }} Look
- *    What is drawn looks like this: colours, the width of an hour, the size of text beside that of browsers, whose nights.
+ *    Rendering settings: colours, the width of an hour, the font scale relative to 16 px, and the time zone.
  * @typedef {['passenger'|'cargo'|'positioning'|'other', string]} Entry
- *    A colour, and what it stands for.
+ *    A legend entry: a colour and its label.
  */
 
 /** @type {Theme} */
@@ -39,8 +39,10 @@ export const DARK = {
     weekend: '#192129', night: 'rgba(0, 0, 0, 0.22)', now: '#FF6B7A', focus: '#7DB7EA',
 };
 
-/** The colours that a person has chosen for everything: signs and edges remain.
- * @type {Theme} */
+/**
+ * The theme for forced-colours mode, which uses system colours and relies on markers and outlines.
+ * @type {Theme}
+ */
 const FORCED = {
     passenger: { fill: 'Canvas', edge: 'CanvasText' },
     cargo: { fill: 'Canvas', edge: 'LinkText' },
@@ -55,7 +57,7 @@ const FORCED = {
 const isForced = matchMedia('(forced-colors: active)');
 const isDark = matchMedia('(prefers-color-scheme: dark)');
 
-/** What the system asks for. */
+/** Returns the theme that matches the system preferences. */
 export function systemTheme() {
     if (isForced.matches) return FORCED;
     return isDark.matches ? DARK : LIGHT;
@@ -67,7 +69,7 @@ export function onThemeChange(changed) {
     isDark.addEventListener('change', changed);
 }
 
-/** IATA's service types (SSIM, appendix C) in the groups that have colours; all else is the last one. */
+/** IATA service types (SSIM, appendix C) by colour group. All remaining types belong to `other`. */
 const SERVICES = { passenger: 'JSUQGBR', cargo: 'FVMAH', positioning: 'PTKX' };
 
 /** @param {{ service: string }} leg @returns {'passenger'|'cargo'|'positioning'|'other'} */
@@ -80,16 +82,21 @@ function byService({ service }) {
 /** @type {Entry[]} */
 const SERVICE_NAMES = [['passenger', 'passenger'], ['cargo', 'cargo and mail'], ['positioning', 'positioning'], ['other', 'charter and others']];
 
-/** How the board looks now.
- * @type {Look} */
+/**
+ * The current rendering settings.
+ * @type {Look}
+ */
 export const look = { theme: systemTheme(), hour: 30, em: 1, zone: UTC, colour: byService, legend: () => SERVICE_NAMES };
 
-/** What carriers have been seen, since nothing else names them.
- * @type {Map<string, Entry[0]>} */
+/**
+ * The colours of the carriers encountered while drawing. The schedule has no list of carriers.
+ * @type {Map<string, Entry[0]>}
+ */
 const carriers = new Map();
 
 /**
- * Has bars coloured by something else than their service. The most frequent values get colours of their own.
+ * Selects the attribute that colours the bars. The three most common types, or the first three carriers drawn, get
+ * distinct colours.
  * @param {string} what `service`, `type` or `carrier`
  * @param {{ schedule: { airplanes: Map<string, { type: string|null }> } }} board
  */

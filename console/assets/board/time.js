@@ -1,4 +1,4 @@
-// Instants as text, and time zones. Instants are microseconds since 1970, days are counted since then.
+// Time formatting and time zones. Timestamps are microseconds since 1970, and days are counted from 1970.
 
 export const MINUTE = 60e6;
 export const HOUR = 60 * MINUTE;
@@ -12,67 +12,87 @@ const LONG_MONTHS = ['January', 'February', 'March', 'April', 'May', 'June', 'Ju
 /** @param {number} number */
 const two = number => String(number).padStart(2, '0');
 
-/** The time of day, `05:45`.
- * @param {number} time @param {number} [offset] minutes ahead of UTC */
+/**
+ * Formats the time of day: `05:45`.
+ * @param {number} time @param {number} [offset] minutes ahead of UTC
+ */
 export function clock(time, offset = 0) {
     const minutes = Math.floor(time / MINUTE + offset);
     const ofDay = ((minutes % 1440) + 1440) % 1440;
     return `${two(Math.floor(ofDay / 60))}:${two(ofDay % 60)}`;
 }
 
-/** The day of an instant.
- * @param {number} time @param {number} [offset] */
+/**
+ * Returns the day of a timestamp at a UTC offset in minutes.
+ * @param {number} time @param {number} [offset]
+ */
 export const dayOf = (time, offset = 0) => Math.floor((time + offset * MINUTE) / DAY);
 
-/** Year, month from 0 and day of the month.
- * @param {number} day @returns {[number, number, number]} */
+/**
+ * Returns the year, the zero-based month and the day of the month.
+ * @param {number} day @returns {[number, number, number]}
+ */
 export function dateOf(day) {
     const date = new Date(day * 86400e3);
     return [date.getUTCFullYear(), date.getUTCMonth(), date.getUTCDate()];
 }
 
-/** From 0 for Monday to 6 for Sunday.
- * @param {number} day */
+/**
+ * Returns the weekday, from 0 for Monday to 6 for Sunday.
+ * @param {number} day
+ */
 export const weekday = day => (((day + 3) % 7) + 7) % 7;
 
-/** `Tue`.
- * @param {number} day */
+/**
+ * Formats the weekday: `Tue`.
+ * @param {number} day
+ */
 export const weekdayName = day => WEEKDAYS[((day % 7) + 7) % 7] ?? '';
 
-/** `Tue 3 Nov`, with its year if asked for.
- * @param {number} day @param {boolean} [hasYear] */
+/**
+ * Formats a day as `Tue 3 Nov`, optionally with the year.
+ * @param {number} day @param {boolean} [hasYear]
+ */
 export function dayName(day, hasYear = false) {
     const [year, month, date] = dateOf(day);
     return `${weekdayName(day)} ${date} ${MONTHS[month]}${hasYear ? ` ${year}` : ''}`;
 }
 
-/** `November 2026`.
- * @param {number} day */
+/**
+ * Formats the month of a day: `November 2026`.
+ * @param {number} day
+ */
 export function monthName(day) {
     const [year, month] = dateOf(day);
     return `${LONG_MONTHS[month]} ${year}`;
 }
 
-/** `2026-11-03`.
- * @param {number} day */
+/**
+ * Formats a day as `2026-11-03`.
+ * @param {number} day
+ */
 export const isoDay = day => new Date(day * 86400e3).toISOString().slice(0, 10);
 
-/** An instant as the database reads it, to the microsecond.
- * @param {number} time */
+/**
+ * Formats a timestamp in ISO 8601 with microsecond precision, for the database.
+ * @param {number} time
+ */
 export function isoTime(time) {
     const whole = Math.floor(time / 1e6);
     const rest = String(Math.round(time - whole * 1e6)).padStart(6, '0');
     return `${new Date(whole * 1000).toISOString().slice(0, 19)}.${rest}Z`;
 }
 
-/** Minutes as hours, `2:05`.
- * @param {number} minutes */
+/**
+ * Formats a duration in minutes as `2:05`.
+ * @param {number} minutes
+ */
 export function duration(minutes) {
     const size = Math.abs(Math.round(minutes));
     return `${minutes < 0 ? '−' : ''}${Math.floor(size / 60)}:${two(size % 60)}`;
 }
 
-/** A time zone: how far its clocks are ahead of UTC. */
+/** A time zone with cached UTC offsets. */
 export class Zone {
     /** @type {Map<number, number>} */
     #offsets = new Map();
@@ -90,8 +110,10 @@ export class Zone {
         });
     }
 
-    /** Minutes ahead of UTC.
-     * @param {number} time */
+    /**
+     * Returns the UTC offset at a timestamp, in minutes.
+     * @param {number} time
+     */
     offset(time) {
         if (!this.#format) return 0;
         const day = Math.floor(time / DAY);
@@ -101,29 +123,35 @@ export class Zone {
         return time < this.#change(day, before) ? before : after;
     }
 
-    /** The instant at which a day begins.
-     * @param {number} day */
+    /**
+     * Returns the timestamp at which a local day starts.
+     * @param {number} day
+     */
     start(day) {
         const guess = day * DAY - this.offset(day * DAY) * MINUTE;
         return day * DAY - this.offset(guess) * MINUTE;
     }
 
-    /** The instants of a day at which its clocks show a multiple of some hours.
-     * @param {number} day @param {number} step */
+    /**
+     * Returns the timestamps in a day at which the local hour is a multiple of `step`.
+     * @param {number} day @param {number} step
+     */
     hours(day, step) {
         const [from, to] = [this.start(day), this.start(day + 1)];
         const found = [from];
         for (let at = from + HOUR, last = 0; at < to; at += HOUR) {
             const hour = to - from === DAY ? (at - from) / HOUR : Math.floor((at - day * DAY) / HOUR + this.offset(at) / 60);
-            // Clocks that are set back show an hour twice.
+            // An hour repeats when daylight saving time ends.
             if (hour % step === 0 && hour !== last) found.push(at);
             last = hour;
         }
         return found;
     }
 
-    /** The instant within a day at which clocks change, if they do.
-     * @param {number} day */
+    /**
+     * Returns the timestamp at which the UTC offset changes during a local day, or null.
+     * @param {number} day
+     */
     changes(day) {
         if (!this.#format) return null;
         const [from, to] = [this.start(day), this.start(day + 1)];
@@ -147,8 +175,10 @@ export class Zone {
         return offset;
     }
 
-    /** The instant of a day from which the clocks are others.
-     * @param {number} day @param {number} before */
+    /**
+     * Finds the timestamp within a UTC day at which the offset changes from `before`.
+     * @param {number} day @param {number} before
+     */
     #change(day, before) {
         let at = this.#changes.get(day);
         if (at === undefined) {

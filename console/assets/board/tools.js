@@ -1,4 +1,4 @@
-// What stands above the board: days, zoom, time zone, filters, and the way to anything else.
+// The toolbar above the board: date, zoom, time zone, comparison, filters, search and views.
 
 import { attachFilters } from './filters.js';
 import { attachFind } from './find.js';
@@ -12,12 +12,12 @@ import { attachViews } from './views.js';
 /** @typedef {import('./board.js').Board} Board */
 
 /**
- * The days in view in words.
+ * Formats the visible date range.
  * @param {Board} board
  */
 export function daysInView(board) {
     const [from, to] = board.span;
-    // The left edge is at a whole pixel, which may be a moment before midnight.
+    // The left edge is rounded to a pixel and may fall just before midnight.
     const edge = 2 * board.scale.perPixel;
     const [first, last] = [localDay(from + edge), localDay(to - edge)];
     const whole = dayName(last, true);
@@ -46,7 +46,7 @@ function attachDays(board) {
     /** @param {1|-1} by */
     const step = by => {
         const [from, to] = board.span;
-        // Whole days, as far as there are any in view.
+        // Step by whole days if the view is wide enough.
         const width = to - from;
         board.scale.from += by * (width > 1.5 * DAY ? Math.floor(width / DAY + 0.1) * DAY : Math.min(width, DAY));
         board.moved();
@@ -80,7 +80,7 @@ function attachDays(board) {
 }
 
 /**
- * The clocks that the axis goes by: UTC, or those of a base.
+ * Builds the selector for the time zone of the axis: UTC, the browser's zone or an airport's zone.
  * @param {Board} board
  */
 function attachZone(board) {

@@ -1,4 +1,4 @@
-// How lines are shown: their order, their height, their colours; and views with names.
+// The View menu: order, height and colours of lines, and saved views.
 
 import { currentView, openView } from './address.js';
 import { KINDS } from './marks.js';
@@ -9,7 +9,7 @@ import { colourBy, look } from './theme.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./lines.js').Sorting} Sorting */
 
-/** Where views with names are kept in this browser. */
+/** The `localStorage` key of the saved views. */
 const KEPT = 'rotabase.views';
 
 /** @type {[Sorting, string][]} */
@@ -60,7 +60,7 @@ export function attachViews(board) {
 }
 
 /**
- * Says what the colours of bars and the signs of violations stand for.
+ * Fills the legend of bar colours and violation markers.
  * @param {HTMLElement} list
  */
 function explain(list) {
@@ -76,7 +76,7 @@ function explain(list) {
 /** @param {Record<string, string>} views */
 const keep = views => localStorage.setItem(KEPT, JSON.stringify(views));
 
-/** Saves all views as a file, for another browser. */
+/** Exports all saved views to a file, for use in another browser. */
 function unload() {
     const file = new Blob([JSON.stringify(kept(), null, 2)], { type: 'application/json' });
     const link = make('a', { href: URL.createObjectURL(file), download: 'views.json' });
@@ -85,7 +85,7 @@ function unload() {
 }
 
 /**
- * Takes the views of a file to those that there are.
+ * Imports the views in a file and merges them with the saved ones.
  * @param {Board} board @param {File|undefined} file
  */
 async function load(board, file) {
@@ -95,7 +95,7 @@ async function load(board, file) {
     try {
         found = Object.entries(JSON.parse(await file.text())).filter(([, view]) => typeof view === 'string');
     } catch {
-        // It is said below.
+        // An invalid file is reported below as containing no views.
     }
     if (!found.length) return board.say(`There are no views in ${file.name}.`);
     keep({ ...kept(), ...Object.fromEntries(/** @type {[string, string][]} */ (found)) });

@@ -1,11 +1,11 @@
-// Scrolling and zooming by wheel, touchpad and fingers.
+// Scrolling and zooming with the mouse wheel, touchpad and touch gestures.
 
 /** @typedef {import('./board.js').Board} Board */
 
-/** Steps of a wheel from this on are spread over some frames; touchpads send smaller ones. */
+/** Wheel deltas of at least this size are animated over several frames. Touchpads send smaller ones. */
 const STEP_MIN = 60;
 
-/** The part of what is left that a frame scrolls. */
+/** The fraction of the remaining distance that is scrolled in each frame. */
 const SHARE = 0.32;
 
 const isCalm = matchMedia('(prefers-reduced-motion: reduce)');
@@ -33,7 +33,7 @@ export function attachWheel(board) {
         event.preventDefault();
         const unit = event.deltaMode === 1 ? board.lineHeight : event.deltaMode === 2 ? board.sheet.planHeight : 1;
         if (event.ctrlKey || event.metaKey) {
-            // A pinch of a touchpad comes as a wheel with Ctrl and small steps.
+            // A touchpad pinch arrives as wheel events with Ctrl and small deltas.
             const speed = Math.abs(event.deltaY * unit) < STEP_MIN ? 90 : 360;
             const x = event.clientX - board.surface.getBoundingClientRect().left - board.headWidth;
             board.scale.zoom(Math.exp(-event.deltaY * unit / speed), Math.max(0, x));
@@ -50,7 +50,7 @@ export function attachWheel(board) {
 }
 
 /**
- * Two fingers zoom, and move what is between them.
+ * Zooms and pans for a two-finger gesture.
  * @param {Board} board @param {{ x: number, y: number }[]} before @param {{ x: number, y: number }[]} after
  */
 export function pinch(board, [a, b], [c, d]) {
@@ -66,7 +66,7 @@ export function pinch(board, [a, b], [c, d]) {
 }
 
 /**
- * What shows how far down the lines are, and moves them.
+ * Adds the vertical scrollbar.
  * @param {Board} board
  */
 export function attachScrollbar(board) {

@@ -1,4 +1,4 @@
-// Legs in words, for cards, tables, and whoever listens.
+// Text descriptions of legs for the details panel, tables and screen readers.
 
 import { flightOf } from './bar.js';
 import { followers } from './lines.js';
@@ -8,8 +8,10 @@ import { DAY, MINUTE, clock, dayName, dayOf, duration } from './time.js';
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {{ minutes: number, needed: number, airport: string, leg: Leg }} Stay */
 
-/** IATA's service types that most schedules have.
- * @type {Record<string, string>} */
+/**
+ * Names of the common IATA service types.
+ * @type {Record<string, string>}
+ */
 const SERVICES = {
     J: 'passenger', S: 'passenger, shuttle', U: 'passenger, air taxi', Q: 'passenger and cargo', G: 'additional passenger',
     B: 'additional shuttle', R: 'additional passenger and cargo', F: 'cargo', V: 'by road', M: 'mail', A: 'additional cargo',
@@ -20,12 +22,14 @@ const SERVICES = {
 /** @param {Leg} leg */
 export const serviceOf = leg => (SERVICES[leg.service] ? `${SERVICES[leg.service]} (${leg.service})` : `service ${leg.service}`);
 
-/** `RB145 DEL–BKK`.
- * @type {(leg: Leg) => string} */
+/**
+ * Formats a leg's title: `RB145 DEL–BKK`.
+ * @type {(leg: Leg) => string}
+ */
 export const titleOf = leg => `${flightOf(leg)} ${leg.from}–${leg.to}`;
 
 /**
- * A time with how many days it is after the day of origin.
+ * Formats a time, with its offset in days from the leg's day of origin.
  * @param {Leg} leg @param {number} time @param {number} [offset]
  */
 export function timeOf(leg, time, offset = 0) {
@@ -34,8 +38,8 @@ export function timeOf(leg, time, offset = 0) {
 }
 
 /**
- * The minutes that an airplane needs between two legs.
- * @param {Board} board @param {Leg} leg the one before
+ * Returns the minimum ground time after a leg in minutes: the greater of the airport's and the aircraft's.
+ * @param {Board} board @param {Leg} leg the inbound leg
  */
 function neededAfter(board, leg) {
     const registration = board.lineOf(leg)?.registration;
@@ -44,7 +48,7 @@ function neededAfter(board, leg) {
 }
 
 /**
- * The time on ground before and after a leg, as far as the legs there are in memory.
+ * Returns the turns before and after a leg, if the adjacent legs are cached.
  * @param {Board} board @param {Leg} leg
  * @returns {{ before: Stay|null, after: Stay|null }}
  */
@@ -67,7 +71,7 @@ export function staysOf(board, leg) {
 }
 
 /**
- * A leg as one sentence.
+ * Describes a leg in one sentence, for screen readers.
  * @param {Board} board @param {Leg} leg
  */
 export function sentenceOf(board, leg) {
@@ -83,6 +87,8 @@ export function sentenceOf(board, leg) {
     return parts.join(', ');
 }
 
-/** Block time, `4:05`.
- * @type {(legs: Leg[]) => string} */
+/**
+ * Formats the total block time of legs: `4:05`.
+ * @type {(legs: Leg[]) => string}
+ */
 export const blockOf = legs => duration(legs.reduce((sum, it) => sum + (it.arrival - it.departure) / MINUTE, 0));

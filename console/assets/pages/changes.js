@@ -1,4 +1,4 @@
-// Marks what others have changed since this browser was last here.
+// Highlights the changes that other users have made since this browser's last visit to the Changes page.
 
 import { visit } from './news.js';
 import { said } from './times.js';

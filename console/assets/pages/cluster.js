@@ -1,14 +1,14 @@
-// Keeps the page Cluster up to date while somebody looks, and copies its commands.
+// Refreshes the Cluster page while it is visible, and implements its Copy buttons.
 
 import { part } from './parts.js';
 
-/** How often the page is asked for again, in milliseconds. */
+/** The refresh interval in milliseconds. */
 const EVERY = 5000;
 
-/** Whether it would disturb: a text is selected, or a button about to be pressed. */
+/** Returns whether to skip a refresh: the page is hidden, text is selected, or a control has hover or focus. */
 const isBusy = () => document.hidden || getSelection()?.isCollapsed === false || document.querySelector('#cluster :is(button, summary):is(:hover, :focus-visible)') !== null;
 
-/** Buttons to copy with work only with scripts. */
+/** Reveals the Copy buttons, which are hidden by default because they need JavaScript. */
 function showButtons() {
     for (const button of document.querySelectorAll('button[data-copy]')) button.removeAttribute('hidden');
 }
@@ -18,7 +18,7 @@ async function refresh() {
     const before = document.getElementById('cluster');
     const after = await part('/cluster');
     if (!before || isBusy() || !(after instanceof HTMLElement) || after.id !== 'cluster') return;
-    // What was opened stays open.
+    // Keep expanded sections expanded.
     const opened = [...before.querySelectorAll('details')].map(it => it.open);
     after.querySelectorAll('details').forEach((it, at) => { it.open = opened[at] ?? false; });
     before.replaceWith(after);

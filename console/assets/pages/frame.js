@@ -1,4 +1,4 @@
-// What all pages have: times by the reader's clock, parts that come later, keys for rows, and `?`.
+// Behaviour common to all pages: local times, lazily loaded fragments, row navigation keys and the `?` shortcut.
 
 import { fill, isThere, part, tellLost } from './parts.js';
 import { tellNews } from './news.js';
@@ -8,8 +8,8 @@ tellTimes(document);
 fill(document);
 tellNews();
 
-// A link to a server that is gone would lead away from all that is still on the page. Between the button's going down and
-// up there is time to find out.
+// Following a link while the server is down would replace the page with a browser error. Probe the server between the
+// button press and the click.
 let isGone = false;
 const linkOf = (/** @type {Event} */ event) => event.target instanceof Element ? event.target.closest('a[href^="/"], button[type=submit]') : null;
 document.addEventListener('pointerdown', event => {
@@ -23,13 +23,13 @@ document.addEventListener('click', event => {
 }, { capture: true });
 
 /**
- * Whether somebody is writing.
+ * Returns whether an event target accepts keyboard input.
  * @param {EventTarget | null} target
  */
 const isWriting = target => target instanceof HTMLElement && target.matches('input, textarea, select, [contenteditable]');
 
 /**
- * Shows a page above this one.
+ * Shows a linked page in a modal dialog.
  * @param {HTMLAnchorElement} link
  */
 async function showAbove(link) {
@@ -43,7 +43,7 @@ async function showAbove(link) {
 }
 
 /**
- * Puts the focus on the link of the next or previous row.
+ * Focuses the link in the next or previous row.
  * @param {number} step
  */
 function goToRow(step) {
@@ -65,7 +65,7 @@ document.addEventListener('click', event => {
     }
 });
 
-// The board has keys of its own.
+// The board has its own shortcuts.
 if (!document.getElementById('board')) {
     document.addEventListener('keydown', event => {
         if (isWriting(event.target) || event.ctrlKey || event.metaKey || event.altKey) return;

@@ -1,15 +1,15 @@
-// Loads a file in two steps: first it is tried, and what it would change is told; then it is loaded, or not.
+// Imports a file in two steps: a preview shows what would change, then the user confirms or cancels.
 
 import { countAgain, part } from './parts.js';
 
-/** The beginning of a file that says what it is. */
+/** The number of leading bytes used to detect the file type. */
 const LOOKED_AT = 4096;
 
-/** Larger files are not looked through for what they are about. */
+/** The maximum number of bytes scanned for carriers and the encoding. */
 const READ_MAX = 64 << 20;
 
 /**
- * What files begin with that are something else, and what helps.
+ * The magic numbers of unsupported file types, each with advice for the user.
  * @type {[number[], string][]}
  */
 const OTHERS = [
@@ -27,19 +27,19 @@ function find(id, kind) {
 }
 
 /**
- * Why a file cannot be loaded, as far as its first bytes say so.
+ * Returns the reason that a file's first bytes rule out an import, or an empty string.
  * @param {Uint8Array} bytes
  */
 function objection(bytes) {
     if (!bytes.length) return 'This file is empty.';
     const [, advice] = OTHERS.find(([first]) => first.every((byte, at) => bytes[at] === byte)) ?? [];
-    // UTF-16 has zeros as well, and says so at its beginning.
+    // UTF-16 text also contains zero bytes, but starts with a byte order mark.
     const isWide = (bytes[0] === 0xFF && bytes[1] === 0xFE) || (bytes[0] === 0xFE && bytes[1] === 0xFF);
     return advice ?? (bytes.includes(0) && !isWide ? 'This is neither a schedule nor a table, but no text at all.' : '');
 }
 
 /**
- * What a file seems to be: a table whose heading fits best, and what separates its values, or a schedule.
+ * Detects the file type: SSIM, or CSV with the table and delimiter that best match its header.
  * @param {string} beginning
  * @param {{ table: string, columns: string[] }[]} tables
  */
@@ -58,7 +58,7 @@ function kindOf(beginning, tables) {
 }
 
 /**
- * What else the server is told of a file: the carriers of a schedule, and of a table how its letters are written.
+ * Detects the carriers of an SSIM file and the encoding of a CSV file, for the import request.
  * @param {File} file
  */
 async function seenIn(file) {
@@ -67,7 +67,7 @@ async function seenIn(file) {
         const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true });
         return { carriers: [...new Set([...text.matchAll(/^2.([A-Z0-9]{2,3})/gm)].map(it => it[1]))].join(','), encoding: '' };
     } catch {
-        // Spreadsheets write so, unless they say that it is UTF-16.
+        // Spreadsheets export Windows-1252 unless a byte order mark indicates UTF-16.
         return { carriers: '', encoding: new Uint8Array(bytes, 0, 1)[0] === 0xFF ? '' : 'WIN1252' };
     }
 }
@@ -118,7 +118,7 @@ function attach(form) {
     };
 
     /**
-     * Sends the file, and shows what the database says.
+     * Uploads the file and shows the result.
      * @param {boolean} preview
      */
     const send = async preview => {
@@ -130,7 +130,7 @@ function attach(form) {
         form.querySelector('.for-ssim')?.toggleAttribute('hidden', !isSchedule);
         form.querySelector('.for-csv')?.toggleAttribute('hidden', isSchedule);
         decision.hidden = true;
-        // Fields that are disabled say nothing.
+        // Read the form first, because `FormData` omits disabled fields.
         const chosen = new FormData(form);
         choices.disabled = !preview;
         try {
@@ -173,7 +173,7 @@ function attach(form) {
 }
 
 /**
- * What the server is asked for.
+ * Builds the query parameters of the import request.
  * @param {FormData} choices
  * @param {Record<string, string>} more
  */
@@ -187,7 +187,7 @@ function queryOf(choices, more) {
 }
 
 /**
- * Says what happens, and for how long already.
+ * Shows the current activity and its elapsed time. Returns the timer's id.
  * @param {HTMLElement} progress
  * @param {string} what
  */

@@ -1,15 +1,15 @@
-// Changes by others since this browser was last on the page Changes. The browser alone keeps when that was.
+// Counts other users' changes since the last visit to the Changes page. Only the browser stores the time of that visit.
 
 const SEEN = 'rotabase.changes.seen';
 const BEFORE = 'rotabase.changes.before';
 
-/** A visit goes on while the page is opened again within this time, in milliseconds. */
+/** Reopening the page within this many milliseconds continues the same visit. */
 const VISIT_LASTS = 15 * 60_000;
 
-/** The instant that the page Changes was last seen at, before the visit that goes on. */
+/** Returns when the Changes page was last seen before the current visit. */
 const lastVisit = () => localStorage.getItem(BEFORE) ?? localStorage.getItem(SEEN);
 
-/** Notes that the page Changes is seen, and gives when it was before. */
+/** Records a visit to the Changes page and returns the time of the previous one. */
 export function visit() {
     const now = new Date();
     const seen = localStorage.getItem(SEEN);
@@ -21,14 +21,14 @@ export function visit() {
     return lastVisit();
 }
 
-/** Shows beside the page's name how many there are. */
+/** Shows the number of unseen changes in the navigation bar. */
 export async function tellNews() {
     const count = document.querySelector('.count.news');
     const seen = localStorage.getItem(SEEN);
-    // The page Changes itself shows which they are.
+    // The Changes page highlights them itself.
     if (!(count instanceof HTMLElement) || document.getElementById('news')) return;
     if (!seen) {
-        // Whoever is new here has missed nothing.
+        // On first use, start counting from now.
         localStorage.setItem(SEEN, new Date().toISOString());
         return;
     }

@@ -1,19 +1,21 @@
-// Parts of pages that are asked for later. A link with `data-part` leads to a page that shows the part alone; here the
-// part takes the link's place, when it comes into view or when it is clicked.
+// Lazily loaded page fragments. A link with `data-part` points to a page that contains only the fragment. The fragment
+// replaces the link when the link scrolls into view or is clicked.
 
 import { tellTimes } from './times.js';
 
-/** The questions that are under way at once: a login has four sessions, and some are for the rest of the page. */
+/**
+ * The maximum number of concurrent requests. A login has four sessions, and the rest of the page needs some of them.
+ */
 const TOGETHER_MAX = 2;
 
 /** @type {HTMLAnchorElement[]} */
 const waiting = [];
 let underway = 0;
 
-/** How often a server is called that does not answer, in milliseconds. */
+/** The interval for polling an unreachable server, in milliseconds. */
 const CALLED_EVERY = 2000;
 
-/** Says that the server is gone, until it is back. What was read of it before stays on the page. */
+/** Shows an alert until the server is reachable again. The page's content stays visible. */
 export function tellLost() {
     if (document.getElementById('lost')) return;
     const box = document.createElement('p');
@@ -29,11 +31,11 @@ export function tellLost() {
     }, CALLED_EVERY);
 }
 
-/** Whether the server answers at all. */
+/** Returns whether the server is reachable. */
 export const isThere = () => fetch('/healthz', { method: 'HEAD' }).then(() => true, () => false);
 
 /**
- * Asks for a page. Whoever is not logged in any more is told where that is done.
+ * Fetches a page. Redirects to the login page if the login has expired.
  * @param {string} address
  * @param {RequestInit} [options]
  */
@@ -51,7 +53,7 @@ async function ask(address, options) {
 }
 
 /**
- * The part of another page: its element with `data-part`.
+ * Fetches a page and returns its `data-part` element, or its error message.
  * @param {string} address
  * @param {RequestInit} [options]
  */
@@ -66,7 +68,7 @@ export async function part(address, options) {
 }
 
 /**
- * Shows in the head how many violations there are.
+ * Shows the number of violations in the navigation bar.
  * @param {number} count
  */
 export function showViolations(count) {
@@ -74,7 +76,7 @@ export function showViolations(count) {
     document.querySelector('nav a[href="/violations"]')?.replaceChildren('Violations', ...count ? [' ', shown] : []);
 }
 
-/** Counts the violations in the head anew, after something was changed without leaving the page. */
+/** Reloads the number of violations in the navigation bar after a change made without leaving the page. */
 export async function countAgain() {
     const link = 'a[href="/violations"]';
     const page = new DOMParser().parseFromString(await (await ask(location.href)).text(), 'text/html');
@@ -92,7 +94,7 @@ async function replace(link) {
         link.replaceWith(content);
         fill(content);
     } catch {
-        // The link stays, and can be followed.
+        // Keep the link so that the user can still follow it.
         link.classList.remove('waiting');
     }
 }
@@ -112,14 +114,14 @@ const observer = new IntersectionObserver(entries => {
         if (!(target instanceof HTMLAnchorElement)) continue;
         const at = waiting.indexOf(target);
         if (isIntersecting && at < 0) waiting.push(target);
-        // What is out of sight again need not be asked for.
+        // Skip fragments that have scrolled out of view again.
         if (!isIntersecting && at >= 0) waiting.splice(at, 1);
     }
     next();
 });
 
 /**
- * Has the parts of an element come.
+ * Sets up lazy loading for the fragment links inside an element.
  * @param {ParentNode} within
  */
 export function fill(within) {

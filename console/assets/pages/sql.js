@@ -1,4 +1,4 @@
-// The page SQL: runs statements without leaving it, and keeps some of them in the browser.
+// The SQL page. Runs statements without a page reload and stores saved statements in the browser.
 
 import { part } from './parts.js';
 
@@ -29,7 +29,7 @@ const withoutPassword = sql => sql.replace(/(password).*/is, '$1 ***');
 let running = null;
 
 /**
- * Runs the text, and shows what it gives in the place of what was there.
+ * Runs the SQL and replaces the previous result.
  * @param {HTMLElement | null} submitter
  */
 async function submit(submitter) {
@@ -60,7 +60,7 @@ async function submit(submitter) {
 }
 
 /**
- * Puts the cursor where an error is. The database counts characters, the browser halves of long ones.
+ * Selects the text at an error position. The database counts code points, and the browser UTF-16 code units.
  * @param {number} place
  */
 function mark(place) {
@@ -102,7 +102,7 @@ function showSaved() {
 }
 
 /**
- * Keeps a statement under a name, or forgets it.
+ * Saves a statement under a name, or deletes it if `sql` is null.
  * @param {string} name
  * @param {string | null} sql
  */
@@ -115,7 +115,7 @@ function keep(name, sql) {
 }
 
 form.addEventListener('submit', event => {
-    // A file is for the browser to take.
+    // Let the browser handle the CSV download.
     if (event.submitter instanceof HTMLButtonElement && event.submitter.value === 'csv') return;
     event.preventDefault();
     submit(event.submitter);
@@ -131,7 +131,7 @@ save.addEventListener('click', () => {
     const name = prompt('A name for this statement')?.trim();
     if (name) keep(name, text.value);
 });
-// Links fill the text in, and leave what was given before where it is.
+// Sidebar links fill in the editor and keep the previous result.
 find('.sql aside', HTMLElement).addEventListener('click', event => {
     const link = event.target instanceof Element ? event.target.closest('a') : null;
     if (!link || event.ctrlKey || event.metaKey) return;

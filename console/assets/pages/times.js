@@ -1,4 +1,4 @@
-// Says when something was done by the clock of whoever reads it. Times of the schedule stay as they are, in UTC.
+// Shows the times of user actions in the browser's time zone. Schedule times stay in UTC.
 
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
@@ -8,7 +8,7 @@ const thisYear = new Intl.DateTimeFormat('en-GB', { weekday: 'short', day: 'nume
 const otherYear = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short', year: 'numeric' });
 
 /**
- * As a colleague would say it.
+ * Formats a time relative to now, such as `5 min ago` or `yesterday 14:30`.
  * @param {Date} at
  * @param {Date} [now]
  */

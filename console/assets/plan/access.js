@@ -1,14 +1,14 @@
-// Whether the planner may change anything here, and why not.
+// Determines whether the user may edit the schedule, and the reason if not.
 
 import { ApiError } from '../board/fetch.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 
-/** What a node says that only reads: its HINT names another. */
+/** The SQLSTATE that a read-only node returns for a write. The error's HINT names a writable node. */
 const READ_ONLY = '25006';
 
 export class Access {
-    /** What the node itself says of changes, if it takes none. */
+    /** The message with which a read-only node rejected a write. */
     #ofNode = '';
 
     /** @param {Board} board */
@@ -16,7 +16,7 @@ export class Access {
         this.board = board;
     }
 
-    /** Why nothing can be changed; empty if it can. */
+    /** The reason that editing is unavailable, or an empty string if it is allowed. */
     get refusal() {
         const { me, remote } = this.board;
         if (remote.asOf) return 'This is the schedule as it was, which nobody can change.';
@@ -25,7 +25,7 @@ export class Access {
         return me.grants.update ? '' : `${me.user} may look at legs, but not change them.`;
     }
 
-    /** Whether changes can be made; says why not. */
+    /** Returns whether editing is allowed. If not, shows the reason. */
     check() {
         const { refusal } = this;
         if (refusal) this.board.say(refusal);
@@ -33,7 +33,7 @@ export class Access {
         return !refusal;
     }
 
-    /** Asks a node that only reads which one takes changes. */
+    /** Previews a no-op write on a read-only node to learn which node accepts writes. */
     async #ask() {
         try {
             const sql = 'UPDATE legs SET flight_number = flight_number WHERE false';

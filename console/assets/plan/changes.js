@@ -1,5 +1,5 @@
-// Changes on their way to the database: striped until they are stored, sent again while nobody answers, and what happens
-// if others were faster.
+// Submits changes to the database. Draws them as pending until they are saved, retries while the server does not
+// respond, and handles conflicts with concurrent changes.
 
 import { ApiError } from '../board/fetch.js';
 import { MINUTE } from '../board/time.js';
@@ -13,17 +13,21 @@ import { effectOf, now } from './words.js';
 /** @typedef {import('./hand.js').Change} Change */
 /** @typedef {import('./draft.js').Placed} Placed */
 /** @typedef {import('./words.js').Told} Told */
-/** What `/api/change` answers.
- *  @typedef {{ results: { columns: { name: string }[], rows: (string|null)[][], tag: string }[], before: Told[], after: Told[],
- *    change: string|null, outdated: number|null, position?: string|null, notices: { message: string, detail: string|null }[] }} Answer */
-/** Legs as they are now, in the order of moves; none for one that is gone.
- *  @typedef {{ rotation: string|null, departure: number, arrival: number }|undefined} State */
+/**
+ * The response of `/api/change`.
+ * @typedef {{ results: { columns: { name: string }[], rows: (string|null)[][], tag: string }[], before: Told[], after: Told[],
+ *    change: string|null, outdated: number|null, position?: string|null, notices: { message: string, detail: string|null }[] }} Answer
+ */
+/**
+ * The current state of a moved leg, or undefined if it was deleted.
+ * @typedef {{ rotation: string|null, departure: number, arrival: number }|undefined} State
+ */
 
-/** How long a change is sent again that nobody has answered, in milliseconds, and how often. */
+/** The total time and the interval for retrying an unanswered change, in milliseconds. */
 const SENT_FOR = 30_000;
 const SENT_EVERY = 700;
 
-/** How long an answer may take before the planner is told that there is none yet, in milliseconds. */
+/** The time after which the user is notified that a response is overdue, in milliseconds. */
 const ANSWERED_WITHIN = 1500;
 
 const SQLSTATE = { clash: '40001', unavailable: '57P03', unknown: '08007', overlap: '23P01' };
@@ -34,14 +38,14 @@ const SQLSTATE = { clash: '40001', unavailable: '57P03', unknown: '08007', overl
  */
 const isRefusal = error => error instanceof ApiError;
 
-/** @param {ApiError} error whether nobody has answered, who could have refused */
+/** @param {ApiError} error lost if the server was unreachable or unavailable */
 const isLost = error => error.status === 0 || error.status === 502 || error.sqlstate === SQLSTATE.unavailable;
 
 export class Changes {
-    /** Why changes are made, until the planner says something else. */
+    /** The note saved with every change until the user edits it. */
     reason = '';
     /**
-     * Shows that others were faster.
+     * Called when a change conflicts with a concurrent one.
      * @type {((change: Change, states: State[]) => Promise<void>)|null}
      */
     onClash = null;
@@ -58,18 +62,19 @@ export class Changes {
     }
 
     /**
-     * Asks the database what a change would bring.
+     * Runs a change without committing it and returns its effects.
      * @param {Change} change
      * @param {AbortSignal} [signal]
-     * @returns {Promise<Answer>} */
+     * @returns {Promise<Answer>}
+     */
     preview({ statements, rotations, legs = [] }, signal) {
         return this.board.remote.json('change', { statements, rotations, legs, preview: true }, signal);
     }
 
     /**
-     * Makes a change. True once it is stored.
+     * Submits a change. Resolves to true once it is saved.
      * @param {Change} change
-     * @param {string} [key] by which the server knows a change that is sent again
+     * @param {string} [key] the idempotency key that identifies a retry
      */
     async make(change, key = newId()) {
         if (!change.statements.length) return false;
@@ -88,7 +93,7 @@ export class Changes {
     }
 
     /**
-     * Says why a change was not stored, and what would help.
+     * Reports why a change failed and offers a remedy.
      * @param {Change} change
      * @param {string} key
      * @param {ApiError} error
@@ -98,14 +103,14 @@ export class Changes {
         const isOpen = isLost(error) || error.sqlstate === SQLSTATE.unknown;
         const actions = error.status === 401 ? [{ name: 'Log in', run: () => location.reload() }] : isOverlap ? this.#pushing(change)
             : isOpen ? [{ name: 'Send it again', run: () => void this.make(change, key) }] : [];
-        // The detail says which legs overlap, and when.
+        // For an overlap, the detail names the legs and the times.
         const said = isOverlap ? [error.detail ?? error.message, actions.length ? null : error.hint] : [error.message, error.detail, error.hint];
         const why = said.filter(Boolean).join(' · ');
         this.board.say(`${change.title} · ${isOpen ? 'perhaps ' : ''}not stored: ${why}`, actions);
     }
 
     /**
-     * Having later legs give way helps where one leg is delayed into the next.
+     * Offers to propagate the delay if the change delays a single leg into the next one.
      * @param {Change} change
      */
     #pushing({ title, rotations, moves }) {
@@ -117,7 +122,7 @@ export class Changes {
     }
 
     /**
-     * Null if it was given up, and the planner was told.
+     * Sends a change, with retries. Returns null after reporting a conflict.
      * @param {Change} change
      * @param {string} key
      * @returns {Promise<Answer|null>}
@@ -144,12 +149,12 @@ export class Changes {
                     continue;
                 }
                 if (error.sqlstate !== SQLSTATE.unknown && error.sqlstate !== SQLSTATE.clash) throw error;
-                // Only legs that are named can tell what came of it.
+                // An unknown outcome can be resolved only if the change lists the legs that it moves.
                 if (error.sqlstate === SQLSTATE.unknown && !change.moves.length) throw error;
                 isLostOnce ||= error.sqlstate === SQLSTATE.unknown;
             }
             const states = await this.#states(change.moves);
-            // What was sent twice finds no leg as it was seen the second time.
+            // If the lost attempt committed, the retry finds the legs already moved.
             if (isLostOnce && isAsWanted(change.moves, states)) return this.#found(change);
             if (!hasClashed && isAsSeen(change.moves, states)) {
                 hasClashed = true;
@@ -163,7 +168,7 @@ export class Changes {
     }
 
     /**
-     * How legs are now.
+     * Queries the current state of the moved legs, in the order of `moves`.
      * @param {readonly Placed[]} moves
      * @returns {Promise<State[]>}
      */
@@ -178,7 +183,7 @@ export class Changes {
     }
 
     /**
-     * The answer to a change that was stored without one.
+     * Reconstructs the response to a change that committed but whose response was lost.
      * @param {Change} change
      * @returns {Promise<Answer>}
      */
@@ -199,7 +204,7 @@ export class Changes {
         this.draft.put(moves, 'stored');
         const { appeared, ended } = effectsOf(change, answer);
         const effect = appeared.length || ended.length ? ` · ${effectOf(appeared, ended)}` : '';
-        // The leg was as it was seen, but a neighbour may have been changed.
+        // The moved leg was up to date, but a neighbour may have changed since the preview.
         const surprise = change.expected && appeared.find(it => !change.expected?.includes(subject(it)));
         const more = surprise ? `, which the preview did not say: ${surprise.detail}` : '';
         const actions = [
@@ -208,13 +213,13 @@ export class Changes {
         ];
         this.board.say(`${title} · saved ${now()}${effect}${more}`, actions);
         const read = { rotations, kinds };
-        // The note about it, which is on its way, need not have the same read again.
+        // Prevent the live notification of this change from reloading the same data.
         if (answer.position) this.journal.onRead?.({ ...read, position: answer.position });
         await this.board.refresh(read);
     }
 
     /**
-     * Makes a change again, of legs as they are now.
+     * Resubmits a change against the current state of its legs, overriding a conflict.
      * @param {Change} change
      */
     async insist(change) {

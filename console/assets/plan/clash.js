@@ -1,4 +1,4 @@
-// The card that says that others were faster, and lets the planner choose.
+// The dialog that reports a conflict with a concurrent change and lets the user choose a version.
 
 import { button, make } from '../board/page.js';
 import { flightOf } from '../board/bar.js';
@@ -11,7 +11,7 @@ import { since } from './words.js';
 /** @typedef {import('./changes.js').State} State */
 
 /**
- * Where a leg is, as far as it is elsewhere than where it was seen.
+ * Describes how a leg's line and times differ from the version that the user saw.
  * @param {Board} board
  * @param {import('./rules.js').Leg} seen
  * @param {{ rotation: string|null, departure: number, arrival: number }} is
@@ -30,7 +30,7 @@ function placeOf(board, seen, is) {
 }
 
 /**
- * Shows who changed what, and both ways to go on.
+ * Shows who changed the leg and how, and offers to keep either version.
  * @param {Board} board
  * @param {import('./changes.js').Changes} changes
  * @param {Change} change

@@ -1,4 +1,4 @@
-// Legs that are moved over midnight keep their flight's day, as a late flight does, until the planner changes it.
+// A leg that is moved past midnight keeps its day of origin, like a delayed flight, until the user changes the date.
 
 import { flightOf } from '../board/bar.js';
 import { dayName, dayOf } from '../board/time.js';
@@ -9,14 +9,14 @@ import { changeDate } from './statements.js';
 /** @typedef {import('./draft.js').Placed} Placed */
 
 /**
- * Legs that would depart on another day than their flight's, and did not before.
+ * Returns the moves that shift a leg's local departure off its day of origin.
  * @param {readonly Placed[]} moves
  */
 export const overMidnight = moves => moves.filter(({ leg, departure }) =>
     leg.day === dayOf(leg.departure, leg.departureOffset) && leg.day !== dayOf(departure, leg.departureOffset));
 
 /**
- * What is offered once such legs are stored.
+ * Returns the actions to offer after saving moves that cross midnight.
  * @param {Board} board
  * @param {import('./changes.js').Changes} changes
  * @param {readonly Placed[]} moves
@@ -27,7 +27,7 @@ export function dateActions(board, changes, moves) {
 }
 
 /**
- * Has flights be those of the day on which they depart now.
+ * Sets the day of origin of flights to the day on which they now depart.
  * @param {Board} board
  * @param {import('./changes.js').Changes} changes
  * @param {readonly string[]} ids

@@ -1,4 +1,4 @@
-// Lines as they would be, with legs that are in the hand or on their way to the database.
+// The draft state of lines, including legs that are being moved or saved.
 
 import { AROUND } from '../board/store.js';
 import { difference, firstOverlap, violationsOf } from './rules.js';
@@ -7,23 +7,30 @@ import { difference, firstOverlap, violationsOf } from './rules.js';
 /** @typedef {import('../board/board.js').Line} Line */
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./rules.js').Finding} Finding */
-/** A leg as it was seen, and where it is to be; the line is null for the open pool.
- *  @typedef {import('./statements.js').Move & { line: Line|null }} Placed */
-/** What would be on a line, and what that would change. Legs that overlap in one rotation are refused.
- *  @typedef {{ legs: Leg[], findings: Finding[], appeared: Finding[], ended: Finding[], clash: [Leg, Leg]|null }} Judged */
-
-/** Whether legs are in the hand, on their way to the database, or stored and not read again yet.
- *  @typedef {'held'|'pending'|'stored'} State */
+/**
+ * A move with its target line, which is null for the pool of unassigned legs.
+ * @typedef {import('./statements.js').Move & { line: Line|null }} Placed
+ */
+/**
+ * A line's legs and violations after some moves. `clash` holds two legs that overlap within one rotation, which the
+ * database rejects.
+ * @typedef {{ legs: Leg[], findings: Finding[], appeared: Finding[], ended: Finding[], clash: [Leg, Leg]|null }} Judged
+ */
 
 /**
- * The leg of a move as it would be.
+ * The stage of a move: being positioned by the user, submitted, or saved but not yet reloaded.
+ * @typedef {'held'|'pending'|'stored'} State
+ */
+
+/**
+ * Returns a copy of the leg with the move applied.
  * @param {Placed} move
  * @returns {Leg}
  */
 export const moved = ({ leg, departure, arrival, rotation }) => ({ ...leg, departure, arrival, rotation });
 
 /**
- * The minimums that count on a line.
+ * Returns the minimum ground times that apply on a line.
  * @param {Board} board
  * @param {Line} line
  * @returns {import('./rules.js').Minimums}
@@ -34,7 +41,7 @@ const minimumsOf = (board, line) => ({
 });
 
 /**
- * Legs by their rotations.
+ * Groups a line's legs by rotation.
  * @param {Line} line
  * @param {readonly Leg[]} legs
  * @returns {import('./rules.js').Chain}
@@ -51,11 +58,11 @@ function chainOf(line, legs) {
 }
 
 /**
- * Judges a line by the browser's rules.
+ * Evaluates the client-side rules for a line with the moves applied.
  * @param {Board} board
  * @param {Line} line
- * @param {readonly Placed[]} moves all that there are; those from other lines to other lines do not matter
- * @param {[number, number]} [span] what else is of interest
+ * @param {readonly Placed[]} moves all moves, including those that do not affect this line
+ * @param {[number, number]} [span] an additional time range to evaluate
  * @returns {Judged}
  */
 export function judge(board, line, moves, span) {
@@ -75,7 +82,7 @@ export function judge(board, line, moves, span) {
 }
 
 /**
- * Two legs of a rotation that would be in each other's way.
+ * Returns two legs that overlap within one of the rotations, or null.
  * @param {readonly Leg[]} legs
  * @param {ReadonlySet<string|null>} rotations
  * @returns {[Leg, Leg]|null}
@@ -89,13 +96,13 @@ function clashOf(legs, rotations) {
 }
 
 /**
- * A line as the board has it now: whenever lines are read again, they are other objects.
+ * Returns the board's current object for a line. Every reload creates new line objects.
  * @param {Board} board
  * @param {Line} line
  */
 export const asShown = (board, line) => board.lines.find(it => it.id === line.id) ?? line;
 
-/** Legs that are not where the board has them. */
+/** The moves that the board's cached data does not reflect yet. */
 export class Draft {
     /** @type {Map<string, { move: Placed, state: State }>} */
     #moves = new Map();
@@ -123,13 +130,13 @@ export class Draft {
         if (this.isRead) for (const done of this.#waiting.splice(0)) done();
     }
 
-    /** Whether all that was stored has been read again. */
+    /** Whether all saved moves have been reloaded. */
     get isRead() {
         return [...this.#moves.values()].every(it => it.state !== 'stored');
     }
 
     /**
-     * Does something once all that was stored has been read again.
+     * Runs a callback once all saved moves have been reloaded.
      * @param {() => void} run
      */
     whenRead(run) {
@@ -147,7 +154,7 @@ export class Draft {
     }
 
     /**
-     * The lines that are not as the board has them.
+     * The lines that the moves affect.
      * @returns {Set<Line>}
      */
     get lines() {

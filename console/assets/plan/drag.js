@@ -1,5 +1,5 @@
-// Dragging. The first pixels say whether a leg changes its time or its line, so that nobody moves it by five minutes who
-// only wanted another airplane; Ctrl allows both.
+// Dragging legs. The initial direction locks a drag to either time or line, so that reassigning a leg does not
+// accidentally re-time it. Holding Ctrl allows both.
 
 import { MINUTE } from '../board/time.js';
 
@@ -7,14 +7,14 @@ import { MINUTE } from '../board/time.js';
 /** @typedef {import('../board/board.js').Line} Line */
 /** @typedef {import('./rules.js').Leg} Leg */
 
-/** How far a press may move before it takes hold, in pixels. */
+/** The distance at which a press becomes a drag, in pixels. */
 const HOLDS_AFTER = 4;
 
-/** What times snap to, in minutes, and with Alt. */
+/** The snap interval in minutes, normally and with Alt. */
 const STEP = 5;
 const FINE_STEP = 1;
 
-/** How near to an edge the board begins to move, and how far in a frame, in pixels. */
+/** The distance from an edge that starts auto-scrolling, and the scroll step per frame, in pixels. */
 const EDGE = 28;
 const EDGE_STEP = 9;
 
@@ -32,14 +32,14 @@ export class Drag {
     /**
      * @param {Board} board
      * @param {import('./hold.js').Hold} hold
-     * @param {() => boolean} mayChange says why not, if not
+     * @param {() => boolean} mayChange checks that editing is allowed, and shows the reason if not
      */
     constructor(board, hold, mayChange) {
         this.board = board;
         this.hold = hold;
         this.mayChange = mayChange;
         const { surface } = board;
-        // Before the board, which picks what is clicked.
+        // Use the capture phase to run before the board's selection handlers.
         const early = { capture: true };
         surface.addEventListener('pointerdown', event => this.#down(event), early);
         surface.addEventListener('pointermove', event => this.#move(event), early);
@@ -55,7 +55,7 @@ export class Drag {
     #down(event) {
         if (event.button !== 0 || event.shiftKey || this.#press || this.board.isFar) return;
         const { leg, x, y, time } = this.board.hit(event);
-        // A finger moves the board, unless it is on a leg that was picked before.
+        // A touch pans the board unless it starts on a selected leg.
         if (!leg || (event.pointerType === 'touch' && !this.board.picked.has(leg.id))) return;
         this.hold.release();
         this.#press = { leg, x, y, time, pointer: event.pointerId };
@@ -116,7 +116,7 @@ export class Drag {
     }
 
     /**
-     * Shows airplanes without legs in view once the pointer is on the line that stands for them.
+     * Expands the aircraft without legs in view when the pointer reaches their expander row.
      * @param {number} y
      */
     #unfold(y) {
@@ -128,7 +128,7 @@ export class Drag {
         this.board.fold();
     }
 
-    /** Moves the board while the pointer is at its edge. */
+    /** Scrolls the board while the pointer is near an edge. */
     #edge() {
         const event = this.#last;
         if (!event || !this.hold.hand || this.#isOutside) return;
@@ -196,7 +196,7 @@ export class Drag {
 }
 
 /**
- * Whether time and line may both change.
+ * Returns whether a drag may change both time and line.
  * @param {{ ctrlKey: boolean, metaKey: boolean }} event
  */
 const hasBoth = event => event.ctrlKey || event.metaKey;

@@ -1,4 +1,4 @@
-// What a change brings, by what the database has answered.
+// Derives the effects of a change from the database's response.
 
 import { difference } from './rules.js';
 
@@ -7,8 +7,8 @@ import { difference } from './rules.js';
 /** @typedef {import('./words.js').Told} Told */
 
 /**
- * The violations that a change brings and ends. Legs keep their designators wherever they are; so those count only where
- * the change asks for them.
+ * Returns the violations that a change creates and resolves. Moving a leg does not change its designator, so duplicate
+ * designators count only for the legs in `change.legs`.
  * @param {Change} change
  * @param {Answer} answer
  */

@@ -1,4 +1,4 @@
-// Which airplanes could fly some legs: among all of their type, in view or not.
+// Finds the aircraft that could operate a set of legs, among all aircraft of their type, visible or not.
 
 import { AROUND, OPEN, weekOf, weekStart } from '../board/store.js';
 import { isoTime } from '../board/time.js';
@@ -7,12 +7,12 @@ import { isoTime } from '../board/time.js';
 /** @typedef {import('../board/board.js').Line} Line */
 /** @typedef {import('./hand.js').Hand} Hand */
 
-/** The rotations that are asked for at once, and in all. */
+/** The maximum number of rotations to load per request and in total. */
 const ASKED_MAX = 250;
 const READ_MAX = 1000;
 
 /**
- * The rotations of a line that are flown around some legs, and their weeks.
+ * Returns the lines' rotations that operate around the moved legs, and the range of weeks to check.
  * @param {readonly Line[]} lines
  * @param {Hand} hand
  */
@@ -25,7 +25,7 @@ function around(lines, hand) {
 }
 
 /**
- * The rotations whose legs are not in memory.
+ * Returns the rotations whose legs are not fully cached.
  * @param {Board} board
  * @param {ReturnType<typeof around>} wanted
  */
@@ -37,7 +37,7 @@ function missing(board, { rotations, first, last }) {
 }
 
 /**
- * Whether all legs are in memory that a line has around those in the hand.
+ * Returns whether all of a line's legs around the moved legs are cached.
  * @param {Board} board
  * @param {Line} line
  * @param {Hand} hand
@@ -45,7 +45,8 @@ function missing(board, { rotations, first, last }) {
 export const isRead = (board, line, hand) => !missing(board, around([line], hand)).length;
 
 /**
- * The airplanes of the legs' type that could fly them without a violation, and those that are free then.
+ * Returns the aircraft of the legs' type that can operate them without a violation (`fitting`), and those that are
+ * available but would have a ground time or continuity violation (`free`).
  * @param {Board} board
  * @param {Hand} hand
  * @param {readonly Line[]} lines

@@ -1,5 +1,5 @@
-// Forms for what a drag does as well, and more: each is tried in the database while it is filled in, says what it would
-// bring, shows its statements, and is stored with Enter.
+// Dialogs for editing without dragging. Each previews its change in the database during input, shows the effects and
+// the SQL, and saves on Enter.
 
 import { button, make } from '../board/page.js';
 import { ApiError } from '../board/fetch.js';
@@ -10,13 +10,16 @@ import { effectOf, signOf } from './words.js';
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./hand.js').Change} Change */
 /** @typedef {import('./changes.js').Answer} Answer */
-/** A change as it is tried: `summary` says what it is about, from the answer; a text says what is missing.
- *  @typedef {{ change: Change, summary?: (answer: Answer) => string }} Try */
+/**
+ * A change to preview. `summary` describes it from the response. A form returns a string instead if its input is
+ * incomplete.
+ * @typedef {{ change: Change, summary?: (answer: Answer) => string }} Try
+ */
 
-/** How long nobody types before a form is tried, in milliseconds. */
+/** The delay between the last input and the preview, in milliseconds. */
 const RESTS_AFTER = 120;
 
-/** The violations that a form names. */
+/** The maximum number of violations that a form lists. */
 const NAMED_MAX = 6;
 
 /**
@@ -42,7 +45,7 @@ export function tick(name, isChecked = false) {
 }
 
 /**
- * Shows the statements of a change, to be read and copied.
+ * Shows the SQL of a change in a dialog with a Copy button.
  * @param {Board} board
  * @param {Change} change
  */
@@ -50,7 +53,7 @@ export function showStatements(board, change) {
     const text = asText(change.statements);
     const dialog = make('dialog', { class: 'planning', 'aria-label': 'SQL' }, make('h2', {}, change.title), make('pre', { tabindex: '0' }, text));
     const copy = button('Copy', () => void navigator.clipboard?.writeText(text).then(() => dialog.close()));
-    // Browsers copy for pages of this machine and over TLS alone.
+    // The clipboard API is available only on localhost and over TLS.
     copy.hidden = !navigator.clipboard;
     dialog.append(make('menu', {}, copy, button('Close', () => dialog.close())));
     dialog.addEventListener('keydown', event => event.stopPropagation());
@@ -68,7 +71,7 @@ export class Form {
     /** @type {Try|null} */
     #tried = null;
     /**
-     * The number of rows that each statement has found.
+     * The number of rows that each statement affected in the preview.
      * @type {(number|undefined)[]}
      */
     #rows = [];
@@ -99,7 +102,7 @@ export class Form {
             void this.#submit();
         });
         form.addEventListener('input', () => this.changed());
-        // Keys of the board are for the board.
+        // Keep key presses in the dialog from triggering shortcuts.
         this.dialog.addEventListener('keydown', event => event.stopPropagation());
         this.dialog.addEventListener('close', () => this.#closed());
     }
@@ -107,7 +110,7 @@ export class Form {
     open() {
         document.body.append(this.dialog);
         this.dialog.showModal();
-        // Where nothing has to be typed, Enter stores.
+        // If the form has no input, focus the submit button so that Enter saves.
         if (!this.dialog.querySelector('input')) this.store.focus();
         this.changed();
         return this;
@@ -124,7 +127,7 @@ export class Form {
         this.board.surface.focus({ preventScroll: true });
     }
 
-    /** Has the form tried once nobody types any more. */
+    /** Schedules a preview for when input pauses. */
     changed() {
         clearTimeout(this.#rest);
         this.#asking.abort();
@@ -166,7 +169,7 @@ export class Form {
         if (appeared.length > NAMED_MAX) named.push(`and ${appeared.length - NAMED_MAX} more`);
         const effect = effectOf(appeared, ended);
         this.#say([tried.summary?.(answer), effect].filter(Boolean).join(', '), named, sql);
-        // What is stored has to find as many rows as were shown.
+        // The saved change must affect the same number of rows as the preview.
         this.#rows = answer.results.map(({ tag }) => (/^(?:UPDATE|DELETE) \d+$/.test(tag) ? Number(tag.split(' ')[1]) : undefined));
         this.#tried = tried;
     }
@@ -185,7 +188,7 @@ export class Form {
         this.#isTrying = false;
     }
 
-    /** Stores what was tried; what was typed since is tried first. */
+    /** Saves the previewed change. If the input has changed since, waits for the new preview. */
     async #submit() {
         const tried = this.#tried;
         if (!tried) {

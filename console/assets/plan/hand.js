@@ -1,4 +1,4 @@
-// Legs in the hand: where they would be, what that would bring, and the change that it is.
+// The hand: the legs that the user is moving, with their target positions, their effects and the resulting change.
 
 import { DAY, MINUTE, isoDay } from '../board/time.js';
 import { flightOf } from '../board/bar.js';
@@ -11,18 +11,22 @@ import { newId, newRotation, place } from './statements.js';
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./draft.js').Placed} Placed */
 /** @typedef {import('./draft.js').Judged} Judged */
-/** What is sent to the database. Violations of `rotations` are told, and shared designators of `legs`; `kinds` are other
- *  things that it changes, as `/api/live` names them; `expected` are the violations that the
- *  planner was told of, and `actions` are offered once it is stored.
- *  @typedef {{ title: string, statements: import('./statements.js').Statement[], rotations: string[], legs?: string[],
+/**
+ * A change to submit. The response reports the violations of `rotations` and the duplicate designators of `legs`.
+ * `kinds` lists other affected data, using the names of `/api/live`. `expected` holds the violations shown in the
+ * preview, and `actions` are offered after saving.
+ * @typedef {{ title: string, statements: import('./statements.js').Statement[], rotations: string[], legs?: string[],
  *    moves: Placed[], kinds?: string[], note?: string, expected?: string[],
- *    actions?: { name: string, run: () => void }[] }} Change */
-/** How legs would do on a line.
- *  @typedef {'fits'|'type'|'blocked'|import('./rules.js').Finding['kind']} Sign */
+ *    actions?: { name: string, run: () => void }[] }} Change
+ */
+/**
+ * How well the moved legs fit on a line.
+ * @typedef {'fits'|'type'|'blocked'|import('./rules.js').Finding['kind']} Sign
+ */
 
 /**
- * The rotation that a leg joins on a line: the one that is flown at its time, else the one before it. Without one, it needs
- * a new rotation.
+ * Returns the rotation that a leg joins on a line: the one in progress at that time, or else the previous one. Returns
+ * null if a new rotation is needed.
  * @param {Line} line
  * @param {number} time
  */
@@ -34,7 +38,7 @@ export function rotationFor(line, time) {
 }
 
 /**
- * Whether a leg goes on as another under the same number.
+ * Returns whether two legs belong to the same flight and rotation.
  * @param {Leg} leg
  * @param {Leg} next
  */
@@ -42,7 +46,7 @@ const isThrough = (leg, next) => leg.carrier === next.carrier && leg.number === 
     && leg.suffix === next.suffix && leg.day === next.day && leg.rotation === next.rotation;
 
 /**
- * Legs with those that are one flight with them.
+ * Returns the legs together with the other legs of their through flights.
  * @param {Board} board
  * @param {readonly Leg[]} legs
  */
@@ -57,7 +61,7 @@ export function wholeFlights(board, legs) {
 }
 
 /**
- * The rotations whose violations moves may change: their own, and those that an airplane flies before and after.
+ * Returns the rotations whose violations the moves can change: their own and the aircraft's adjacent ones.
  * @param {Board} board
  * @param {readonly Placed[]} moves
  */
@@ -75,15 +79,17 @@ export function rotationsAround(board, moves) {
 }
 
 export class Hand {
-    /** By how much time they move. */
+    /** The time shift in microseconds. */
     shift = 0;
-    /** The line of the held leg.
-     * @type {Line|null} */
+    /**
+     * The target line of the held leg.
+     * @type {Line|null}
+     */
     line = null;
     /** @type {Placed[]} */
     moves = [];
     /**
-     * New rotations by the id of the line that they are for.
+     * The ids of rotations to create, by line id.
      * @type {Map<string, string>}
      */
     #made = new Map();
@@ -91,7 +97,7 @@ export class Hand {
     /**
      * @param {Board} board
      * @param {readonly Leg[]} legs
-     * @param {Leg} held the one that the pointer has
+     * @param {Leg} held the leg under the pointer
      */
     constructor(board, legs, held) {
         this.board = board;
@@ -102,21 +108,21 @@ export class Hand {
         this.aim(0, this.from.get(held.id) ?? null);
     }
 
-    /** Whether anything would be otherwise. */
+    /** Whether any leg would change its time or rotation. */
     get isMoved() {
         return this.moves.some(({ leg, departure, rotation }) => departure !== leg.departure || rotation !== leg.rotation);
     }
 
-    /** Goes by the lines that the board has now. */
+    /** Updates the references to lines after the board has reloaded them. */
     renew() {
         for (const [id, line] of this.from) this.from.set(id, line && asShown(this.board, line));
         this.aim(this.shift, this.line && asShown(this.board, this.line));
     }
 
     /**
-     * Puts them elsewhere.
+     * Sets the time shift and the target line.
      * @param {number} shift
-     * @param {Line|null} line of the held leg; null for the open pool
+     * @param {Line|null} line the target of the held leg, or null to unassign it
      */
     aim(shift, line) {
         this.shift = shift;
@@ -156,7 +162,7 @@ export class Hand {
     }
 
     /**
-     * What the browser's rules say, by line.
+     * Evaluates the client-side rules for each affected line.
      * @returns {Map<Line, Judged>}
      */
     judge() {
@@ -165,7 +171,7 @@ export class Hand {
     }
 
     /**
-     * How these legs would do on a line, at the time that they have now.
+     * Returns how well the legs would fit on a line at the current time shift.
      * @param {Line} line
      * @returns {Sign|null}
      */
@@ -179,7 +185,7 @@ export class Hand {
         return this.legs.some(leg => leg.type && line.type && leg.type !== line.type) ? 'type' : 'fits';
     }
 
-    /** What is done, in words. */
+    /** A short description of the move. */
     get title() {
         const [first] = this.moves;
         if (!first) return '';
@@ -194,7 +200,7 @@ export class Hand {
     }
 
     /**
-     * The change that a drop is.
+     * The change to submit when the legs are dropped.
      * @returns {Change}
      */
     get change() {
@@ -203,7 +209,7 @@ export class Hand {
         const isOpen = moves.some(it => it.leg.rotation === null || it.rotation === null);
         const statements = made.flatMap(([, id]) => {
             const { leg: first, line } = moves.find(it => it.rotation === id) ?? {};
-            // As `chain_open_legs` names them.
+            // Use the same naming scheme as `chain_open_legs`.
             const name = first ? `${flightOf(first)} ${first.from} ${isoDay(first.day)}` : '';
             return newRotation(id, name, line?.registration ?? null);
         });

@@ -1,5 +1,5 @@
-// What the planner has in the hand, by pointer or by keys: it is drawn where it would be, judged by the browser at once
-// and by the database after a rest, and stored or put back.
+// Controls a move by pointer or keyboard. Draws the legs at their target, validates them in the browser immediately and
+// in the database after a pause, then saves or cancels the move.
 
 import { flightOf } from '../board/bar.js';
 import { make } from '../board/page.js';
@@ -18,25 +18,25 @@ import { describe, signOf, timesOf } from './words.js';
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./changes.js').Answer} Answer */
 
-/** How long nothing moves before the database is asked, in milliseconds. */
+/** The idle time before a database preview, in milliseconds. */
 const RESTS_AFTER = 120;
 
-/** The violations that the label names. */
+/** The maximum number of violations that the label lists. */
 const NAMED_MAX = 4;
 
 export class Hold {
     /** @type {Hand|null} */
     hand = null;
-    /** What the database has refused, while it is where that was tried. */
+    /** Whether the database rejected the preview of the current position. */
     isRefused = false;
     /**
-     * The violations that the planner was told of.
+     * The violations shown to the user in the preview.
      * @type {string[]}
      */
     #expected = [];
     #rest = 0;
     #asking = new AbortController();
-    /** How long the last judgement of the browser and of the database took, in milliseconds. */
+    /** The duration of the last validation in the browser and in the database, in milliseconds. */
     took = { browser: 0, database: 0 };
 
     /**
@@ -56,7 +56,7 @@ export class Hold {
     }
 
     /**
-     * Takes legs.
+     * Starts moving legs.
      * @param {readonly Leg[]} legs
      * @param {Leg} held
      * @param {boolean} isWhole whether legs of one flight stay together
@@ -74,7 +74,7 @@ export class Hold {
     }
 
     /**
-     * Puts them elsewhere.
+     * Sets the time shift and the target line.
      * @param {number} shift
      * @param {Line|null} line
      */
@@ -85,16 +85,16 @@ export class Hold {
         this.#show();
     }
 
-    /** Puts them back. */
+    /** Cancels the move. */
     release() {
         if (!this.hand) return;
-        // What was said of it is of no interest any more.
+        // Clear the status message about this move.
         if (this.board.parts.said.textContent?.startsWith(this.hand.title)) this.board.say('');
         this.draft.drop(this.hand.moves);
         this.#end();
     }
 
-    /** Stores them where they are. */
+    /** Saves the legs at their target position. */
     store() {
         const { hand } = this;
         if (!hand) return;
@@ -120,7 +120,7 @@ export class Hold {
     }
 
     /**
-     * Others have changed something, or something else is in view.
+     * Updates the move after the board's data or view has changed.
      * @param {string} what
      */
     #seen(what) {
@@ -134,7 +134,7 @@ export class Hold {
         }
     }
 
-    /** Draws and judges, within the frame. */
+    /** Draws and validates the move synchronously, then schedules the database preview. */
     #show() {
         const { hand } = this;
         if (!hand) return;
@@ -149,7 +149,7 @@ export class Hold {
     }
 
     /**
-     * Says on each line in view how they would do there.
+     * Computes how well the legs would fit on each visible line.
      * @param {Hand} hand
      */
     #sign(hand) {
@@ -173,7 +173,7 @@ export class Hold {
         for (const judged of hand.judge().values()) {
             const legs = new Map(judged.legs.map(leg => [leg.id, leg]));
             if (judged.clash) said.push(`✕ ${judged.clash.map(leg => flightOf(leg)).join(' and ')} overlap`);
-            // Between legs that overlap, the time on ground is no matter.
+            // Negative ground time is already reported as an overlap.
             const others = judged.appeared.filter(it => !judged.clash || (it.stood ?? 0) >= 0);
             said.push(...others.map(it => describe(it, legs)));
             ended += judged.ended.length;
@@ -183,7 +183,7 @@ export class Hold {
     }
 
     /**
-     * Asks the database, which is right where the browser does not see enough.
+     * Previews the move in the database, which is authoritative because the browser has only part of the data.
      * @param {Hand} hand
      */
     async #ask(hand) {
@@ -242,7 +242,7 @@ export class Hold {
     }
 
     /**
-     * Puts the label where it hides neither the leg nor the lines that it is moved towards.
+     * Positions the label so that it covers neither the leg nor the lines in the direction of the move.
      * @param {Hand} hand
      */
     #place(hand) {

@@ -1,24 +1,24 @@
-// The changes that were made in this browser, for undo and redo, also after a reload.
+// The undo and redo history of changes made in this browser. It persists across page reloads.
 
 import { undo } from './statements.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /**
- * `id` is what `CALL undo` takes to turn the change around: that of the change, or of the undo that holds. Of two that are
- * undone, the one with the higher `undone` was undone later.
+ * A history entry. `id` is the argument for the `CALL undo` that reverses it: the id of the change or of its latest
+ * undo. `undone` is 0 for an active change and is higher for more recently undone ones.
  * @typedef {{ id: string, title: string, rotations: string[], kinds: string[], undone: number }} Entry
  */
 
-/** The changes that are remembered. */
+/** The maximum number of history entries. */
 const ENTRIES_MAX = 100;
 
-/** What undoing says of a change that this database does not have. */
+/** The SQLSTATE that `CALL undo` returns for an unknown change. */
 const NO_DATA_FOUND = 'P0002';
 
 export class Journal {
     #isBusy = false;
     /**
-     * Hears what is read again after a change, and up to which position.
+     * Called with the data that is reloaded after a change, and its log position.
      * @type {((read: import('./others.js').Read) => void)|null}
      */
     onRead = null;
@@ -33,7 +33,7 @@ export class Journal {
     }
 
     /**
-     * Other tabs write here as well.
+     * The entries, read from storage on every access because other tabs also write them.
      * @returns {Entry[]}
      */
     get entries() {
@@ -50,12 +50,12 @@ export class Journal {
         try {
             localStorage.setItem(this.#key, JSON.stringify(entries.slice(-ENTRIES_MAX)));
         } catch {
-            // A browser that keeps nothing forgets its changes with the page; `Changes` has them all.
+            // Storage is unavailable, so the entries are lost. The Changes page still lists every change.
         }
     }
 
     /**
-     * Notes a change. What was undone before it stays so.
+     * Records a change and discards the redo history.
      * @param {Omit<Entry, 'undone'>} made
      */
     add(made) {
@@ -63,7 +63,7 @@ export class Journal {
     }
 
     /**
-     * Takes the newest change back that holds.
+     * Undoes the most recent change that is still in effect.
      * @returns {Promise<void>}
      */
     undo() {
@@ -71,7 +71,7 @@ export class Journal {
     }
 
     /**
-     * Brings back what was undone last.
+     * Redoes the most recently undone change.
      * @returns {Promise<void>}
      */
     redo() {
@@ -82,9 +82,9 @@ export class Journal {
     /**
      * @param {(entries: Entry[]) => Entry|undefined} choose
      * @param {string} done
-     * @param {string} back the name of the way back
+     * @param {string} back the label of the reverse action
      * @param {() => void} goBack
-     * @param {string[]} [others] changes that were made since, and are taken back with it
+     * @param {string[]} [others] later changes to undo together with this one
      * @returns {Promise<void>}
      */
     async #turn(choose, done, back, goBack, others = []) {
@@ -117,20 +117,20 @@ export class Journal {
     /**
      * @param {Entry} entry
      * @param {any} error
-     * @param {(ids: string[]) => void} also has changes taken back that were made since
+     * @param {(ids: string[]) => void} also retries, also undoing the given later changes
      */
     async #refused(entry, error, also) {
         if (error?.sqlstate !== NO_DATA_FOUND) {
-            // The hint names what else would have to be undone.
+            // The hint lists the later changes that would also have to be undone.
             const others = (/CALL undo\(([^)]*)\)/.exec(error?.hint ?? '')?.[1]?.match(/[0-9a-f-]{36}/g) ?? []).filter(it => it !== entry.id);
             const said = others.length ? error.detail ?? error.message : [error?.message, error?.detail, error?.hint].filter(Boolean).join(' · ');
             return this.board.say(`${entry.title} stays as it is: ${said}`, [
                 ...others.length ? [{ name: 'Take that back as well', run: () => also(others) }] : [],
-                // What cannot be undone must not stand before what was done earlier.
+                // Allow skipping this entry so that it does not block undoing earlier changes.
                 { name: 'Leave it', run: () => this.#forget(entry) },
             ]);
         }
-        // It was made in another database that was served here.
+        // The entry belongs to a different database that was served at this address.
         this.#forget(entry);
         this.board.say(`${entry.title} is not known to this database.`);
     }

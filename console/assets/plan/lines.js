@@ -1,4 +1,5 @@
-// Moving legs to a line that is named, swapping two lines from a leg of each on, and rotations of open legs.
+// Forms for assigning legs to a line, swapping the remaining legs of two lines, and building rotations from unassigned
+// legs.
 
 import { button, make } from '../board/page.js';
 import { flightOf } from '../board/bar.js';
@@ -16,11 +17,11 @@ import { counted, nameOfLeg } from './words.js';
 /** @typedef {import('./changes.js').Changes} Changes */
 /** @typedef {import('./rules.js').Leg} Leg */
 
-/** The airplanes that are offered without being named. */
+/** The maximum number of suggested aircraft. */
 const OFFERED_MAX = 8;
 
 /**
- * The line with this registration, or with a rotation of this name.
+ * Finds a line by registration or rotation name. A partial match must be unique.
  * @param {readonly Line[]} lines
  * @param {string} text
  */
@@ -79,7 +80,7 @@ export function openMove(board, changes, legs) {
 }
 
 /**
- * A leg and all behind it.
+ * Builds the change that moves a leg and all following legs to another line.
  * @param {Board} board
  * @param {Leg} leg
  * @param {Line} line
@@ -104,7 +105,7 @@ function fromHere(board, leg, line) {
  */
 export function openSwap(board, changes, legs) {
     /**
-     * The first picked leg of each line.
+     * The first selected leg of each line.
      * @type {Map<Line, Leg>}
      */
     const firsts = new Map();
@@ -117,7 +118,7 @@ export function openSwap(board, changes, legs) {
         board.say('Pick a leg on each of two lines (with Ctrl): from there on they change places.');
         return null;
     }
-    // Whole rotations change airplanes only if both have one.
+    // Later rotations are swapped only if both lines have an aircraft.
     if (one.registration === null || two.registration === null) [one.later, two.later] = [[], []];
     const from = [one, two].map(it => `${nameOf(it.line)} from ${nameOfLeg(it.leg)} on`);
     const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(one.leg.day)} on`;
@@ -129,7 +130,7 @@ export function openSwap(board, changes, legs) {
 }
 
 /**
- * Rotations of open legs, and airplanes for them.
+ * Opens the form that builds rotations from unassigned legs and assigns them to aircraft.
  * @param {Board} board
  * @param {Changes} changes
  */

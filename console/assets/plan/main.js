@@ -1,4 +1,4 @@
-// Planning on the board: what can be done by dragging, keys, buttons and forms.
+// Sets up planning: editing the schedule on the board by dragging, shortcuts, buttons and forms.
 
 import { button, make } from '../board/page.js';
 import { MINUTE } from '../board/time.js';
@@ -18,11 +18,11 @@ import { openRetime } from './retime.js';
 /** @typedef {import('./rules.js').Leg} Leg */
 
 
-/** What a press of a key moves legs by, in minutes. */
+/** The time shift per key press, in minutes. */
 const STEP = 5;
 
 /**
- * The legs that are picked, by departure.
+ * Returns the selected legs, ordered by departure.
  * @param {Board} board
  */
 const pickedLegs = board => [...board.picked].flatMap(id => board.leg(id) ?? []).sort((a, b) => a.departure - b.departure);
@@ -44,7 +44,7 @@ export function attach(board) {
     new Drag(board, hold, () => access.check());
 
     /**
-     * Does something with the picked legs, if there are some and they may change.
+     * Wraps an action so that it runs only if legs are selected and editing is allowed.
      * @param {(legs: Leg[]) => void} run
      */
     const withPicked = run => () => {
@@ -69,7 +69,7 @@ export function attach(board) {
     board.panelActions.append(actions);
     attachBuild(board, build, access);
     const reason = attachReason(board, changes);
-    // Whoever may change nothing needs nothing of this; keys and drags say why not.
+    // Hide the editing controls in read-only mode. Shortcuts and drags still show the reason.
     for (const name of ['lines', 'findings']) {
         board.addEventListener(name, () => {
             actions.hidden = reason.hidden = access.refusal !== '';
@@ -80,7 +80,7 @@ export function attach(board) {
 }
 
 /**
- * Takes legs without a pointer, or moves on what is held.
+ * Starts or continues a move by keyboard. `isOpened` unassigns the legs.
  * @param {Board} board
  * @param {Hold} hold
  * @param {Leg[]} legs
@@ -105,7 +105,8 @@ function holdByKeys(board, hold, legs, isOpened) {
  */
 function attachKeys(board, hold, journal, access, run, draft) {
     /**
-     * Whoever types fast goes on with a leg that was stored a moment ago: keys wait, in their order, until it is read again.
+     * Registers a shortcut whose key presses are queued until saved legs have been reloaded, so that fast input does
+     * not act on stale data.
      * @param {string} key
      * @param {string} title
      * @param {() => unknown} use
@@ -132,7 +133,7 @@ function attachKeys(board, hold, journal, access, run, draft) {
     board.key('Ctrl+Z', 'undo', () => void (access.check() && journal.undo()));
     board.key('Ctrl+Shift+Z', 'redo', () => void (access.check() && journal.redo()));
     board.key('Ctrl+Y', 'redo', () => void (access.check() && journal.redo()));
-    // Legs that are put down somewhere else are not held any more.
+    // Cancel a keyboard move once none of its legs is selected.
     board.addEventListener('pick', () => {
         const isDragged = board.surface.classList.contains('is-dragging');
         if (hold.hand && !isDragged && !hold.hand.legs.some(leg => board.picked.has(leg.id))) hold.release();
@@ -140,7 +141,7 @@ function attachKeys(board, hold, journal, access, run, draft) {
 }
 
 /**
- * A button at the title of the pool, while there are open legs.
+ * Adds the "Build rotations" button to the pool's title bar. It is visible while the pool shows unassigned legs.
  * @param {Board} board
  * @param {() => void} build
  * @param {Access} access
@@ -157,7 +158,7 @@ function attachBuild(board, build, access) {
 }
 
 /**
- * Where the planner says why, for this change and those to come.
+ * Adds the input for the reason that is saved with subsequent changes.
  * @param {Board} board
  * @param {Changes} changes
  */

@@ -1,16 +1,18 @@
-// Times as planners type them, and local times where clocks change.
+// Parses times that users enter, and resolves local times across daylight saving transitions.
 
 import { DAY, MINUTE, dayOf } from '../board/time.js';
 
 /** @typedef {import('../board/time.js').Zone} Zone */
-/** Minutes by which something moves, or a time of day in minutes, local or in UTC.
- *  @typedef {{ by: number } | { at: number, isUtc: boolean }} Moment */
+/**
+ * A relative shift in minutes, or a time of day in minutes, either local or UTC.
+ * @typedef {{ by: number } | { at: number, isUtc: boolean }} Moment
+ */
 
 const BY = /^([+\-−])\s*(?:(\d+)\s*h\s*(?:(\d{1,2})\s*(?:m|min)?)?|(\d{1,2}):(\d\d)|(\d+)\s*(?:m|min)?)$/i;
 const AT = /^(\d{1,2}):?(\d\d)\s*(z|utc|l|lt)?$/i;
 
 /**
- * `+10`, `-1h`, `+1h30`, `0945`, `09:45`, `0945Z`; null if it is neither.
+ * Parses a shift (`+10`, `-1h`, `+1h30`) or a time (`0945`, `09:45`, `0945Z`). Returns null for invalid input.
  * @param {string} text
  * @returns {Moment|null}
  */
@@ -29,8 +31,8 @@ export function readMoment(text) {
 }
 
 /**
- * The instant of a local time. As in the database, a time that the clocks leave out is read by the offset before the
- * change, and one that they show twice by the offset after it.
+ * Converts a local time to a timestamp. As in the database, a skipped time uses the offset before the transition, and
+ * an ambiguous time uses the offset after it.
  * @param {number} day
  * @param {number} minutes of the day
  * @param {Zone} zone
@@ -44,10 +46,10 @@ export function localInstant(day, minutes, zone) {
 }
 
 /**
- * When a leg departs after it was moved to a moment.
+ * Returns a leg's departure after applying a shift or a time of day.
  * @param {{ departure: number, departureOffset: number }} leg
  * @param {Moment} moment
- * @param {Zone|null} zone the airport's; without one the leg's own offset counts
+ * @param {Zone|null} zone the airport's time zone, or null to use the leg's UTC offset
  */
 export function movedDeparture(leg, moment, zone) {
     if ('by' in moment) return leg.departure + moment.by * MINUTE;
@@ -58,7 +60,7 @@ export function movedDeparture(leg, moment, zone) {
 }
 
 /**
- * `10 minutes later`, `1:30 h earlier`.
+ * Formats a shift: `10 minutes later`, `1:30 h earlier`.
  * @param {number} minutes
  */
 export function shiftName(minutes) {

@@ -1,4 +1,4 @@
-// Others at work: what they change is read again, and marked for a minute.
+// Live updates. Reloads the data that other users change and marks the changed legs for a minute.
 
 import { font, widthOf } from '../board/bar.js';
 import { look } from '../board/theme.js';
@@ -9,21 +9,23 @@ import { since } from './words.js';
 /** @typedef {{ rotations?: Record<string, string>, kinds?: string[], position?: string, reload?: boolean }} Note */
 /** @typedef {{ user: string, at: number }} Mark */
 
-/** How long a change is marked, in milliseconds. */
+/** How long a changed leg stays marked, in milliseconds. */
 const MARKED_FOR = 60_000;
 
-/** The pauses before the server is asked for news again. */
+/** The minimum and maximum delay before reconnecting, in milliseconds. */
 const PAUSE_MIN = 500;
 const PAUSE_MAX = 10_000;
 
-/** What is read again after a change of this browser, and up to which position.
- *  @typedef {{ rotations: string[], kinds: string[], position: string }} Read */
+/**
+ * The data reloaded after a change made in this browser, and its log position.
+ * @typedef {{ rotations: string[], kinds: string[], position: string }} Read
+ */
 
-/** The changes of this browser whose notes may be on their way. */
+/** The number of this browser's changes to remember, since their notifications may still be in flight. */
 const READ_MAX = 20;
 
 /**
- * Whether a position covers another.
+ * Returns whether a log position is at or after another in every shard.
  * @param {string} position
  * @param {string} other
  */
@@ -39,12 +41,12 @@ export class Others {
     /** @type {Read[]} */
     #known = [];
     /**
-     * By leg.
+     * Change markers by leg id.
      * @type {Map<string, Mark>}
      */
     #marks = new Map();
     /**
-     * What is not read yet.
+     * The merged notifications that have not been processed yet.
      * @type {Note|null}
      */
     #waiting = null;
@@ -65,17 +67,17 @@ export class Others {
         board.surface.addEventListener('pointermove', event => this.#point(event));
     }
 
-    /** Listens for as long as the page is there. */
+    /** Subscribes to change notifications and reconnects when the connection drops. */
     listen() {
         const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
-        // The board has begun to read when its page was made; the server says if anything has changed since.
+        // On the first connection, send the page's log position so that the server reports any change since then.
         const after = this.#hasBeenOn ? '' : `?after=${document.getElementById('board')?.dataset.position ?? ''}`;
         const socket = new WebSocket(`${scheme}://${location.host}/api/live${after}`);
         const { state } = this.board.parts;
         socket.addEventListener('open', () => {
             this.#pause = PAUSE_MIN;
             state.textContent = 'live';
-            // What happened meanwhile was told to nobody here.
+            // Notifications were missed while disconnected, so reload everything.
             if (this.#hasBeenOn) this.#note({ reload: true });
             this.#hasBeenOn = true;
         });
@@ -84,7 +86,7 @@ export class Others {
             state.textContent = 'no connection: what others change is not shown';
             if (await this.#isLoggedOut()) {
                 state.textContent = 'logged out';
-                // A change that was not stored for this reason says so, and is worth more.
+                // Keep the more useful message about a change that failed because the login expired.
                 if (this.board.parts.saidActions.textContent?.includes('Log in')) return;
                 return this.board.say('You are not logged in any more. What you see may be old.', [{ name: 'Log in', run: () => location.reload() }]);
             }
@@ -93,7 +95,7 @@ export class Others {
         });
     }
 
-    /** Whether the server is there, but does not know this browser any more, as after a new start. */
+    /** Returns whether the server is reachable but rejects this browser's login, as it does after a restart. */
     #isLoggedOut() {
         return this.board.api('me').then(() => false, error => error.status === 401);
     }
@@ -112,7 +114,7 @@ export class Others {
     }
 
     /**
-     * Notes what is read again anyway.
+     * Records a reload that is already in progress, so that its notification can be skipped.
      * @param {Read} read
      */
     know(read) {
@@ -120,7 +122,7 @@ export class Others {
     }
 
     /**
-     * Whether all of a note is read again anyway.
+     * Returns whether a recorded reload covers everything in a notification.
      * @param {Note} note
      */
     #isKnown({ rotations = {}, kinds = [], position, reload }) {
@@ -128,7 +130,7 @@ export class Others {
             && Object.keys(rotations).every(id => it.rotations.includes(id)) && kinds.every(kind => it.kinds.includes(kind)));
     }
 
-    /** Reads what has changed, and what changes meanwhile afterwards. */
+    /** Reloads changed data until no notifications are pending. */
     async #read() {
         this.#isReading = true;
         try {
@@ -141,7 +143,7 @@ export class Others {
             }
         } catch (error) {
             this.board.fail(/** @type {import('../board/fetch.js').ApiError} */ (error));
-            // The next note has everything read again.
+            // Reload everything on the next notification.
             this.#waiting = { ...this.#waiting, reload: true };
         } finally {
             this.#isReading = false;
@@ -149,7 +151,7 @@ export class Others {
     }
 
     /**
-     * The legs in view of rotations that others have changed.
+     * Returns the visible legs on lines that other users have changed.
      * @param {Note} note
      */
     #seen({ rotations = {}, kinds = [] }) {
@@ -203,7 +205,7 @@ export class Others {
     }
 
     /**
-     * A dot on what others have changed, with a name where the pointer is.
+     * Draws a dot on each leg that another user changed, and that user's name on hover.
      * @param {CanvasRenderingContext2D} context
      */
     #paint(context) {

@@ -1,4 +1,5 @@
-// Draws lines as they would be over those that the board has drawn, by the same code, and a sign at the head of each line.
+// Draws the draft state of lines over the board with the board's own drawing code, and a fit indicator in each row
+// header.
 
 import { drawBar, font } from '../board/bar.js';
 import { drawGround, drawLegs, rowOf } from '../board/draw.js';
@@ -19,7 +20,7 @@ import { judge, moved } from './draft.js';
 const NOTHING = new Set();
 
 /**
- * Violations as the board draws them, by the first of their legs.
+ * Converts findings to the violations that the board draws, keyed by their first leg.
  * @param {readonly Finding[]} findings
  * @param {readonly Leg[]} legs
  */
@@ -28,7 +29,7 @@ function asDrawn(findings, legs) {
     /** @type {Map<string, Violation[]>} */
     const drawn = new Map();
     for (const it of findings) {
-        // Legs that overlap have no time between them.
+        // Overlapping legs have no ground time to show.
         if (it.stood !== null && it.stood < 0) continue;
         const ends = `${byId.get(it.leg)?.to} ${byId.get(it.other ?? '')?.from}`;
         const [stood, needed] = [it.stood && Math.round(it.stood), it.needed && Math.round(it.needed)];
@@ -40,7 +41,7 @@ function asDrawn(findings, legs) {
 
 export class Painter {
     /**
-     * How the legs in the hand would do on each line.
+     * How well the moved legs would fit on each line.
      * @type {ReadonlyMap<Line, Sign>}
      */
     signs = new Map();
@@ -69,7 +70,7 @@ export class Painter {
     }
 
     /**
-     * Leaves heads, axis and pool alone.
+     * Clips drawing to the lines, excluding the row headers, the axis and the pool.
      * @param {CanvasRenderingContext2D} context
      */
     #clip(context) {
@@ -133,9 +134,10 @@ export class Painter {
     }
 
     /**
-     * Open legs that leave, and legs that are to be open.
+     * Draws the legs that are leaving or entering the pool of unassigned legs.
      * @param {CanvasRenderingContext2D} context
-     * @param {readonly Placed[]} moves */
+     * @param {readonly Placed[]} moves
+     */
     #pool(context, moves) {
         const { board } = this;
         const { sheet } = board;

@@ -1,4 +1,4 @@
-// Re-timing: some legs, all behind one on its line, or a flight on chosen weekdays until a day.
+// The form for re-timing selected legs, a leg and all following legs, or a flight on chosen weekdays of a period.
 
 import { make } from '../board/page.js';
 import { flightOf } from '../board/bar.js';
@@ -19,7 +19,7 @@ import { counted, nameOfLeg } from './words.js';
 const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 
 /**
- * What a moment is called.
+ * Describes a shift or a time of day.
  * @param {Moment} moment
  * @param {string} airport
  */
@@ -37,7 +37,7 @@ function zoneOf(board, airport) {
 }
 
 /**
- * The rotations that a line flies behind that of a leg.
+ * Returns the ids of the aircraft's rotations that follow the leg's rotation.
  * @param {Board} board
  * @param {Leg} leg
  */
@@ -47,7 +47,7 @@ export function laterRotations(board, leg) {
     return line?.registration && own >= 0 ? line.rotations.slice(own + 1).map(it => it.id) : [];
 }
 
-/** Weekdays to tick; their numbers are keys, and `1-5` ticks a range. */
+/** Builds the weekday checkboxes. Typing a digit toggles a day, and typing `1-5` selects a range. */
 function weekdayTicks() {
     const ticks = WEEKDAYS.map(name => tick(name));
     const element = make('fieldset', { class: 'weekdays' }, make('legend', {}, 'On'), ...ticks.map(it => it.label));
@@ -72,7 +72,7 @@ function weekdayTicks() {
 }
 
 /**
- * Opens the form.
+ * Opens the re-timing form.
  * @param {Board} board
  * @param {import('./changes.js').Changes} changes
  * @param {Leg[]} legs by departure
@@ -95,7 +95,7 @@ export function openRetime(board, changes, legs) {
     if (isOne && first.rotation !== null) fields.push(behind.label, giveWay.label);
     const title = isOne ? `Re-time ${flightOf(first)}` : `Re-time ${counted(legs.length, 'leg')}`;
     return new Form(board, changes, title, fields, () => {
-        // Each of these says which legs move, so one of them counts.
+        // These options are mutually exclusive because each determines which legs move.
         const isSeason = days.days.length > 0;
         behind.input.disabled = isSeason || giveWay.input.checked;
         giveWay.input.disabled = isSeason || behind.input.checked;
@@ -110,7 +110,7 @@ export function openRetime(board, changes, legs) {
 }
 
 /**
- * Some legs, each on its own day.
+ * Builds the change that re-times the given legs, each relative to its own day.
  * @param {Board} board
  * @param {import('./changes.js').Changes} changes
  * @param {Leg[]} legs
@@ -136,7 +136,7 @@ function those(board, changes, legs, moment) {
 const times = move => (move ? `departs ${dayName(dayOf(move.departure))} ${clock(move.departure)} UTC` : '');
 
 /**
- * How far a moment is from a leg's departure.
+ * Returns the minutes by which a moment shifts a leg's departure.
  * @param {Board} board
  * @param {Leg} leg
  * @param {Moment} moment
@@ -177,7 +177,7 @@ function fromHere(board, leg, moment) {
 }
 
 /**
- * `105 legs`.
+ * Formats the number of legs that a change updated: `105 legs`.
  * @param {import('./changes.js').Answer} answer
  */
 export const legsOfAnswer = answer => {
@@ -186,7 +186,7 @@ export const legsOfAnswer = answer => {
 };
 
 /**
- * A flight on some weekdays, from its day on.
+ * Builds the change that re-times a flight on the given weekdays, from the leg's day to `until`.
  * @param {Board} board
  * @param {Leg} leg
  * @param {Moment} moment

@@ -1,43 +1,54 @@
-// The rules of the database, for legs as they would be: ground time, continuity and shared designators, and rotations of
-// one airplane that overlap. `violation.rs` and `assignment.rs` in `queries/src/projection/` say them first.
+// A client-side copy of the database's rules, for previews: ground time, continuity, duplicate designators and
+// overlapping rotations of an aircraft. `violation.rs` and `assignment.rs` in `queries/src/projection/` are
+// authoritative.
 
 import { MINUTE } from '../board/time.js';
 
 /** @typedef {import('../board/store.js').Leg} Leg */
-/** What a rule needs to know of a leg.
- *  @typedef {Pick<Leg, 'id' | 'from' | 'to' | 'departure' | 'arrival'>} Place */
-/** A rotation that is flown; it is taken if an airplane that comes before this one flies it, too.
- *  @typedef {{ id: string, legs: readonly Place[], isTaken?: boolean }} Flown */
-/** An airplane's rotations, or a rotation without an airplane.
- *  @typedef {{ registration: string | null, rotations: readonly Flown[] }} Chain */
-/** Minutes that an airplane has to stand. An airport that is not registered asks for none.
- *  @typedef {{ airport: (code: string) => number, airplane: number | null }} Minimums */
-/** `stood` and `needed` are minutes, of ground times alone.
- *  @typedef {{ kind: 'ground_time' | 'continuity' | 'designator' | 'airplane', rotation: string | null, leg: string,
- *    other: string | null, stood: number | null, needed: number | null, neededBy: 'airport' | 'airplane' | null }} Finding */
+/**
+ * The fields of a leg that the rules use.
+ * @typedef {Pick<Leg, 'id' | 'from' | 'to' | 'departure' | 'arrival'>} Place
+ */
+/**
+ * A rotation with its legs. `isTaken` means that it is also assigned to an aircraft that precedes this one.
+ * @typedef {{ id: string, legs: readonly Place[], isTaken?: boolean }} Flown
+ */
+/**
+ * An aircraft's rotations, or a rotation without an aircraft.
+ * @typedef {{ registration: string | null, rotations: readonly Flown[] }} Chain
+ */
+/**
+ * Minimum ground times in minutes. An unregistered airport has no minimum.
+ * @typedef {{ airport: (code: string) => number, airplane: number | null }} Minimums
+ */
+/**
+ * A violation. `stood` and `needed` are the actual and minimum ground time in minutes, or null for other kinds.
+ * @typedef {{ kind: 'ground_time' | 'continuity' | 'designator' | 'airplane', rotation: string | null, leg: string,
+ *    other: string | null, stood: number | null, needed: number | null, neededBy: 'airport' | 'airplane' | null }} Finding
+ */
 
 /**
- * Legs fly in this order.
+ * Orders legs by departure, then by id.
  * @param {Place} a
  * @param {Place} b
  */
 const byDeparture = (a, b) => a.departure - b.departure || (a.id < b.id ? -1 : Number(a.id > b.id));
 
 /**
- * Whether each departs before the other arrives.
+ * Returns whether two legs overlap in time.
  * @param {Place} a
  * @param {Place} b
  */
 export const overlap = (a, b) => a.departure < b.arrival && b.departure < a.arrival;
 
 /**
- * What tells a violation from others, whatever its minutes.
+ * Returns a key that identifies a violation regardless of its ground time.
  * @param {{ kind: string, leg: string|null, other: string|null }} it
  */
 export const subject = it => `${it.kind} ${it.leg} ${it.kind === 'designator' ? '' : it.other}`;
 
 /**
- * What is wrong between two legs that follow each other.
+ * Returns the violations between two consecutive legs.
  * @param {string} rotation
  * @param {Place} leg
  * @param {Place} next
@@ -63,7 +74,7 @@ function checkTurn(rotation, leg, next, minimums) {
 }
 
 /**
- * All violations of an airplane's rotations, but for designators.
+ * Returns all violations of an aircraft's rotations except duplicate designators.
  * @param {Chain} chain
  * @param {Minimums} minimums
  * @returns {Finding[]}
@@ -95,7 +106,7 @@ export function violationsOf(chain, minimums) {
             if (next.first.departure >= it.last.arrival) break;
             clash(next.first.id);
         }
-        // Rotations one after the other are checked as two legs of one are.
+        // Check the turn between consecutive rotations like a turn within one rotation.
         const next = later[0];
         if (next && next.first.departure >= it.last.arrival) {
             found.push(...checkTurn(it.id, it.last, next.first, minimums));
@@ -105,7 +116,7 @@ export function violationsOf(chain, minimums) {
 }
 
 /**
- * Legs that share carrier, number, suffix, airport and day.
+ * Returns a violation for each leg that shares its carrier, number, suffix, departure airport and day with another.
  * @param {Iterable<Leg>} legs
  * @returns {Finding[]}
  */
@@ -128,7 +139,7 @@ export function sharedDesignators(legs) {
 }
 
 /**
- * Two legs of one rotation that the database would refuse.
+ * Returns the first two overlapping legs of a rotation, which the database would reject, or null.
  * @param {readonly Place[]} legs
  * @returns {[Place, Place]|null}
  */
@@ -142,7 +153,7 @@ export function firstOverlap(legs) {
 }
 
 /**
- * What appears and what ends, where something would be otherwise.
+ * Returns the new and the resolved violations between two states.
  * @template {{ kind: string, leg: string|null, other: string|null }} T
  * @param {readonly T[]} before
  * @param {readonly T[]} after

@@ -1,23 +1,29 @@
-// From what a planner wants to statements. They name legs as they were seen, have their values in them, and can be
-// copied into psql.
+// Generates the SQL for planning actions. Statements match legs on the values that the user saw, to detect concurrent
+// changes. They contain literals instead of parameters, so they can be copied into psql.
 
 import { MINUTE, isoDay, isoTime } from '../board/time.js';
 
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./moments.js').Moment} Moment */
-/** A statement, and how many rows it has to find.
- *  @typedef {{ sql: string, rows?: number }} Statement */
-/** A leg as it was seen, and where it is to be.
- *  @typedef {{ leg: Leg, departure: number, arrival: number, rotation: string|null }} Move */
-/** The legs of one flight that are re-timed; days count from 1970, weekdays from 1 for Monday.
- *  @typedef {{ carrier: string, number: number, suffix: string, from: string, to: string | null, firstDay: number,
- *    lastDay: number, weekdays: readonly number[] }} Season */
+/**
+ * A statement and the number of rows that it must match.
+ * @typedef {{ sql: string, rows?: number }} Statement
+ */
+/**
+ * A leg as the user saw it, with its new times and rotation.
+ * @typedef {{ leg: Leg, departure: number, arrival: number, rotation: string|null }} Move
+ */
+/**
+ * The legs of a flight to re-time. Days are counted from 1970, and weekdays from 1 for Monday.
+ * @typedef {{ carrier: string, number: number, suffix: string, from: string, to: string | null, firstDay: number,
+ *    lastDay: number, weekdays: readonly number[] }} Season
+ */
 
 /** @param {string} value */
 const quoted = value => `'${value.replaceAll("'", "''")}'`;
 
 /**
- * An instant, as short as it can be.
+ * Formats a timestamp as a SQL literal, omitting zero seconds and fractions.
  * @param {number} time
  */
 export const instant = time => quoted(isoTime(time).replace('T', ' ').replace(/(?::00)?\.000000Z$/, 'Z'));
@@ -32,7 +38,7 @@ const interval = microseconds => {
 };
 
 /**
- * The condition for a leg as it was seen.
+ * Returns a condition that matches a leg only if its rotation and times are unchanged.
  * @param {Leg} leg
  */
 function asSeen(leg) {
@@ -42,14 +48,14 @@ function asSeen(leg) {
 }
 
 /**
- * Legs as they were seen, as a relation.
+ * Returns a `VALUES` list of the legs as the user saw them.
  * @param {readonly Leg[]} legs
  */
 const seen = legs => {
     const rows = legs.map((leg, at) => {
         const [id, rotation] = [quoted(leg.id), idOrNull(leg.rotation)];
         const [departure, arrival] = [instant(leg.departure), instant(leg.arrival)];
-        // The first row says the types.
+        // The first row determines the column types.
         return at ? `(${id}, ${rotation}, ${departure}, ${arrival})`
             : `(uuid ${id}, ${rotation}::uuid, timestamptz ${departure}, timestamptz ${arrival})`;
     });
@@ -60,7 +66,7 @@ const IS_AS_SEEN = `id = seen.leg AND rotation_id IS NOT DISTINCT FROM seen.rota
     AND departure_time = seen.departure AND arrival_time = seen.arrival`;
 
 /**
- * Puts legs where they are to be.
+ * Returns the statements that apply the moves.
  * @param {readonly Move[]} moves
  * @returns {Statement[]}
  */
@@ -81,9 +87,11 @@ export function place(moves) {
 }
 
 /**
- * One statement for legs that all move by the same time, or to the same rotation.
+ * Returns one statement for moves that share a time shift and either keep their rotations or share a target. Returns
+ * null for other moves.
  * @param {readonly Move[]} moves
- * @returns {Statement|null} */
+ * @returns {Statement|null}
+ */
 function together(moves) {
     const [first] = moves;
     if (!first) return null;
@@ -102,7 +110,7 @@ function together(moves) {
 }
 
 /**
- * One statement for legs that go different ways.
+ * Returns one statement for moves with individual times and rotations.
  * @param {readonly Move[]} moves
  * @returns {Statement}
  */
@@ -120,7 +128,7 @@ function each(moves) {
 }
 
 /**
- * A rotation for an airplane that has none there.
+ * Returns the statements that create a rotation and assign it to an aircraft, if one is given.
  * @param {string} id
  * @param {string} name
  * @param {string|null} registration
@@ -133,11 +141,13 @@ export function newRotation(id, name, registration) {
     return [...made, { sql: flown, rows: 1 }];
 }
 
-/** A line from a leg on, with the rotations that its airplane flies behind that of the leg.
- *  @typedef {{ leg: Leg, registration: string|null, later: readonly string[] }} Side */
+/**
+ * The remainder of a line: its first leg, its aircraft and the aircraft's later rotations.
+ * @typedef {{ leg: Leg, registration: string|null, later: readonly string[] }} Side
+ */
 
 /**
- * Has two lines change places from a leg of each on.
+ * Returns the statements that swap two lines, starting with one leg of each.
  * @param {Side} one
  * @param {Side} two
  * @returns {Statement[]}
@@ -151,10 +161,11 @@ export function swap(one, two) {
 }
 
 /**
- * Gives rotations that begin later to another airplane, or to none.
+ * Returns the statements that assign the later rotations to another aircraft, or unassign them.
  * @param {Side} from
  * @param {string|null} registration
- * @returns {Statement[]} */
+ * @returns {Statement[]}
+ */
 function handOver(from, registration) {
     if (!from.later.length || from.registration === null) return [];
     const ids = from.later.map(quoted).join(', ');
@@ -168,14 +179,15 @@ function handOver(from, registration) {
 }
 
 /**
- * Holds a leg as it was seen until the change is stored.
+ * Returns a statement that checks that a leg is unchanged and locks it until the commit.
  * @param {Leg} leg
  * @returns {Statement}
  */
 const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)} FOR UPDATE`, rows: 1 });
 
 /**
- * Moves a leg and all behind it to another rotation, and later rotations to its airplane.
+ * Returns the statements that move a leg and all following legs to another rotation, and the later rotations to its
+ * aircraft.
  * @param {Side} from
  * @param {string} rotation
  * @param {string|null} registration
@@ -191,7 +203,7 @@ export const moveFrom = (from, rotation, registration) => [
 ];
 
 /**
- * Re-times a leg and all behind it in some rotations.
+ * Returns the statements that re-time a leg and all following legs in the given rotations.
  * @param {Leg} leg
  * @param {readonly string[]} rotations
  * @param {number} minutes
@@ -206,7 +218,7 @@ export function retimeFrom(leg, rotations, minutes) {
 }
 
 /**
- * Makes rotations of open legs, and gives them to airplanes.
+ * Returns the statements that build rotations from unassigned legs and optionally assign them to aircraft.
  * @param {string} carrier all if it is empty
  * @param {string} from
  * @param {string} to
@@ -220,7 +232,7 @@ export function chain(carrier, from, to, isAssigned) {
 }
 
 /**
- * Delays a leg, and has later ones give way.
+ * Returns the statements that delay a leg and propagate the delay.
  * @param {Leg} leg
  * @param {number} minutes
  * @returns {Statement[]}
@@ -231,7 +243,7 @@ export const push = (leg, minutes) => [
 ];
 
 /**
- * The legs of a season, as a condition.
+ * Returns a condition that matches the legs of a `Season`.
  * @param {Season} season
  */
 export function ofSeason({ carrier, number, suffix, from, to, firstDay, lastDay, weekdays }) {
@@ -245,7 +257,8 @@ export function ofSeason({ carrier, number, suffix, from, to, firstDay, lastDay,
 }
 
 /**
- * Re-times a flight on all its days. A local time is that of each day, whatever the clocks do in between.
+ * Returns the statement that re-times a flight on all selected days. A local time is resolved per day, so it holds
+ * across daylight saving transitions.
  * @param {Season} season
  * @param {Moment} moment
  * @param {boolean} hasZone whether the airport's time zone is known
@@ -274,7 +287,7 @@ export function retimeSeason(season, moment, hasZone, rows) {
 }
 
 /**
- * Gives legs another day of origin.
+ * Returns the statement that shifts the day of origin of legs.
  * @param {readonly Leg[]} legs
  * @param {number} days later
  * @returns {Statement[]}
@@ -285,20 +298,20 @@ export const changeDate = (legs, days) => [{
 }];
 
 /**
- * Takes changes back, all in one.
+ * Returns the statement that undoes several changes in one transaction.
  * @param {...string} changes
  * @returns {Statement[]}
  */
 export const undo = (...changes) => [{ sql: `CALL undo(${changes.map(quoted).join(', ')})` }];
 
 /**
- * Statements as a text for psql.
+ * Formats statements as a script for psql.
  * @param {readonly Statement[]} statements
  */
 export const asText = statements => (statements.length === 1 ? `${statements[0]?.sql};`
     : ['BEGIN', ...statements.map(it => it.sql), 'COMMIT'].map(it => `${it};`).join('\n'));
 
-/** An id that sorts by the time at which it was made, as the database makes them. */
+/** Generates a time-ordered UUID (version 7), as the database does. */
 export function newId() {
     const bytes = crypto.getRandomValues(new Uint8Array(16));
     const now = Date.now().toString(16).padStart(12, '0');

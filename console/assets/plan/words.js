@@ -1,4 +1,4 @@
-// What planning says: violations and times in words.
+// Formats violations and times for planning messages.
 
 import { flightOf } from '../board/bar.js';
 import { KINDS } from '../board/marks.js';
@@ -6,8 +6,10 @@ import { clock, dayName, dayOf } from '../board/time.js';
 
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./rules.js').Finding} Finding */
-/** A violation as `/api/change` tells it.
- *  @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null }} Told */
+/**
+ * A violation in the response of `/api/change`.
+ * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null }} Told
+ */
 
 /** @type {Record<string, [string, string]>} */
 const COUNTED = {
@@ -18,7 +20,7 @@ const COUNTED = {
 };
 
 /**
- * `1 leg`, `105 legs`.
+ * Formats a count with its noun: `1 leg`, `105 legs`.
  * @param {number} number
  * @param {string} one
  * @param {string} [many]
@@ -26,9 +28,10 @@ const COUNTED = {
 export const counted = (number, one, many = `${one}s`) => `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
 
 /**
- * `2 new short turns, 1 break in continuity ended`.
+ * Summarises the numbers of new and resolved violations by kind.
  * @param {readonly { kind: string }[]} appeared
- * @param {readonly { kind: string }[]} ended */
+ * @param {readonly { kind: string }[]} ended
+ */
 export function effectOf(appeared, ended) {
     const parts = [];
     for (const [kind, [one, many]] of Object.entries(COUNTED)) {
@@ -40,13 +43,13 @@ export function effectOf(appeared, ended) {
 }
 
 /**
- * The sign of a kind.
+ * Returns the symbol for a kind of violation.
  * @param {string} kind
  */
 export const signOf = kind => KINDS[/** @type {keyof typeof KINDS} */ (kind)]?.sign ?? '';
 
 /**
- * A violation of the browser's rules in a few words.
+ * Returns a short description of a violation found by the client-side rules.
  * @param {Finding} finding
  * @param {ReadonlyMap<string, Leg>} legs
  */
@@ -65,7 +68,7 @@ export function describe(finding, legs) {
 }
 
 /**
- * `09:45–13:30 UTC, 15:15 at DEL`.
+ * Formats a leg's times: `09:45–13:30 UTC, 15:15 at DEL`.
  * @param {Leg} leg
  */
 export function timesOf(leg) {
@@ -74,13 +77,13 @@ export function timesOf(leg) {
 }
 
 /**
- * `RB145 DEL–BKK of Tue 3 Nov`.
+ * Formats a leg's flight number, route and day of origin.
  * @param {Leg} leg
  */
 export const nameOfLeg = leg => `${flightOf(leg)} ${leg.from}–${leg.to} of ${dayName(leg.day)}`;
 
 /**
- * `a minute ago`.
+ * Formats a past timestamp relative to now, such as `a minute ago`.
  * @param {number} time microseconds since 1970
  */
 export function since(time) {
@@ -92,5 +95,5 @@ export function since(time) {
     return `on ${dayName(dayOf(time))}`;
 }
 
-/** The time on the planner's clock. */
+/** Formats the current time in the browser's time zone. */
 export const now = () => new Date().toLocaleTimeString('en-GB');
