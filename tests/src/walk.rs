@@ -117,12 +117,14 @@ fn script(text: &str) -> String {
     let mut script = String::from("set -e\n");
     let lines = text.lines();
     for line in lines.filter_map(|line| line.strip_prefix("$ ").or(line.strip_prefix("> "))) {
-        script.push_str(line);
-        script.push('\n');
         if line.contains("rotabase start") {
-            // A reader waits for the server to start before typing the next command.
+            // A reader waits for the server to start before typing the next command. The log is emptied first, because
+            // the background job may do so only after `grep` has found the line of an earlier start.
             let log = line.split("> ").nth(1).and_then(|it| it.split(' ').next()).expect("a log");
+            script.extend([": > ", log, "\n", line, "\n"]);
             script.extend(["until grep -q port= ", log, "; do kill -0 $!; sleep 0.1; done\n"]);
+        } else {
+            script.extend([line, "\n"]);
         }
     }
     script
