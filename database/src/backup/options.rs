@@ -1,4 +1,4 @@
-//! How a database is told of an archive.
+//! Configures a database's log archive, and resolves its path.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,12 +8,12 @@ use rotabase_backup::{Location, LocationError};
 use crate::cluster::CLUSTER_DIRECTORY;
 use crate::database::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
-/// Where the oldest part of the log goes.
+/// The location of the log archive, and the age at which entries move there.
 #[derive(Clone, Debug)]
 pub struct ArchiveOptions {
-    /// The place of the copy.
+    /// The directory or object store that holds the archive.
     pub place: Location,
-    /// How old it is then.
+    /// The age at which log entries move to the archive.
     pub keep: Duration,
 }
 

@@ -21,20 +21,20 @@ use crate::location::Location;
 /// The name of the marker in the folder of a database that uses the location as its log archive.
 const ARCHIVE_MARKER: &str = "archive";
 
-/// What was removed.
+/// The totals of one pruning run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Removed {
     /// The databases whose entire backup was deleted.
     pub databases: Vec<String>,
-    /// The files, those of these databases included.
+    /// The number of deleted files, including those of deleted backups.
     pub files: u64,
-    /// Their bytes.
+    /// The total size of the deleted files, in bytes.
     pub bytes: u64,
 }
 
 impl Location {
-    /// Removes files that were merged into the newest: `before` and those before it, as far as nobody names them. A failure
-    /// leaves them to [`Location::keep_since`].
+    /// Deletes the files that were merged into the newest file, from `before` back to the first one that is still
+    /// referenced. After a failure, [`Location::keep_since`] deletes the rest.
     pub(crate) async fn remove_merged(&self, newest: &Newest, before: Option<FileName>) {
         let Some(file) = &newest.file else { return };
         let Ok(contents) = self.read_contents(&newest.database, file).await else { return };
