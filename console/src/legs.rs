@@ -104,7 +104,7 @@ const OPEN_LEGS: &str = concat!(
     "WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
         AND departure_time >= $1 AND departure_time < $2))"
 );
-/// Totals per rotation and day. A season of several rotations has so many legs that a column scan beats index lookups,
+/// Totals per rotation and day. A season of several rotations is large, so a column scan beats index lookups,
 /// so the query avoids `= ANY`, which would use the index.
 const DAYS: &str = "SELECT rotation_id, departure_time::date, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60
     FROM legs WHERE rotation_id IN (SELECT unnest($1::uuid[])) AND departure_time >= $2 AND departure_time < $3 GROUP BY 1, 2";

@@ -1,4 +1,4 @@
-// Imports a file in two steps: a preview shows what would change, then the user confirms or cancels.
+// Imports a file in two steps: a preview shows the changes, then the user confirms or cancels.
 
 import { countAgain, part } from './parts.js';
 

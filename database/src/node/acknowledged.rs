@@ -2,7 +2,7 @@
 //!
 //! The log positions of an acknowledged write are usually known. There are two exceptions. An error such as a duplicate
 //! key or a serialization failure reveals another session's write at an unknown position. A restarted cluster node also
-//! does not know what it acknowledged before the restart. In both cases the next read requests the commit positions
+//! has no record of its earlier acknowledgements. In both cases the next read requests the commit positions
 //! from the shard leaders.
 
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -130,7 +130,7 @@ impl Location {
 }
 
 /// Selects the variables for object storage. The last of two synonyms wins, so sorting makes `AWS_ENDPOINT_URL`
-/// override `AWS_ENDPOINT` whatever the order of the environment.
+/// override `AWS_ENDPOINT` in any order of the variables.
 fn storage_options(
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> BTreeMap<String, String> {

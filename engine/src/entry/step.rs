@@ -48,7 +48,7 @@ const KIND_PREPARE: u8 = 1;
 const KIND_DECISION: u8 = 2;
 const KIND_OUTCOME: u8 = 3;
 
-/// The id of one attempt at a two-phase commit. It is never reused, whatever the result: it combines the node's id with
+/// The id of one attempt at a two-phase commit. It is never reused, even after an abort: it combines the node's id with
 /// a timestamp that is unique on that node and later than all timestamps in its logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Attempt(pub Uuid);

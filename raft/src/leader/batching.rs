@@ -76,7 +76,7 @@ impl Batching {
         self.counts.lock().under_way += statements;
     }
 
-    /// Counts statements as no longer in flight, whatever their outcome.
+    /// Counts statements as no longer in flight, after success or failure.
     pub(crate) fn ended(&self, statements: usize) {
         let mut counts = self.counts.lock();
         assert!(statements <= counts.under_way, "a statement ends once");

@@ -115,7 +115,7 @@ impl Value {
             }
             Self::Object(members) => {
                 for (place, (name, value)) in members.iter().enumerate() {
-                    // The first member goes on the same line as the object's dash.
+                    // The first member shares a line with the object's dash.
                     if place > 0 {
                         new_line(indent, text);
                     }
