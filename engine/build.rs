@@ -4,7 +4,7 @@
 //! `librocksdb-sys` links an existing library if `ROCKSDB_LIB_DIR` is set, but does not check that one exists.
 //! `.cargo/config.toml` always sets the variable, and this script ensures that the linker finds a library.
 
-#![expect(clippy::print_stderr, reason = "cargo shows it where a build fails")]
+#![expect(clippy::print_stderr, reason = "cargo shows the panic message when the build fails")]
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, exit};
@@ -17,7 +17,9 @@ fn main() {
         println!("cargo:rerun-if-env-changed={name}");
     }
     println!("cargo:rerun-if-changed=build.rs");
-    let sources = PathBuf::from(variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("it has links"));
+    let sources = PathBuf::from(
+        variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys sets its links metadata"),
+    );
     let bundled = version(&sources.join("rocksdb/include")).expect("the sources have a version");
     let is_compiled_already = variable("ROCKSDB_LIB_DIR").is_none()
         || variable("ROCKSDB_COMPILE")
@@ -68,8 +70,8 @@ fn refuse_if_old(found: [u32; 3]) {
     if found < OLDEST {
         let text = |[major, minor, patch]: [u32; 3]| format!("{major}.{minor}.{patch}");
         eprintln!(
-            "the installed RocksDB {} is too old: {} or newer is needed.\n\
-             To compile a new one, which takes half an hour on two cores:\n\n    ROCKSDB_COMPILE=1 cargo build\n",
+            "the installed RocksDB {} is too old: {} or newer is required.\nTo compile RocksDB from source, which \
+             takes half an hour on two cores:\n\n    ROCKSDB_COMPILE=1 cargo build\n",
             text(found),
             text(OLDEST)
         );
@@ -90,10 +92,10 @@ fn complete_interface() {
 /// Compiles the bundled library and adds its directory to the linker's search path.
 fn compile() {
     println!(
-        "cargo:warning=RocksDB was not installed and had to be compiled; on Debian and Ubuntu `apt-get install librocksdb-dev` brings it"
+        "cargo:warning=RocksDB was not installed and had to be compiled; on Debian and Ubuntu, install it with `apt-get install librocksdb-dev`"
     );
-    let out = PathBuf::from(variable("OUT_DIR").expect("cargo sets it")).join("rocksdb");
-    let built = Command::new(variable("CARGO").expect("cargo sets it"))
+    let out = PathBuf::from(variable("OUT_DIR").expect("cargo sets this variable")).join("rocksdb");
+    let built = Command::new(variable("CARGO").expect("cargo sets this variable"))
         .args(["build", "--quiet", "--package", "librocksdb-sys", "--target-dir"])
         .arg(&out)
         .env("ROCKSDB_COMPILE", "1")
@@ -102,10 +104,10 @@ fn compile() {
         eprintln!("RocksDB is not installed, and could not be compiled either");
         exit(1);
     }
-    let outputs = std::fs::read_dir(out.join("debug/build")).expect("cargo has made it");
+    let outputs = std::fs::read_dir(out.join("debug/build")).expect("cargo created the directory");
     let library = outputs
         .filter_map(|entry| Some(entry.ok()?.path().join("out")))
         .find(|path| path.join("librocksdb.a").exists())
-        .expect("the library is where librocksdb-sys puts it");
+        .expect("the library is in the output directory of librocksdb-sys");
     println!("cargo:rustc-link-search=native={}", library.display());
 }

@@ -22,7 +22,7 @@ impl Timestamp {
 
     /// Microseconds since 2000-01-01 00:00 UTC, the unit of PostgreSQL's `timestamptz`.
     pub fn microseconds(self) -> i64 {
-        i64::try_from(self.0 >> LOGICAL_BITS).expect("53 bits")
+        i64::try_from(self.0 >> LOGICAL_BITS).expect("the value has 53 bits")
     }
 
     /// Returns the smallest timestamp that is after `self` and not before the wall clock time `now`.

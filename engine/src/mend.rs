@@ -54,7 +54,7 @@ pub fn mend(
     let old = Db::open(damaged, &families(), db)?;
     let (log, records) = (old.family("log"), old.family("meta"));
     let identity = meta::read_identity(&old, records)?.ok_or_else(|| {
-        StoreError::Incompatible(format!("\"{}\" holds none of our logs", damaged.display()))
+        StoreError::Incompatible(format!("\"{}\" does not hold a Rotabase log", damaged.display()))
     })?;
     let options = LogOptions { create: Some(identity), db: db.clone(), ..LogOptions::default() };
     let new = LogStore::open(to, &options)?;
@@ -215,7 +215,7 @@ impl Mending<'_> {
                 // another leader may have replaced them.
                 if row.index != next || (is_within && known != Some(row.leader)) {
                     return Err(StoreError::Incompatible(format!(
-                        "row {} of shard {shard} is another one elsewhere",
+                        "log entry {} of shard {shard} differs from another node's entry",
                         next.0
                     )));
                 }

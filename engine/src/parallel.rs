@@ -62,7 +62,7 @@ impl Parallelism {
             run();
         });
         let done = done.into_iter().map(Mutex::into_inner);
-        done.map(|result| result.expect("each piece was taken and done")).collect()
+        done.map(|result| result.expect("every piece was processed")).collect()
     }
 }
 

@@ -44,7 +44,7 @@ impl Position {
     pub fn new(index: LogIndex, ordinal: usize) -> Self {
         assert!(ordinal < ENTRY_EVENTS_MAX, "an entry holds at most ENTRY_EVENTS_MAX events");
         assert!(index.0 < 1 << (63 - ORDINAL_BITS), "positions fit an int8");
-        Self(index.0 << ORDINAL_BITS | u64::try_from(ordinal).expect("below 2^20"))
+        Self(index.0 << ORDINAL_BITS | u64::try_from(ordinal).expect("the ordinal is below 2^20"))
     }
 
     /// Returns the watermark that covers all events of the entry at `index`. Events start at index 1, so index 0 maps
@@ -63,7 +63,7 @@ impl Position {
 
     /// Returns the zero-based ordinal of the event within its entry.
     pub fn ordinal(self) -> usize {
-        usize::try_from(self.0 & ((1 << ORDINAL_BITS) - 1)).expect("below 2^20")
+        usize::try_from(self.0 & ((1 << ORDINAL_BITS) - 1)).expect("the ordinal is below 2^20")
     }
 
     /// Converts the position to its SQL `int8` value.

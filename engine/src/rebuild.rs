@@ -110,7 +110,8 @@ fn index_shard(
             if let Some(resolved) = resolved
                 && effect == Effect::Events
             {
-                report.events += u64::try_from(resolved.entry.events.len()).expect("below 2^20");
+                report.events +=
+                    u64::try_from(resolved.entry.events.len()).expect("the ordinal is below 2^20");
             }
             next = LogIndex(row.index.0 + 1);
         }

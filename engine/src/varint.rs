@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
         if self.rest.is_empty() {
             Ok(())
         } else {
-            Err(self.error(format!("{} bytes too many", self.rest.len())))
+            Err(self.error(format!("{} trailing bytes", self.rest.len())))
         }
     }
 
@@ -74,7 +74,7 @@ impl<'a> Reader<'a> {
 
     /// Reads `N` bytes into an array.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
-        Ok(self.take(N)?.try_into().expect("took N bytes"))
+        Ok(self.take(N)?.try_into().expect("the slice has N bytes"))
     }
 
     /// Reads one byte.
@@ -98,11 +98,11 @@ impl<'a> Reader<'a> {
                 return if shortest {
                     Ok(value)
                 } else {
-                    Err(self.error("a number is longer than it needs to be"))
+                    Err(self.error("number is not minimally encoded"))
                 };
             }
         }
-        Err(self.error("a number has more than 64 bits"))
+        Err(self.error("number exceeds 64 bits"))
     }
 
     /// Reads an unsigned varint, and fails if it does not fit into `T`.
@@ -132,7 +132,7 @@ impl<'a> Reader<'a> {
     /// Reads a length-prefixed UTF-8 string.
     pub fn text(&mut self) -> Result<&'a str, DecodeError> {
         let bytes = self.bytes()?;
-        std::str::from_utf8(bytes).map_err(|_| self.error("a text is not UTF-8"))
+        std::str::from_utf8(bytes).map_err(|_| self.error("text is not valid UTF-8"))
     }
 }
 

@@ -129,7 +129,7 @@ impl Verifier<'_> {
         outcome?;
         let (last, marked) = (walk.previous.map(|row| row.index), self.store.marks(shard).last);
         if last != marked {
-            self.problem(shard, &format!("the log ends at {last:?}, not at {marked:?}"));
+            self.problem(shard, &format!("the log ends at {last:?}, expected {marked:?}"));
         }
         Ok(walk.indexed_events)
     }
@@ -159,11 +159,11 @@ impl Verifier<'_> {
     fn verify_position(&mut self, walk: &mut Walk, events: u64) -> Result<(), StoreError> {
         let Some(indexer) = &walk.indexer else { return Ok(()) };
         if indexer.applied() != self.store.index().applied(walk.shard) {
-            self.problem(walk.shard, "the index says that it stands elsewhere than it does");
+            self.problem(walk.shard, "the applied position recorded in the index is wrong");
         }
         let prepared = self.store.index().prepared(walk.shard)?;
         if !walk.prepared.iter().copied().eq(prepared) {
-            self.problem(walk.shard, "the index names other open prepares than there are");
+            self.problem(walk.shard, "the open prepares in the index do not match the log");
         }
         walk.indexed_events = Some(events);
         Ok(())
@@ -188,24 +188,30 @@ impl Verifier<'_> {
         if let Some(previous) = &walk.previous {
             if previous.index.0 + 1 != index && walk.indexer.is_some() {
                 walk.indexer = None;
-                self.problem(shard, &format!("row {index} follows row {}", previous.index.0));
+                self.problem(
+                    shard,
+                    &format!("log entry {index} follows entry {}", previous.index.0),
+                );
             }
             if previous.leader.term > row.leader.term {
                 self.problem(
                     shard,
-                    &format!("row {index} has a term below that of the row before it"),
+                    &format!("log entry {index} has a lower term than the previous entry"),
                 );
             }
         }
         if self.store.leader_at(shard, row.index) != Some(row.leader) {
-            self.problem(shard, &format!("the leader table names another leader for row {index}"));
+            self.problem(
+                shard,
+                &format!("the leader table has the wrong leader for log entry {index}"),
+            );
         }
         let entry = match row.kind {
             RowKind::Events => match self.resolved_entry::<D>(shard, &row) {
                 Ok(entry) => Some(entry),
                 Err(error) => {
                     walk.indexer = None;
-                    self.problem(shard, &format!("row {index}: {error}"));
+                    self.problem(shard, &format!("log entry {index}: {error}"));
                     None
                 }
             },
@@ -230,7 +236,7 @@ impl Verifier<'_> {
         }
         if !has_consecutive_versions(entry) {
             return Err(StoreError::Corrupted(
-                "the versions of an aggregate do not follow each other".to_owned(),
+                "the versions of an aggregate are not consecutive".to_owned(),
             ));
         }
         Ok(resolved)
@@ -245,14 +251,15 @@ impl Verifier<'_> {
     ) -> Result<(), StoreError> {
         let Some(indexer) = &mut walk.indexer else { return Ok(()) };
         let effect = indexer.apply(row, resolved);
-        let update = indexer.take().expect("a row was applied");
+        let update = indexer.take().expect("a log entry was applied");
         match (effect, resolved.map(|resolved| &resolved.entry)) {
             (Effect::Void, _) => self.report.void_entries += 1,
             (_, Some(entry)) => {
                 self.report.entries += 1;
                 note_step(&mut walk.prepared, row.index, &entry.step);
                 if effect == Effect::Events {
-                    self.report.events += u64::try_from(entry.events.len()).expect("below 2^20");
+                    self.report.events +=
+                        u64::try_from(entry.events.len()).expect("the ordinal is below 2^20");
                 }
             }
             (_, None) => {}
@@ -282,7 +289,7 @@ impl Verifier<'_> {
                 .db()
                 .get_with(self.store.families().index, key, |stored| stored == value)?;
             if same != Some(true) {
-                self.problem(shard, &format!("the index does not agree with row {}", row.0));
+                self.problem(shard, &format!("the index does not match log entry {}", row.0));
             }
         }
         Ok(())
@@ -305,7 +312,8 @@ impl Verifier<'_> {
                 self.report.aggregates += 1;
             }
             if event.version != before.next() {
-                let text = format!("row {}: version {} follows {before}", row.0, event.version);
+                let text =
+                    format!("log entry {}: version {} follows {before}", row.0, event.version);
                 self.problem(walk.shard, &text);
             }
             walk.unindexed.insert(event.aggregate.to_vec(), event.version);
@@ -336,7 +344,7 @@ impl Verifier<'_> {
                 self.problem(
                     shard,
                     &format!(
-                        "version {} of an aggregate stands where version {expected} should",
+                        "found version {} of an aggregate, expected version {expected}",
                         run.first
                     ),
                 );
@@ -345,7 +353,7 @@ impl Verifier<'_> {
             ControlFlow::Continue(())
         })?;
         if logged.is_some_and(|logged| logged != indexed) {
-            self.problem(shard, &format!("the index names {indexed} events"));
+            self.problem(shard, &format!("the index lists {indexed} events"));
         }
         Ok(())
     }
@@ -391,9 +399,9 @@ fn verify_snapshot<D: Domain>(
 ) -> Result<(), StoreError> {
     let corrupted = |text: &str| StoreError::Corrupted(text.to_owned());
     let (shard, aggregate) =
-        snapshot::aggregate_of(key).ok_or_else(|| corrupted("its key is too short"))?;
+        snapshot::aggregate_of(key).ok_or_else(|| corrupted("key is too short"))?;
     if shard.0 >= store.identity().shards {
-        return Err(corrupted("there is no such shard"));
+        return Err(corrupted("the shard does not exist"));
     }
     let id = D::decode_id(aggregate)?;
     let (kept, kept_version) = snapshot::decode::<D>(&id, key, value)?;
@@ -406,7 +414,7 @@ fn verify_snapshot<D: Domain>(
         return Ok(());
     }
     if version != kept_version || state != kept {
-        return Err(corrupted("it is not what the events add up to"));
+        return Err(corrupted("state does not match the events"));
     }
     Ok(())
 }

@@ -6,10 +6,14 @@
 #![expect(
     clippy::print_stdout,
     clippy::unwrap_used,
-    reason = "a program for a person at a terminal"
+    reason = "a command-line benchmark prints its results"
 )]
-#![expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "figures for a person")]
-#![expect(clippy::disallowed_methods, reason = "a program has the real clock")]
+#![expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "the reported figures are approximate"
+)]
+#![expect(clippy::disallowed_methods, reason = "the benchmark uses the real clock")]
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -152,7 +156,7 @@ async fn measure(node: &Node<Counters>, clients: u64, depth: usize) {
     latencies.sort_unstable();
     let percentile = |percent: usize| latencies[latencies.len() * percent / 100];
     println!(
-        "{clients:4} clients x {depth:2}: {:>7.0}/s, p50 {:?}, p99 {:?}, {:.1} commands an entry, {:.1} us CPU a command",
+        "{clients:4} clients x {depth:2}: {:>7.0}/s, p50 {:?}, p99 {:?}, {:.1} commands per entry, {:.1} us CPU per command",
         count / seconds,
         percentile(50),
         percentile(99),

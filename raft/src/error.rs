@@ -19,13 +19,13 @@ pub enum WriteError<D: Domain> {
         refusal: D::Refusal,
     },
     /// Some aggregates do not have the versions that the requests expected.
-    #[error("{} of the changed rows have another version than expected", requests.len())]
+    #[error("{} of the changed rows do not have the expected version", requests.len())]
     VersionMismatch {
         /// The indexes of all mismatching requests, in ascending order.
         requests: Vec<usize>,
     },
     /// Another node leads the shard.
-    #[error("shard {shard} is led by another machine")]
+    #[error("shard {shard} is led by another node")]
     NotLeader {
         /// The shard that rejected the statement.
         shard: ShardId,
@@ -33,7 +33,7 @@ pub enum WriteError<D: Domain> {
         leader: Machine,
     },
     /// The shard has no leader, has just lost it, or is closing.
-    #[error("shard {shard} has no leader at the moment")]
+    #[error("shard {shard} currently has no leader")]
     Unavailable {
         /// The unavailable shard.
         shard: ShardId,

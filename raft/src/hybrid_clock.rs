@@ -70,7 +70,7 @@ impl HybridClock {
         let before = self
             .last
             .fetch_update(Ordering::AcqRel, Ordering::Acquire, |last| Some(next(last).0))
-            .expect("always a next");
+            .expect("the update closure always returns a value");
         next(before)
     }
 
@@ -87,7 +87,7 @@ impl HybridClock {
         let before = self
             .met
             .fetch_update(Ordering::AcqRel, Ordering::Acquire, next)
-            .expect("always a next");
+            .expect("the update closure always returns a value");
         Timestamp(before).tick(now)
     }
 
@@ -156,7 +156,7 @@ mod tests {
         assert!(next > now && next < Timestamp::from_microseconds(DAY + 1000), "{next:?}");
         assert!(clock.is_ahead(ahead) && !clock.is_ahead(next));
         let after = clock.tick_after(ahead);
-        assert!(after > ahead, "what comes after it is later all the same");
+        assert!(after > ahead, "later timestamps still increase");
         assert!(clock.tick() < ahead, "and nothing else");
         let names = [clock.name(), clock.name()];
         assert!(names[0] > ahead && names[1] > names[0], "it may name something: {names:?}");

@@ -178,7 +178,7 @@ impl AsyncRuntime for Runtime {
         let seed = SEED.try_with(draw).expect("a replica is started with a seed");
         Seeded::scope(seed, async { Seeded::thread_rng() })
             .now_or_never()
-            .expect("it waits for nothing")
+            .expect("the future is immediately ready")
     }
 
     fn new(threads: usize) -> Self {

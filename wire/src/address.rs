@@ -17,8 +17,8 @@ pub(crate) fn listening(text: &str, usual_port: u16) -> Result<SocketAddr, Strin
         "*" => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         host => host.parse().map_err(|_| {
             format!(
-                "\"{text}\" is no address of this machine: write one as 127.0.0.1:{usual_port}, \
-                 localhost:{usual_port}, or 0.0.0.0:{usual_port} for all that it has"
+                "\"{text}\" is not an address of this host: use 127.0.0.1:{usual_port}, localhost:{usual_port}, or \
+                 0.0.0.0:{usual_port} for all interfaces"
             )
         })?,
     };
@@ -40,7 +40,7 @@ pub(crate) fn reached(text: &str, usual_port: u16) -> Result<String, String> {
         Ok(ip) => Ok(SocketAddr::new(ip, port).to_string()),
         Err(_) if is_name(host) => Ok(format!("{host}:{port}")),
         Err(_) => Err(format!(
-            "\"{text}\" is no address: write a host and a port, as plan-db:{usual_port}"
+            "\"{text}\" is not a valid address: specify a host and a port, such as plan-db:{usual_port}"
         )),
     }
 }
@@ -59,13 +59,14 @@ fn split(text: &str, usual_port: u16) -> Result<(&str, u16), String> {
     };
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     if bare.is_empty() {
-        return Err(format!("\"{text}\" names no host: write one as 127.0.0.1:{port}"));
+        return Err(format!("\"{text}\" has no host: specify one, such as 127.0.0.1:{port}"));
     }
     Ok((bare, port))
 }
 
 fn port(text: &str) -> Result<u16, String> {
-    text.parse().map_err(|_| format!("\"{text}\" is no port: it is a number up to {}", u16::MAX))
+    text.parse()
+        .map_err(|_| format!("\"{text}\" is not a valid port: specify a number up to {}", u16::MAX))
 }
 
 #[cfg(test)]

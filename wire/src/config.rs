@@ -320,25 +320,25 @@ impl Config {
             Err(ConfigError::Unsound { setting, reason: reason.to_owned() })
         };
         if self.connections_max == 0 {
-            return unsound("connections_max", "there has to be at least one");
+            return unsound("connections_max", "must be at least 1");
         }
         if self.connections_reserved >= self.connections_max {
-            return unsound("connections_reserved", "it has to be less than connections_max");
+            return unsound("connections_reserved", "must be less than connections_max");
         }
         if self.authentication_timeout_seconds == 0 {
-            return unsound("authentication_timeout_seconds", "it has to be at least 1");
+            return unsound("authentication_timeout_seconds", "must be at least 1");
         }
         if self.message_bytes_max < 1 << 16 {
-            return unsound("message_bytes_max", "it has to be at least 65536");
+            return unsound("message_bytes_max", "must be at least 65536");
         }
         if !(1..=ROUND_TRIP_MAX_MS).contains(&self.peer_round_trip_ms) {
-            return unsound("peer_round_trip_ms", "it must be between 1 and 200");
+            return unsound("peer_round_trip_ms", "must be between 1 and 200");
         }
         if self.clock_offset_max == 0 {
-            return unsound("clock_offset_max", "it has to be at least 1");
+            return unsound("clock_offset_max", "must be at least 1");
         }
         if self.keepalive_seconds == 0 {
-            return unsound("keepalive_seconds", "it has to be at least 1");
+            return unsound("keepalive_seconds", "must be at least 1");
         }
         for (setting, bytes) in [
             ("storage_cache_bytes", self.storage_cache_bytes),
@@ -346,15 +346,15 @@ impl Config {
             ("work_bytes", self.work_bytes),
         ] {
             if bytes < 1 << 20 {
-                return unsound(setting, "it has to be at least 1048576");
+                return unsound(setting, "must be at least 1048576");
             }
         }
         if self.tls_certificate.is_some() != self.tls_key.is_some() {
-            return unsound("tls_certificate", "tls_certificate and tls_key go together");
+            return unsound("tls_certificate", "tls_certificate and tls_key must be set together");
         }
         let peer = [&self.peer_certificate, &self.peer_key, &self.peer_ca];
         if peer.iter().any(|it| it.is_some()) && peer.iter().any(|it| it.is_none()) {
-            let reason = "peer_certificate, peer_key and peer_ca go together";
+            let reason = "peer_certificate, peer_key and peer_ca must be set together";
             return unsound("peer_certificate", reason);
         }
         if let Err(error) = moment::duration(&self.log_keep) {
@@ -375,14 +375,15 @@ impl Config {
             return unsound("console_trusted_proxies", &error.to_string());
         }
         if self.tls_required && self.tls_certificate.is_none() {
-            return unsound("tls_required", "it needs tls_certificate and tls_key");
+            return unsound("tls_required", "requires tls_certificate and tls_key");
         }
         Ok(())
     }
 
     /// Returns the value of each setting as text, by name, for `rotabase.settings`.
     pub fn values(&self) -> BTreeMap<String, String> {
-        let table = toml::Table::try_from(self).expect("plain values only");
+        let table =
+            toml::Table::try_from(self).expect("the configuration contains only plain values");
         let text = |value: toml::Value| match value {
             toml::Value::String(text) => text,
             other => other.to_string(),
@@ -393,7 +394,9 @@ impl Config {
     /// Returns the configuration that results from reloading `new`. Settings that need a restart keep their current
     /// values, and the names of those that differ are also returned.
     pub(crate) fn changed_to(&self, new: &Self) -> (Self, Vec<&'static str>) {
-        let table = |config: &Self| toml::Table::try_from(config).expect("plain values only");
+        let table = |config: &Self| {
+            toml::Table::try_from(config).expect("the configuration contains only plain values")
+        };
         let (running, mut next) = (table(self), table(new));
         let mut kept = Vec::new();
         for setting in SETTINGS.iter().filter(|setting| setting.needs_restart) {
@@ -407,13 +410,13 @@ impl Config {
                 None => drop(next.remove(name)),
             }
         }
-        (next.try_into().expect("values of configurations"), kept)
+        (next.try_into().expect("the values come from valid configurations"), kept)
     }
 
     /// The log archive of the data directory `data`, if one is configured.
     pub fn archive_of(&self, data: &Path) -> Result<Option<ArchiveOptions>, LocationError> {
         let Some(name) = &self.log_archive else { return Ok(None) };
-        let keep = moment::duration(&self.log_keep).expect("it was validated");
+        let keep = moment::duration(&self.log_keep).expect("the value was validated");
         ArchiveOptions::open(name, data, keep, std::env::vars()).map(Some)
     }
 
@@ -470,11 +473,12 @@ impl Config {
 /// Returns the initial `rotabase.toml` of a new data directory, with every setting commented out.
 pub fn template() -> String {
     let mut text = String::from(
-        "# Settings of this Rotabase server. What is commented out shows the default.\n\
-         # ROTABASE_<NAME> in the environment overrides a setting here, a flag overrides both.\n\
-         # Files are looked for in the data directory. `SELECT pg_reload_conf()` or SIGHUP has changes count.\n\n",
+        "# Rotabase server settings. Commented-out lines show the defaults.\n# The environment variable \
+         ROTABASE_<NAME> overrides a setting in this file, and a flag overrides both.\n# Relative paths start at the \
+         data directory. Apply changes with `SELECT pg_reload_conf()` or SIGHUP.\n\n",
     );
-    let defaults = toml::Table::try_from(Config::default()).expect("plain values only");
+    let defaults = toml::Table::try_from(Config::default())
+        .expect("the configuration contains only plain values");
     for setting in SETTINGS {
         let example = setting.example.map(|example| toml::Value::String(example.to_owned()));
         let value = defaults.get(setting.name).cloned().or(example);
@@ -516,7 +520,7 @@ fn address_text<'de, D: Deserializer<'de>>(reader: D) -> Result<String, D::Error
     match toml::Value::deserialize(reader)? {
         toml::Value::String(text) => Ok(text),
         toml::Value::Integer(port) => Ok(port.to_string()),
-        other => Err(D::Error::custom(format!("{other} is no address"))),
+        other => Err(D::Error::custom(format!("{other} is not a valid address"))),
     }
 }
 
@@ -537,7 +541,7 @@ fn names<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<String>, D::Error> 
     let value = toml::Value::deserialize(reader)?;
     let text = |item: toml::Value| match item {
         toml::Value::String(text) => Ok(text),
-        other => Err(D::Error::custom(format!("{other} is no name"))),
+        other => Err(D::Error::custom(format!("{other} is not a valid name"))),
     };
     match value {
         toml::Value::Array(items) => items.into_iter().map(text).collect(),
@@ -545,7 +549,7 @@ fn names<'de, D: Deserializer<'de>>(reader: D) -> Result<Vec<String>, D::Error> 
             let names = list.split(',').map(str::trim).filter(|name| !name.is_empty());
             Ok(names.map(str::to_owned).collect())
         }
-        other => Err(D::Error::custom(format!("{other} is no list of names"))),
+        other => Err(D::Error::custom(format!("{other} is not a list of names"))),
     }
 }
 
@@ -557,7 +561,7 @@ fn size<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<u64>, D::Error> {
         toml::Value::String(text) => moment::bytes(text),
         _ => None,
     };
-    let invalid = || D::Error::custom(format!("{value} is no number of bytes, as 2GB"));
+    let invalid = || D::Error::custom(format!("{value} is not a valid size, such as 2GB"));
     bytes.map(Some).ok_or_else(invalid)
 }
 
@@ -568,7 +572,7 @@ fn texts<'de, D: Deserializer<'de>>(reader: D) -> Result<BTreeMap<String, String
         toml::Value::Integer(_) | toml::Value::Float(_) | toml::Value::Boolean(_) => {
             Ok((name, value.to_string()))
         }
-        _ => Err(D::Error::custom(format!("the value of {name} has to be a text or a number"))),
+        _ => Err(D::Error::custom(format!("the value of {name} must be a string or a number"))),
     };
     toml::Table::deserialize(reader)?.into_iter().map(text).collect()
 }

@@ -73,8 +73,8 @@ impl Share {
         if granted < asked {
             config.connections_max = granted;
             tracing::warn!(
-                "connections_max is lowered from {asked} to {granted}: the system lets this process have {} files and \
-                 sockets open; raise that with `ulimit -n`, or LimitNOFILE= of its systemd unit",
+                "connections_max is lowered from {asked} to {granted}: the process is limited to {} open files and \
+                 sockets; raise the limit with `ulimit -n`, or with LimitNOFILE= in the systemd unit",
                 self.limit.unwrap_or(u64::MAX)
             );
         }

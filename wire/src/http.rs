@@ -156,7 +156,7 @@ async fn ready(
     let lag = shared.health.lag();
     if let Some(text) = asked.max_lag {
         let Some(accepted) = duration(&text) else {
-            return (StatusCode::BAD_REQUEST, format!("max_lag is no duration: {text}\n"));
+            return (StatusCode::BAD_REQUEST, format!("max_lag is not a valid duration: {text}\n"));
         };
         if lag > accepted {
             return unready(format!("projections are {} ms behind", lag.as_millis()));

@@ -111,7 +111,7 @@ impl Listener for LimitedListener {
                     return (self.admit(stream, address), address);
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "could not accept a connection for HTTP");
+                    tracing::warn!(%error, "could not accept an HTTP connection");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }

@@ -19,7 +19,7 @@ pub(crate) fn filter(level: &str) -> Result<EnvFilter, String> {
         // `EnvFilter` would treat a misspelt level as a target name, and log nothing.
         if !(word.is_empty() || is_level(word) || is_target) {
             return Err(format!(
-                "\"{word}\" is no level: it is one of {}, or a filter as rotabase=debug,info",
+                "\"{word}\" is not a log level: use one of {}, or a filter such as rotabase=debug,info",
                 LEVELS.join(", ")
             ));
         }

@@ -25,20 +25,21 @@ fn read(ty: PgType, text: &str) -> Result<Datum> {
 pub(crate) fn instant(text: &str) -> Result<i64> {
     match read(PgType::TimestampTz, text)? {
         Datum::TimestampTz(microseconds) => Ok(microseconds),
-        other => Err(invalid(format!("{other:?} is no instant"))),
+        other => Err(invalid(format!("{other:?} is not a valid timestamp"))),
     }
 }
 
 /// Parses a non-negative interval. A month counts as 30 days.
 pub(crate) fn duration(text: &str) -> Result<Duration> {
     let Datum::Interval(interval) = read(PgType::Interval, text)? else {
-        return Err(invalid(format!("\"{text}\" is no span of time")));
+        return Err(invalid(format!("\"{text}\" is not a valid duration")));
     };
     let days = i64::from(interval.months) * 30 + i64::from(interval.days);
     let microseconds =
         days.checked_mul(DAY).and_then(|days| days.checked_add(interval.microseconds));
     let microseconds = microseconds.and_then(|it| u64::try_from(it).ok());
-    let refused = || invalid(format!("\"{text}\" is no span of time that has passed"));
+    let refused =
+        || invalid(format!("\"{text}\" is not a valid duration: it must not be negative"));
     microseconds.map(Duration::from_micros).ok_or_else(refused)
 }
 
@@ -46,7 +47,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration> {
 pub(crate) fn show(microseconds: i64) -> String {
     let mut text = Vec::new();
     let whole = microseconds.div_euclid(datetime::SECOND) * datetime::SECOND;
-    let utc = zone::find("UTC").expect("it is known everywhere");
+    let utc = zone::find("UTC").expect("the UTC time zone is always available");
     datetime::write(&Datum::Timestamp(whole), &utc, &mut text);
     format!("{}Z", String::from_utf8_lossy(&text))
 }

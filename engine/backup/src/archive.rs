@@ -103,12 +103,12 @@ impl Archive {
             return Err(CopyError::Storage { place: self.location.name().to_owned(), reason });
         }
         let (done, waiting) = mpsc::sync_channel(1);
-        let runtime = self.runtime.as_ref().expect("it ends with the archive");
+        let runtime = self.runtime.as_ref().expect("the thread runs as long as the archive exists");
         runtime.spawn(async move {
             // Ignore the error if the caller has gone.
             let _ = done.send(work.await);
         });
-        let gone = |_| CopyError::Damaged("the archive's thread has ended".to_owned());
+        let gone = |_| CopyError::Damaged("the archive thread has stopped".to_owned());
         let result = waiting.recv().map_err(gone)?;
         if let Err(CopyError::Storage { reason, .. }) = &result
             && self.state.lock().outage.replace(reason.clone()).is_none()
@@ -247,7 +247,7 @@ impl LogArchive for Archive {
         let rows = rows.map_err(failed)?.ok_or_else(|| {
             let place = self.location.name();
             StoreError::Io(format!(
-                "row {} of shard {shard} is not in the archive \"{place}\"",
+                "log entry {} of shard {shard} is not in the archive \"{place}\"",
                 range.start.0
             ))
         })?;

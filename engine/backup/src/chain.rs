@@ -94,12 +94,12 @@ impl Newest {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, CopyError> {
-        let damaged = |what: &str| CopyError::Damaged(format!("{NOTE} cannot be read: {what}"));
+        let damaged = |what: &str| CopyError::Damaged(format!("could not read {NOTE}: {what}"));
         let text = std::str::from_utf8(bytes).map_err(|error| damaged(&error.to_string()))?;
         let (text, hash) =
-            text.trim_end().rsplit_once('\n').ok_or_else(|| damaged("it is too short"))?;
+            text.trim_end().rsplit_once('\n').ok_or_else(|| damaged("file is too short"))?;
         if hash_of(text.as_bytes()) != hash {
-            return Err(damaged("its hash does not agree"));
+            return Err(damaged("hash mismatch"));
         }
         let newest: Self =
             serde_json::from_str(text).map_err(|error| damaged(&error.to_string()))?;
@@ -203,9 +203,7 @@ impl Location {
         let bytes = self.download(&path(database, &file.name), file.bytes).await?;
         if hash_of(&bytes) != file.hash {
             let name = &file.name;
-            return Err(CopyError::Damaged(format!(
-                "file \"{name}\" is not what was written: its hash is another"
-            )));
+            return Err(CopyError::Damaged(format!("file \"{name}\" is corrupt: hash mismatch")));
         }
         let contents = Contents::read(&bytes).map_err(|error| error.in_file(&file.name))?;
         Ok((contents, bytes))
@@ -220,7 +218,7 @@ impl Location {
         let mut tail = self.read_tail(database, file, TAIL_BYTES).await?;
         let end = tail.len().saturating_sub(END_BYTES);
         let wanted = Contents::length(&tail[end..]).map_err(|error| error.in_file(&file.name))?;
-        let wanted = u64::try_from(wanted + END_BYTES).expect("fits 64 bits");
+        let wanted = u64::try_from(wanted + END_BYTES).expect("the value fits 64 bits");
         if wanted > TAIL_BYTES {
             tail = self.read_tail(database, file, wanted).await?;
         }
@@ -279,7 +277,7 @@ impl Location {
             let contents = self.read_contents(&newest.database, &file).await?;
             if contents.database != newest.database {
                 return Err(CopyError::Damaged(format!(
-                    "file \"{}\" is of another backup",
+                    "file \"{}\" belongs to another backup",
                     file.name
                 )));
             }

@@ -88,7 +88,7 @@ impl Copy {
         let (mut held, mut bytes) = (BTreeMap::new(), 0);
         for (file, _) in files.iter().rev() {
             bytes += file.bytes;
-            if bytes > u64::try_from(FILE_BYTES).expect("fits 64 bits") {
+            if bytes > u64::try_from(FILE_BYTES).expect("the value fits 64 bits") {
                 break;
             }
             let (_, read) = location.read_file(&newest.database, file).await?;
@@ -151,7 +151,7 @@ impl Copy {
         let mut contents = self.files.iter().map(|(_, contents)| contents);
         while let Some((file, bytes)) = files.next().await {
             let bytes = bytes?;
-            let contents = contents.next().expect("as many as there are files");
+            let contents = contents.next().expect("there is one result per file");
             for frame in &contents.frames {
                 let rows = slice(&bytes, frame.place()).and_then(|bytes| frame.read(bytes));
                 take(ShardId(frame.shard), rows.map_err(|error| error.in_file(&file.name))?)?;
@@ -166,10 +166,11 @@ impl Copy {
         let mut found = vec![Progress::default(); usize::from(self.shards())];
         self.each(|shard, rows| {
             let shard = found.get_mut(usize::from(shard.0));
-            let shard = shard.ok_or_else(|| CopyError::Damaged("a shard too many".to_owned()))?;
+            let shard =
+                shard.ok_or_else(|| CopyError::Damaged("unexpected extra shard".to_owned()))?;
             for row in rows {
                 if row.index.0 != shard.next {
-                    return Err(CopyError::Damaged(format!("row {} is missing", shard.next)));
+                    return Err(CopyError::Damaged(format!("log entry {} is missing", shard.next)));
                 }
                 shard.take(&row)?;
             }
@@ -177,7 +178,9 @@ impl Copy {
         })
         .await?;
         if found != self.newest.progress {
-            return Err(CopyError::Damaged("its files do not hold what its note says".to_owned()));
+            return Err(CopyError::Damaged(
+                "the backup files do not match the manifest".to_owned(),
+            ));
         }
         Ok(Verified {
             rows: found.iter().map(|shard| shard.next).sum(),

@@ -20,7 +20,7 @@ pub enum CopyError {
     #[error("{0}")]
     Damaged(String),
     /// A later version of Rotabase wrote the backup, in this format version.
-    #[error("it has format {0}, which a later version of Rotabase has written")]
+    #[error("the backup has format {0}, which requires a later version of Rotabase")]
     Newer(u32),
     /// Another process is writing to the same location.
     #[error("\"{0}\" is being written to by another process")]
@@ -62,7 +62,7 @@ impl CopyError {
     /// Adds the file name to a corruption error.
     pub(crate) fn in_file(self, name: &str) -> Self {
         match self {
-            Self::Damaged(what) => Self::Damaged(format!("file \"{name}\" is damaged: {what}")),
+            Self::Damaged(what) => Self::Damaged(format!("file \"{name}\" is corrupt: {what}")),
             error => error,
         }
     }

@@ -98,21 +98,25 @@ impl Frame {
     /// Verifies and decodes the frame's entries from its bytes.
     pub(crate) fn read(&self, bytes: &[u8]) -> Result<Vec<LogRow>, CopyError> {
         let damaged =
-            |what: String| CopyError::Damaged(format!("a frame of shard {}: {what}", self.shard));
+            |what: String| CopyError::Damaged(format!("frame of shard {}: {what}", self.shard));
         if crc32c::crc32c(bytes) != self.checksum {
-            return Err(damaged("its checksum does not agree".to_owned()));
+            return Err(damaged("checksum mismatch".to_owned()));
         }
         let raw = Bytes::from(zstd::decode_all(bytes).map_err(|error| damaged(error.to_string()))?);
         let rows = read_rows(&raw, self.first).map_err(|error| damaged(error.to_string()))?;
         if u64::try_from(rows.len()).ok() != Some(self.rows) {
-            return Err(damaged(format!("it has {} rows, not {}", rows.len(), self.rows)));
+            return Err(damaged(format!(
+                "found {} log entries, expected {}",
+                rows.len(),
+                self.rows
+            )));
         }
         Ok(rows)
     }
 }
 
 fn read_rows(raw: &Bytes, first: u64) -> Result<Vec<LogRow>, DecodeError> {
-    let mut reader = Reader::new("rows of a copy", raw);
+    let mut reader = Reader::new("log entries of a backup", raw);
     let mut rows = Vec::new();
     for index in first.. {
         if reader.remaining() == 0 {
@@ -122,7 +126,7 @@ fn read_rows(raw: &Bytes, first: u64) -> Result<Vec<LogRow>, DecodeError> {
             0 => RowKind::Blank,
             1 => RowKind::Events,
             2 => RowKind::Membership,
-            kind => return Err(reader.error(format!("{kind} is no kind of row"))),
+            kind => return Err(reader.error(format!("unknown log entry kind {kind}"))),
         };
         let leader = Leader { term: reader.unsigned()?, node: reader.unsigned()? };
         let payload = raw.slice_ref(reader.bytes()?);
@@ -177,7 +181,10 @@ impl FileBuilder {
         if waiting.rows == 0 {
             waiting.first = row.index.0;
         }
-        assert!(waiting.first + waiting.rows == row.index.0, "rows of a shard follow each other");
+        assert!(
+            waiting.first + waiting.rows == row.index.0,
+            "log entries of a shard are consecutive"
+        );
         let before = waiting.raw.len();
         write_row(row, &mut waiting.raw);
         waiting.rows += 1;
@@ -231,8 +238,8 @@ impl FileBuilder {
         if self.bytes.is_empty() {
             self.bytes.extend_from_slice(&MAGIC);
         }
-        let offset = u64::try_from(self.bytes.len()).expect("fits 64 bits");
-        let bytes = u32::try_from(packed.len()).expect("a frame is short");
+        let offset = u64::try_from(self.bytes.len()).expect("the value fits 64 bits");
+        let bytes = u32::try_from(packed.len()).expect("the frame length fits 32 bits");
         self.frames.push(Frame { offset, bytes, ..frame });
         self.bytes.extend_from_slice(packed);
     }
@@ -253,7 +260,7 @@ impl FileBuilder {
         let contents = Contents { format: FORMAT, database, shards, previous, frames, catalogs };
         let text =
             serde_json::to_vec(&contents).map_err(|error| CopyError::Damaged(error.to_string()))?;
-        let length = u32::try_from(text.len()).expect("contents are short");
+        let length = u32::try_from(text.len()).expect("the table of contents has a bounded length");
         bytes.extend_from_slice(&text);
         bytes.extend_from_slice(&length.to_be_bytes());
         bytes.extend_from_slice(&crc32c::crc32c(&text).to_be_bytes());
@@ -266,32 +273,34 @@ impl FileBuilder {
 pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], CopyError> {
     let at = |offset: u64| usize::try_from(offset).unwrap_or(usize::MAX);
     file.get(at(place.start)..at(place.end))
-        .ok_or_else(|| CopyError::Damaged("a frame lies behind the end of its file".to_owned()))
+        .ok_or_else(|| CopyError::Damaged("a frame extends past the end of the file".to_owned()))
 }
 
 impl Contents {
     /// Returns the length of the table of contents, given the last [`END_BYTES`] of a file.
     pub(crate) fn length(end: &[u8]) -> Result<usize, CopyError> {
-        let damaged = || CopyError::Damaged("it does not end as a file of a copy".to_owned());
+        let damaged = || CopyError::Damaged("invalid backup file trailer".to_owned());
         let end: &[u8; END_BYTES] = end.try_into().map_err(|_| damaged())?;
         let [a, b, c, d, _, _, _, _, magic @ ..] = end;
         if magic != &MAGIC {
             return Err(damaged());
         }
-        Ok(usize::try_from(u32::from_be_bytes([*a, *b, *c, *d])).expect("fits memory"))
+        Ok(usize::try_from(u32::from_be_bytes([*a, *b, *c, *d])).expect("the value fits a usize"))
     }
 
     /// Parses the table of contents from the end of a file. `tail` must contain all of it and the footer.
     pub(crate) fn read(tail: &[u8]) -> Result<Self, CopyError> {
-        let damaged =
-            |what: &str| CopyError::Damaged(format!("its contents cannot be read: {what}"));
-        let start = tail.len().checked_sub(END_BYTES).ok_or_else(|| damaged("it is too short"))?;
+        let damaged = |what: &str| {
+            CopyError::Damaged(format!("could not read the table of contents: {what}"))
+        };
+        let start =
+            tail.len().checked_sub(END_BYTES).ok_or_else(|| damaged("file is too short"))?;
         let (before, end) = tail.split_at(start);
         let length = Self::length(end)?;
         let text = before.len().checked_sub(length).map(|start| &before[start..]);
-        let text = text.ok_or_else(|| damaged("they are longer than the file"))?;
+        let text = text.ok_or_else(|| damaged("its length exceeds the file size"))?;
         if crc32c::crc32c(text).to_be_bytes() != end[4..8] {
-            return Err(damaged("the checksum does not agree"));
+            return Err(damaged("checksum mismatch"));
         }
         let contents: Self =
             serde_json::from_slice(text).map_err(|error| damaged(&error.to_string()))?;

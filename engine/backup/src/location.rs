@@ -35,7 +35,7 @@ pub struct Location {
 pub enum LocationError {
     /// The name is neither a path nor a supported URL.
     #[error(
-        "\"{0}\" is neither a directory nor an address as s3://bucket/folder, gs://… or az://…"
+        "\"{0}\" is neither a directory nor a URL such as s3://bucket/folder, gs://… or az://…"
     )]
     Unknown(String),
     /// The directory or the object store client could not be set up.

@@ -50,20 +50,20 @@ impl Progress {
 
     /// Advances past the next log entry and classifies it.
     pub(crate) fn take(&mut self, row: &LogRow) -> Result<Seen, CopyError> {
-        assert!(row.index.0 == self.next, "rows follow each other");
+        assert!(row.index.0 == self.next, "log entries are consecutive");
         self.next += 1;
         (self.term, self.node) = (row.leader.term, row.leader.node);
         if row.kind != RowKind::Events {
             return Ok(Seen::Nothing);
         }
         let entry = EntryReader::new(row.payload.clone())
-            .map_err(|error| CopyError::Damaged(format!("row {}: {error}", row.index.0)))?;
+            .map_err(|error| CopyError::Damaged(format!("log entry {}: {error}", row.index.0)))?;
         if entry.sequence() != self.entries {
             return Ok(Seen::Nothing);
         }
         self.entries += 1;
         self.latest = self.latest.max(entry.timestamp().0);
-        let held = u64::try_from(entry.len()).expect("an entry is short");
+        let held = u64::try_from(entry.len()).expect("an entry has a bounded number of events");
         match entry.step() {
             Step::Events | Step::Decision { commit: true, .. } => self.events += held,
             Step::Decision { .. } => {}

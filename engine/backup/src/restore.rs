@@ -73,10 +73,10 @@ impl Copy {
         let out_of_reach = |reason: &str| Err(CopyError::OutOfReach(reason.to_owned()));
         match until {
             Until::Instant(at) if self.at().is_none_or(|end| *at > end) => {
-                out_of_reach("the backup ends before that instant")
+                out_of_reach("the backup ends before the requested time")
             }
             Until::Position(positions) if !self.positions().covers(&whole(positions)) => {
-                out_of_reach("the backup ends before that position")
+                out_of_reach("the backup ends before the requested position")
             }
             _ => Ok(()),
         }
@@ -135,7 +135,7 @@ impl Rewritten {
             return Ok(empty(row));
         }
         let damaged = |error: &dyn std::fmt::Display| {
-            CopyError::Damaged(format!("row {} of shard {shard}: {error}", row.index.0))
+            CopyError::Damaged(format!("log entry {} of shard {shard}: {error}", row.index.0))
         };
         let mut payload = row.payload.clone();
         if let (Some(events), Step::Events) = (selection.covered_events(shard, row.index.0), &step)

@@ -42,7 +42,7 @@ impl Location {
         while let Some(old) = next.filter(|old| Some(old) != contents.previous.as_ref()) {
             let Ok(of_old) = self.read_contents(&newest.database, &old).await else { return };
             if let Err(error) = self.store().delete(&path(&newest.database, &old.name)).await {
-                tracing::info!(file = old.name, %error, "a file of the backup that was merged stays");
+                tracing::info!(file = old.name, %error, "could not delete a backup file after merging it");
                 return;
             }
             next = of_old.previous;

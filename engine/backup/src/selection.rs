@@ -141,7 +141,7 @@ impl Times {
             return timestamp;
         }
         let behind = self.moved.len() - 1 - self.moved.partition_point(|it| *it < timestamp.0);
-        Timestamp(self.latest - u64::try_from(behind).expect("fits 64 bits"))
+        Timestamp(self.latest - u64::try_from(behind).expect("the value fits 64 bits"))
     }
 }
 

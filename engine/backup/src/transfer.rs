@@ -30,7 +30,7 @@ impl Location {
     /// Reads a file whose expected size is `length` bytes.
     pub(crate) async fn download(&self, path: &Path, length: u64) -> Result<Bytes, CopyError> {
         let failed = |error| self.failed(&error);
-        let part = u64::try_from(PART_BYTES).expect("fits 64 bits");
+        let part = u64::try_from(PART_BYTES).expect("the value fits 64 bits");
         if self.is_directory() || length <= part {
             return self.store().get(path).await.map_err(failed)?.bytes().await.map_err(failed);
         }

@@ -111,11 +111,11 @@ impl CopyWriter {
         for row in rows {
             let progress = self.ahead.progress.get_mut(usize::from(shard.0));
             let progress = progress.ok_or_else(|| {
-                CopyError::OtherHistory(format!("there is no shard {shard} in the backup"))
+                CopyError::OtherHistory(format!("shard {shard} does not exist in the backup"))
             })?;
             if row.index.0 + 1 == progress.next && !progress.is_last(row) {
                 return Err(CopyError::OtherHistory(format!(
-                    "shard {shard} has another row {} there than in the backup",
+                    "log entry {} of shard {shard} differs between the database and the backup",
                     row.index.0
                 )));
             }
@@ -125,7 +125,7 @@ impl CopyWriter {
             if row.index.0 > progress.next {
                 let next = progress.next;
                 return Err(CopyError::OtherHistory(format!(
-                    "row {next} of shard {shard} is missing between the backup and what comes"
+                    "log entry {next} of shard {shard} is missing between the backup and the new entries"
                 )));
             }
             progress.take(row)?;
@@ -214,7 +214,7 @@ impl CopyWriter {
         let hash = hash_of(&bytes);
         let number = self.ahead.next_number;
         self.ahead.next_number += 1;
-        let length = u64::try_from(bytes.len()).expect("fits 64 bits");
+        let length = u64::try_from(bytes.len()).expect("the value fits 64 bits");
         let file =
             FileName { name: format!("{number:010}-{}.rows", &hash[..16]), bytes: length, hash };
         let database = &self.newest.database;

@@ -101,7 +101,7 @@ impl<K: Clone + Eq + Hash, V> Lru<K, V> {
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let at = self.places.remove(key)?;
         self.unlink(at);
-        let slot = self.slots[at].take().expect("a place names a slot");
+        let slot = self.slots[at].take().expect("an indexed slot is filled");
         self.free.push(at);
         self.bytes -= slot.bytes;
         Some(slot.value)

@@ -153,7 +153,7 @@ impl<D: Domain> Aggregates<D> {
         count(&self.counters.misses);
         let loaded = self.read(id)?;
         self.insert(id, loaded);
-        Ok(self.cached.find(id).expect("it is cached now"))
+        Ok(self.cached.find(id).expect("the aggregate was just cached"))
     }
 
     /// Loads the aggregate if that needs no disk read, and returns whether it did. This succeeds if the aggregate is
@@ -226,7 +226,7 @@ impl<D: Domain> Aggregates<D> {
     /// Applies the events of a non-void entry to the cached aggregates. The entry's index update must already be
     /// submitted, so that later loads include these events too.
     pub fn apply(&mut self, entry: &CommittedEntry) -> Result<(), StoreError> {
-        assert_eq!(entry.shard, self.shard, "an entry of this shard");
+        assert_eq!(entry.shard, self.shard, "the entry belongs to this shard");
         for (_, event) in entry.events() {
             let id = D::decode_id(event.aggregate)?;
             let Some(place) = self.here(&id) else { continue };
@@ -344,7 +344,7 @@ pub(crate) fn resolve(
     let entry = Entry::decode(row.payload.clone())?;
     Resolved::new(row.index, entry, |prepared| {
         let row = store.get(shard, prepared)?.filter(|row| row.kind == RowKind::Events);
-        let row = row.ok_or_else(|| misled(shard, prepared, "which prepared nothing"))?;
+        let row = row.ok_or_else(|| misled(shard, prepared, "which is not a prepare"))?;
         Ok(Entry::decode(row.payload)?)
     })
 }
@@ -369,7 +369,7 @@ pub(crate) fn fold<D: Domain>(
             }
             let event = entry.event(ordinal)?;
             if event.aggregate != aggregate || event.version != expected {
-                return Err(misled(shard, run.index, "where another event stands"));
+                return Err(misled(shard, run.index, "which holds a different event"));
             }
             evolve::<D>(state, version, event)?;
         }
@@ -378,7 +378,10 @@ pub(crate) fn fold<D: Domain>(
 }
 
 fn misled(shard: ShardId, index: LogIndex, why: &str) -> StoreError {
-    StoreError::Corrupted(format!("the index of shard {shard} names row {}, {why}", index.0))
+    StoreError::Corrupted(format!(
+        "the index of shard {shard} points to log entry {}, {why}",
+        index.0
+    ))
 }
 
 /// Applies the next event of an aggregate.

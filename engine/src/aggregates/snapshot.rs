@@ -56,9 +56,10 @@ pub(crate) fn decode<D: Domain>(
         .split_first_chunk::<HEADER_BYTES>()
         .filter(|(header, _)| header[0] == FORMAT)
         .ok_or_else(|| {
-            StoreError::Corrupted("an aggregate snapshot of an unknown format".to_owned())
+            StoreError::Corrupted("aggregate snapshot has an unknown format".to_owned())
         })?;
-    let version = Version(u64::from_be_bytes(*header.last_chunk().expect("nine bytes")));
+    let version =
+        Version(u64::from_be_bytes(*header.last_chunk().expect("the header has nine bytes")));
     Ok((D::decode_state(id, state)?, version))
 }
 

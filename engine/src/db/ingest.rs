@@ -83,7 +83,7 @@ impl<'d> Ingestion<'d> {
     /// Creates file `number`, which must be below [`INGESTED_FILES_MAX`]. Files may be written concurrently, but their
     /// key ranges must not overlap.
     pub fn file(&self, number: usize) -> Result<IngestedFile<'d>, StoreError> {
-        assert!(number < INGESTED_FILES_MAX, "what a crash leaves of it has to be found");
+        assert!(number < INGESTED_FILES_MAX, "files left by a crash must be found at startup");
         let path = file(self.raw.path(), number);
         let writer = SstFileWriter::create(self.db.tuned_options(self.family));
         writer.open(&path)?;

@@ -148,7 +148,11 @@ impl MemoryDisk {
             if left < database.families.len() {
                 if database.lost.is_none() {
                     database.synced = database.log.len();
-                    let table = database.families.values_mut().nth(left).expect("below the count");
+                    let table = database
+                        .families
+                        .values_mut()
+                        .nth(left)
+                        .expect("the value is below the count");
                     table.flushed = Arc::clone(&table.current);
                 }
                 return;
@@ -165,7 +169,7 @@ impl MemoryDisk {
             let Some(table) = database.families.get(family) else { continue };
             let count = table.current.len();
             let at = pick.checked_rem(count)?;
-            let (key, value) = table.current.iter().nth(at).expect("below the count");
+            let (key, value) = table.current.iter().nth(at).expect("the value is below the count");
             let (key, mut damaged) = (key.clone(), value.to_vec());
             let bits = damaged.len() * 8;
             let bit = (pick / count).checked_rem(bits)?;
@@ -232,12 +236,12 @@ impl Database {
     }
 
     fn table(&mut self, family: &str) -> &mut BTreeMap<Vec<u8>, Bytes> {
-        let table = self.families.get_mut(family).expect("a family that was opened");
+        let table = self.families.get_mut(family).expect("the column family was opened");
         Arc::make_mut(&mut table.current)
     }
 
     fn replace(&mut self, family: &str, key: &[u8], value: &Bytes) {
-        let table = self.families.get_mut(family).expect("a family that is there");
+        let table = self.families.get_mut(family).expect("the column family exists");
         for rows in [&mut table.current, &mut table.flushed] {
             if let Some(stored) = Arc::make_mut(rows).get_mut(key) {
                 *stored = value.clone();
@@ -314,7 +318,7 @@ impl MemoryDb {
             *left -= 1;
             return Err(StoreError::Io("the disk has failed".to_owned()));
         }
-        Ok(work(disk.databases.get_mut(&self.path).expect("it is open")))
+        Ok(work(disk.databases.get_mut(&self.path).expect("the database is open")))
     }
 
     fn rows_of(&self, family: &str) -> Result<Rows, StoreError> {
@@ -381,7 +385,7 @@ impl MemoryDb {
         self.with(
             |faults| &mut faults.writes,
             |database| {
-                let table = database.families.get_mut(family).expect("a family that is open");
+                let table = database.families.get_mut(family).expect("the column family is open");
                 table.flushed = Arc::clone(&table.current);
             },
         )

@@ -238,7 +238,7 @@ impl Db {
         if !stored.is_empty() && !options.drop_unknown_families {
             let (path, names) = (path.display(), stored.join(", "));
             return Err(StoreError::Incompatible(format!(
-                "\"{path}\" was written by another version: unknown families {names}"
+                "\"{path}\" was written by another version: unknown column families {names}"
             )));
         }
         let corrupt = Self::corrupt_files(path);
@@ -324,8 +324,8 @@ impl Db {
             .families
             .iter()
             .position(|it| it.name() == name)
-            .expect("a family that the database was opened with");
-        Family(u16::try_from(at).expect("few families"))
+            .expect("the database was opened with this column family");
+        Family(u16::try_from(at).expect("there are few column families"))
     }
 
     pub(crate) fn name(&self, family: Family) -> &str {
@@ -334,7 +334,7 @@ impl Db {
 
     /// Returns RocksDB's handle of a column family. `raw` must be this database's backend.
     pub(crate) fn handle<'d>(&self, raw: &'d DB, family: Family) -> &'d ColumnFamily {
-        raw.cf_handle(self.name(family)).expect("families are never dropped while open")
+        raw.cf_handle(self.name(family)).expect("column families are never dropped while open")
     }
 
     pub(crate) fn tuned_options(&self, family: Family) -> &Options {
@@ -434,7 +434,7 @@ impl Db {
     pub fn write(&self, batch: WriteBatch, durability: Durability) -> Result<(), StoreError> {
         assert!(
             std::ptr::eq(self, Arc::as_ptr(&batch.db)),
-            "a batch is written to the database it was made for"
+            "a batch is written to the database that created it"
         );
         if let Some(reserve) = &self.reserve {
             reserve.spend(batch.bytes());
@@ -446,7 +446,7 @@ impl Db {
                 raw.write_opt(changes, &options).map_err(|error| self.note_damage(error))
             }
             (Backend::Memory(db), Changes::Memory(changes)) => db.write(changes, durability),
-            _ => unreachable!("a batch is of its database's kind"),
+            _ => unreachable!("the batch and the database use the same backend"),
         }
     }
 
@@ -552,7 +552,7 @@ impl WriteBatch {
                 let name = self.db.name(family).to_owned();
                 changes.push(Change::Put(name, key.to_vec(), Bytes::copy_from_slice(value)));
             }
-            _ => unreachable!("a batch is of its database's kind"),
+            _ => unreachable!("the batch and the database use the same backend"),
         }
     }
 
@@ -565,7 +565,7 @@ impl WriteBatch {
             (_, Changes::Memory(changes)) => {
                 changes.push(Change::Delete(self.db.name(family).to_owned(), key.to_vec()));
             }
-            _ => unreachable!("a batch is of its database's kind"),
+            _ => unreachable!("the batch and the database use the same backend"),
         }
     }
 
@@ -581,7 +581,7 @@ impl WriteBatch {
                 let name = self.db.name(family).to_owned();
                 changes.push(Change::DeleteRange(name, lower.to_vec(), upper.to_vec()));
             }
-            _ => unreachable!("a batch is of its database's kind"),
+            _ => unreachable!("the batch and the database use the same backend"),
         }
     }
 

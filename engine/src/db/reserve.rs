@@ -166,7 +166,7 @@ mod tests {
         reserve.spend(899);
         assert!(!reserve.is_full());
         reserve.spend(1);
-        assert!(reserve.is_full() && !reserve.is_spent(), "what is written counts at once");
+        assert!(reserve.is_full() && !reserve.is_spent(), "written bytes are counted immediately");
         reserve.spend(50);
         assert!(reserve.is_spent());
         let measure = |free| {

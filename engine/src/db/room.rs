@@ -102,6 +102,6 @@ impl Db {
     }
 
     fn all_families(&self) -> impl Iterator<Item = Family> + use<> {
-        (0..u16::try_from(self.families.len()).expect("few families")).map(Family)
+        (0..u16::try_from(self.families.len()).expect("there are few column families")).map(Family)
     }
 }

@@ -86,7 +86,7 @@ impl DbSnapshot {
             (_, PinnedRows::Memory(rows)) => {
                 Ok(rows.get(db.name(family), key).map(|value| read(value)))
             }
-            _ => unreachable!("a snapshot is of its database's kind"),
+            _ => unreachable!("the snapshot and the database use the same backend"),
         }
     }
 
@@ -136,7 +136,7 @@ impl DbSnapshot {
                 rows.scan(db.name(range.family), range, direction, visit);
                 Ok(())
             }
-            _ => unreachable!("a snapshot is of its database's kind"),
+            _ => unreachable!("the snapshot and the database use the same backend"),
         }
     }
 
@@ -171,8 +171,8 @@ impl Keeper {
 
     fn read_options(&mut self) -> ReadOptions {
         let poll = self.state.as_mut().poll(&mut Context::from_waker(Waker::noop()));
-        assert!(poll.is_pending(), "the keeper never ends");
-        self.handed_out.lock().take().expect("each poll hands out options")
+        assert!(poll.is_pending(), "the snapshot keeper never completes");
+        self.handed_out.lock().take().expect("each poll yields read options")
     }
 }
 
@@ -287,6 +287,6 @@ impl Rows {
 
     /// Iterates over the rows in insertion order.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        (0..self.len()).map(|at| self.get(at).expect("below the number of rows"))
+        (0..self.len()).map(|at| self.get(at).expect("the index is below the number of rows"))
     }
 }

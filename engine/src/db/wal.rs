@@ -55,7 +55,7 @@ impl fmt::Display for TornTail {
         let Self { file, kept_bytes, cut_bytes } = self;
         write!(
             f,
-            "the end of the log could not be read, as after a torn write: cut {cut_bytes} bytes off {file} behind byte {kept_bytes}"
+            "the end of the write-ahead log is unreadable, probably after a torn write: truncated {cut_bytes} bytes of {file} after byte {kept_bytes}"
         )
     }
 }
@@ -114,7 +114,7 @@ pub(crate) fn recover(directory: &Path) -> Result<Option<TornTail>, StoreError> 
         if !is_torn {
             let (path, at) = (path.display(), readable.bytes);
             return Err(StoreError::Corrupted(format!(
-                "the write-ahead log \"{path}\" cannot be read from byte {at} on, and what follows was durable"
+                "the write-ahead log \"{path}\" is unreadable from byte {at}, but later records were durable"
             )));
         }
         let mut cut_bytes = length - readable.bytes;
@@ -143,10 +143,11 @@ impl Note {
             let is_whole = length.map_or(may_be_gone, |length| length >= *durable);
             if !is_whole {
                 let path = wal_path(directory, *number);
-                let found =
-                    length.map_or("it is missing".to_owned(), |length| format!("it has {length}"));
+                let found = length.map_or("the file is missing".to_owned(), |length| {
+                    format!("the file has {length}")
+                });
                 return Err(StoreError::Corrupted(format!(
-                    "the write-ahead log \"{}\" has lost its end: {durable} bytes were durable, and {found}",
+                    "the write-ahead log \"{}\" is truncated: {durable} bytes were durable, but {found}",
                     path.display()
                 )));
             }
@@ -161,11 +162,11 @@ impl Note {
                 let path = path.display();
                 match record::unseal(NOTE_FILE.as_bytes(), &bytes) {
                     Some([format, ..]) if *format != NOTE_FORMAT => StoreError::Incompatible(format!(
-                        "the database was written by another version of the program, which has to open it: \
-                         \"{path}\" has format {format}, and this version reads format {NOTE_FORMAT}"
+                        "the database was written by another version of Rotabase and must be opened with that \
+                         version: \"{path}\" has format {format}, and this version reads format {NOTE_FORMAT}"
                     )),
                     _ => StoreError::Corrupted(format!(
-                        "\"{path}\", which says how long the write-ahead log is, cannot be read"
+                        "could not read \"{path}\", which records the length of the write-ahead log"
                     )),
                 }
             }),

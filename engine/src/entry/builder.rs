@@ -23,13 +23,13 @@ const RECORD_OVERHEAD_MAX: usize = CHECKSUM_BYTES + 2 + AGGREGATE_ID_BYTES_MAX +
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EntryError {
     /// The entry is full. The caller should finish it and start another.
-    #[error("a log entry is full")]
+    #[error("the log entry is full")]
     Full,
     /// The event is too long for any entry.
-    #[error("an event of {0} bytes is longer than {EVENT_BYTES_MAX} bytes")]
+    #[error("event of {0} bytes exceeds the limit of {EVENT_BYTES_MAX} bytes")]
     EventTooLong(usize),
     /// The metadata is too long for any entry.
-    #[error("metadata of {0} bytes is longer than {METADATA_BYTES_MAX} bytes")]
+    #[error("metadata of {0} bytes exceeds the limit of {METADATA_BYTES_MAX} bytes")]
     MetadataTooLong(usize),
 }
 
@@ -99,9 +99,8 @@ impl EntryBuilder {
         if let Some(last) = self.metadata_starts.last()
             && self.metadata[*last..] == encoded
         {
-            return Ok(
-                u16::try_from(self.metadata_starts.len() - 1).expect("checked when it was added")
-            );
+            return Ok(u16::try_from(self.metadata_starts.len() - 1)
+                .expect("the length was checked on insertion"));
         }
         let number =
             u16::try_from(self.metadata_starts.len()).ok().filter(|number| *number < u16::MAX);
@@ -139,7 +138,10 @@ impl EntryBuilder {
         payload: &[u8],
         metadata: u16,
     ) -> Result<(), EntryError> {
-        assert!(aggregate.len() <= AGGREGATE_ID_BYTES_MAX, "an aggregate id is short");
+        assert!(
+            aggregate.len() <= AGGREGATE_ID_BYTES_MAX,
+            "the aggregate id is within the length limit"
+        );
         assert!(
             usize::from(metadata) < self.metadata_starts.len(),
             "metadata is added before its events"
@@ -168,7 +170,7 @@ impl EntryBuilder {
         );
         self.records[start..start + CHECKSUM_BYTES].copy_from_slice(&checksum.to_be_bytes());
         self.offsets.push(offset);
-        assert!(self.bytes() <= ENTRY_BYTES_MAX, "the room was measured before");
+        assert!(self.bytes() <= ENTRY_BYTES_MAX, "the capacity was checked before");
         Ok(())
     }
 
@@ -196,8 +198,8 @@ impl EntryBuilder {
 
     /// Removes the events and metadata that were added after `mark`.
     pub fn rollback(&mut self, mark: Mark) {
-        assert!(mark.events <= self.offsets.len(), "a mark of this entry");
-        assert!(mark.metadata <= self.metadata_starts.len(), "a mark of this entry");
+        assert!(mark.events <= self.offsets.len(), "the savepoint belongs to this entry");
+        assert!(mark.metadata <= self.metadata_starts.len(), "the savepoint belongs to this entry");
         if let Some(first) = self.offsets.get(mark.events) {
             for offset in &self.offsets[mark.events..] {
                 if self.records[place(*offset) + CHECKSUM_BYTES] == 0 {
@@ -224,7 +226,7 @@ impl EntryBuilder {
     pub fn finish_step(self, timestamp: Timestamp, sequence: u64, step: &Step) -> Bytes {
         let mut count = Vec::with_capacity(3);
         write_unsigned(
-            u64::try_from(self.metadata_starts.len()).expect("fits 64 bits"),
+            u64::try_from(self.metadata_starts.len()).expect("the value fits 64 bits"),
             &mut count,
         );
         let mut encoded_step = Vec::new();
@@ -238,7 +240,7 @@ impl EntryBuilder {
         out.extend_from_slice(&fixed(self.offsets.len()).to_be_bytes());
         out.extend_from_slice(&fixed(count.len() + self.metadata.len()).to_be_bytes());
         out.extend_from_slice(&fixed(self.records.len()).to_be_bytes());
-        assert!(out.len() == HEADER_BYTES, "the header has its length");
+        assert!(out.len() == HEADER_BYTES, "the header has the expected length");
         out.extend_from_slice(&count);
         out.extend_from_slice(&self.metadata);
         out.extend_from_slice(&encoded_step);
@@ -274,7 +276,7 @@ fn fixed(length: usize) -> u32 {
 }
 
 fn place(offset: u32) -> usize {
-    usize::try_from(offset).expect("an offset fits memory")
+    usize::try_from(offset).expect("an offset fits a usize")
 }
 
 /// Flags for the optional metadata fields.
@@ -304,7 +306,7 @@ fn encode_metadata(metadata: &Metadata, out: &mut Vec<u8>) {
         write_bytes(note.as_bytes(), out);
     }
     if !undoes.is_empty() {
-        write_unsigned(u64::try_from(undoes.len()).expect("fits 64 bits"), out);
+        write_unsigned(u64::try_from(undoes.len()).expect("the value fits 64 bits"), out);
         for it in &**undoes {
             out.extend_from_slice(it.as_bytes());
         }

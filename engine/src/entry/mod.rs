@@ -63,7 +63,7 @@ pub const METADATA_BYTES_MAX: usize = 16 << 10;
 
 const _: () = assert!(
     EVENT_BYTES_MAX + METADATA_BYTES_MAX + (1 << 10) <= ENTRY_BYTES_MAX,
-    "an entry has room for any one event"
+    "any single event fits in a log entry"
 );
 
 /// The only entry format version that is written and read.

@@ -35,7 +35,7 @@ impl EntryReader {
     pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(WHAT, &bytes);
         if bytes.len() > ENTRY_BYTES_MAX + STEP_BYTES_MAX {
-            return Err(reader.error(format!("{} bytes are too many", bytes.len())));
+            return Err(reader.error(format!("size of {} bytes exceeds the limit", bytes.len())));
         }
         let version = reader.byte()?;
         if version != FORMAT_VERSION {
@@ -52,13 +52,13 @@ impl EntryReader {
         reader.take(step_bytes)?;
         let checksum_at = HEADER_BYTES + metadata_bytes + step_bytes;
         if crc32c::crc32c(&bytes[..checksum_at]) != u32::from_be_bytes(reader.array()?) {
-            return Err(reader.error("the header's checksum does not agree"));
+            return Err(reader.error("header checksum mismatch"));
         }
         let metadata = read_metadata(table)?;
         let offsets_at = checksum_at + CHECKSUM_BYTES;
         let records_at = offsets_at + count * OFFSET_BYTES;
         if count > ENTRY_EVENTS_MAX || records_at + record_bytes != bytes.len() {
-            return Err(reader.error("its length does not agree with its header"));
+            return Err(reader.error("length does not match the header"));
         }
         Ok(Self { bytes, timestamp, sequence, metadata, step, count, offsets_at, records_at })
     }
@@ -101,7 +101,10 @@ impl EntryReader {
     /// Reads and verifies one event without decoding the others.
     pub fn event(&self, ordinal: usize) -> Result<StoredEvent<'_>, DecodeError> {
         if ordinal >= self.count {
-            return Err(error(format!("it has {} events, not an event {ordinal}", self.count)));
+            return Err(error(format!(
+                "the entry has {} events, so event {ordinal} does not exist",
+                self.count
+            )));
         }
         let (place, _) = self.record(ordinal, self.offset(ordinal), &mut None, true)?;
         Ok(place.stored(&self.bytes))
@@ -123,14 +126,14 @@ impl EntryReader {
         let (mut expected, mut holder) = (0, None);
         for ordinal in 0..self.count {
             if self.offset(ordinal) != expected {
-                return Err(error(format!("event {ordinal} is not where it should be")));
+                return Err(error(format!("event {ordinal} has an invalid offset")));
             }
             let (place, length) = self.record(ordinal, expected, &mut holder, verifies)?;
             places.push(place);
             expected += length;
         }
         if self.records_at + expected != self.bytes.len() {
-            return Err(error("bytes follow the last event"));
+            return Err(error("trailing bytes after the last event"));
         }
         Ok(StoredEvents::new(self.bytes.clone(), places))
     }
@@ -150,12 +153,14 @@ impl EntryReader {
         verifies: bool,
     ) -> Result<(EventPlace, usize), DecodeError> {
         let records = &self.bytes[self.records_at..];
-        let record =
-            records.get(offset..).ok_or_else(|| error(format!("event {ordinal} is outside")))?;
+        let record = records
+            .get(offset..)
+            .ok_or_else(|| error(format!("event {ordinal} is out of bounds")))?;
         let mut reader = Reader::new(WHAT, record);
         let checksum = u32::from_be_bytes(reader.array()?);
         let distance = reader.unsigned_as()?;
-        let at = offset.checked_sub(distance).ok_or_else(|| error("an aggregate id is outside"))?;
+        let at =
+            offset.checked_sub(distance).ok_or_else(|| error("aggregate id is out of bounds"))?;
         let aggregate = if at == offset {
             self.id_behind(&mut reader, at, record.len())?
         } else if let Some(holder) = holder.filter(|holder| holder.at == at) {
@@ -172,15 +177,15 @@ impl EntryReader {
         let length = record.len() - reader.remaining();
         let payload =
             BytesPlace::new(self.records_at + offset + length - payload.len(), payload.len());
-        let number = u32::try_from(ordinal).expect("below ENTRY_EVENTS_MAX");
+        let number = u32::try_from(ordinal).expect("the ordinal is below ENTRY_EVENTS_MAX");
         if verifies
             && record_checksum(number, aggregate.of(&self.bytes), &record[CHECKSUM_BYTES..length])
                 != checksum
         {
-            return Err(error(format!("the checksum of event {ordinal} does not agree")));
+            return Err(error(format!("checksum mismatch in event {ordinal}")));
         }
         if usize::from(metadata) >= self.metadata.len() || version == Version::default() {
-            return Err(error(format!("event {ordinal} is not as it is written")));
+            return Err(error(format!("event {ordinal} is malformed")));
         }
         Ok((EventPlace { version, aggregate, payload, kind, metadata }, length))
     }
@@ -191,7 +196,7 @@ impl EntryReader {
         let mut reader = Reader::new(WHAT, record);
         reader.take(CHECKSUM_BYTES)?;
         if reader.byte()? != 0 {
-            return Err(error("an aggregate id is not where it should be"));
+            return Err(error("aggregate id has an invalid offset"));
         }
         self.id_behind(&mut reader, offset, record.len())
     }
@@ -206,7 +211,7 @@ impl EntryReader {
     ) -> Result<BytesPlace, DecodeError> {
         let id = reader.bytes()?;
         if id.len() > AGGREGATE_ID_BYTES_MAX {
-            return Err(error("an aggregate id is too long"));
+            return Err(error("aggregate id is too long"));
         }
         let end = self.records_at + offset + bytes - reader.remaining();
         Ok(BytesPlace::new(end - id.len(), id.len()))
@@ -256,7 +261,7 @@ fn read_undoes(reader: &mut Reader<'_>) -> Result<Box<[Uuid]>, DecodeError> {
 }
 
 fn fixed(reader: &mut Reader<'_>) -> Result<usize, DecodeError> {
-    Ok(usize::try_from(u32::from_be_bytes(reader.array()?)).expect("fits memory"))
+    Ok(usize::try_from(u32::from_be_bytes(reader.array()?)).expect("the value fits a usize"))
 }
 
 fn error(reason: impl Into<String>) -> DecodeError {

@@ -24,12 +24,14 @@ pub fn restamp(
     let mut out = entry.to_vec();
     out[TIMESTAMP_AT..SEQUENCE_AT].copy_from_slice(&timestamp.0.to_be_bytes());
     out[SEQUENCE_AT..SEQUENCE_AT + 8].copy_from_slice(&sequence.to_be_bytes());
-    let field = out[METADATA_BYTES_AT..METADATA_BYTES_AT + 4].try_into().expect("four bytes");
-    let mut end = HEADER_BYTES + usize::try_from(u32::from_be_bytes(field)).expect("fits memory");
+    let field =
+        out[METADATA_BYTES_AT..METADATA_BYTES_AT + 4].try_into().expect("the slice has four bytes");
+    let mut end =
+        HEADER_BYTES + usize::try_from(u32::from_be_bytes(field)).expect("the value fits a usize");
     if let Some(old) = before.step().attempt() {
-        let length = out[end..end + 4].try_into().expect("four bytes");
+        let length = out[end..end + 4].try_into().expect("the slice has four bytes");
         out[end + 4..end + 20].copy_from_slice(attempt(old).0.as_bytes());
-        end += 4 + usize::try_from(u32::from_be_bytes(length)).expect("fits memory");
+        end += 4 + usize::try_from(u32::from_be_bytes(length)).expect("the value fits a usize");
     }
     let checksum = crc32c::crc32c(&out[..end]);
     out[end..end + CHECKSUM_BYTES].copy_from_slice(&checksum.to_be_bytes());

@@ -186,7 +186,8 @@ impl Step {
                 encode_parts(parts, out);
             }
         }
-        let length = u32::try_from(out.len() - start - 4).expect("at most STEP_BYTES_MAX");
+        let length =
+            u32::try_from(out.len() - start - 4).expect("the length is at most STEP_BYTES_MAX");
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
@@ -198,9 +199,10 @@ impl Step {
         if kind > KIND_OUTCOME {
             return Err(Reader::new("a log entry", bytes).error(format!("unknown kind {kind}")));
         }
-        let mut outer = Reader::new("a step of a transaction", bytes);
-        let length = usize::try_from(u32::from_be_bytes(outer.array()?)).expect("fits memory");
-        let mut reader = Reader::new("a step of a transaction", outer.take(length)?);
+        let mut outer = Reader::new("a transaction step", bytes);
+        let length =
+            usize::try_from(u32::from_be_bytes(outer.array()?)).expect("the value fits a usize");
+        let mut reader = Reader::new("a transaction step", outer.take(length)?);
         let attempt = Attempt(Uuid::from_bytes(reader.array()?));
         let step = match kind {
             KIND_PREPARE => Self::Prepare { attempt, deciding: ShardId(reader.unsigned_as()?) },
@@ -222,7 +224,10 @@ impl Step {
 }
 
 fn encode_parts(parts: &Parts, out: &mut Vec<u8>) {
-    write_unsigned(u64::try_from(parts.0.len()).expect("at most SHARDS_MAX"), out);
+    write_unsigned(
+        u64::try_from(parts.0.len()).expect("the shard count is at most SHARDS_MAX"),
+        out,
+    );
     for (shard, entries) in &parts.0 {
         write_unsigned(u64::from(shard.0), out);
         write_unsigned(u64::from(*entries), out);
@@ -233,14 +238,14 @@ fn read_flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
     match reader.byte()? {
         0 => Ok(false),
         1 => Ok(true),
-        other => Err(reader.error(format!("{other} is neither yes nor no"))),
+        other => Err(reader.error(format!("invalid boolean {other}"))),
     }
 }
 
 fn read_parts(reader: &mut Reader<'_>) -> Result<Parts, DecodeError> {
     let count: u16 = reader.unsigned_as()?;
     if count > SHARDS_MAX {
-        return Err(reader.error(format!("{count} parts are too many")));
+        return Err(reader.error(format!("too many parts: {count}")));
     }
     let mut parts = Vec::new();
     for _ in 0..count {

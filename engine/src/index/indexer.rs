@@ -75,7 +75,7 @@ impl IndexUpdate {
     }
 
     fn row(&self, at: usize) -> (&[u8], &[u8]) {
-        self.rows.get(at).expect("a row of this update")
+        self.rows.get(at).expect("the row belongs to this update")
     }
 
     /// Returns the approximate memory size of the update in bytes.
@@ -108,12 +108,12 @@ impl Indexer {
     pub fn apply(&mut self, row: &LogRow, resolved: Option<&Resolved>) -> Effect {
         assert!(
             self.applied.is_none_or(|applied| applied.index.0 + 1 == row.index.0),
-            "rows are applied one after the other"
+            "log entries are applied consecutively"
         );
         assert_eq!(
             resolved.is_some(),
             row.kind == RowKind::Events,
-            "rows with events come with their entry"
+            "a log row with events comes with its decoded entry"
         );
         let before = self.applied.unwrap_or(NOTHING_APPLIED);
         let mut applied = Applied { index: row.index, leader: row.leader, ..before };

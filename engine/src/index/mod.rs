@@ -89,7 +89,10 @@ pub struct Run {
 impl Run {
     /// Returns the number of events.
     pub fn len(&self) -> u64 {
-        self.ordinals.iter().map(|range| u64::try_from(range.len()).expect("below 2^20")).sum()
+        self.ordinals
+            .iter()
+            .map(|range| u64::try_from(range.len()).expect("the ordinal is below 2^20"))
+            .sum()
     }
 
     /// Returns whether the run has no events. A stored run is never empty.
@@ -157,7 +160,7 @@ impl Index {
     }
 
     fn shard(&self, shard: ShardId) -> &Mutex<Recent> {
-        self.shards.get(usize::from(shard.0)).expect("a shard of this store")
+        self.shards.get(usize::from(shard.0)).expect("the shard exists in this store")
     }
 
     /// Returns the progress of the shard's index, including submitted updates that are not yet written.
@@ -177,7 +180,7 @@ impl Index {
         let mut voids = Vec::new();
         self.rows_from(shard, &prefix, prefix.clone(), &mut |key, _| {
             voids.push(LogIndex(u64::from_be_bytes(
-                Reader::new("a key of the index", &key[prefix.len()..]).array()?,
+                Reader::new("an index key", &key[prefix.len()..]).array()?,
             )));
             Ok(ControlFlow::Continue(()))
         })?;
@@ -346,7 +349,7 @@ impl Index {
         let mut recent = self.shard(update.shard()).lock();
         assert!(
             recent.applied.is_none_or(|applied| applied.index <= update.applied().index),
-            "the index only goes forward"
+            "the applied index never decreases"
         );
         recent.applied = Some(update.applied());
         recent.updates.push_back(Arc::clone(update));

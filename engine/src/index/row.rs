@@ -54,7 +54,8 @@ pub(super) fn decode_prepared(
 }
 
 pub(super) fn events_prefix(shard: ShardId, aggregate: &[u8]) -> Vec<u8> {
-    let length = u8::try_from(aggregate.len()).expect("at most AGGREGATE_ID_BYTES_MAX");
+    let length =
+        u8::try_from(aggregate.len()).expect("the length is at most AGGREGATE_ID_BYTES_MAX");
     [shard.0.to_be_bytes().as_slice(), &[EVENTS, length], aggregate].concat()
 }
 
@@ -70,7 +71,7 @@ pub(super) fn aggregate_of(key: &[u8]) -> Option<&[u8]> {
 }
 
 pub(super) fn write_ordinals(ordinals: &[usize], out: &mut Vec<u8>) {
-    let number = |value: usize| u64::try_from(value).expect("below 2^20");
+    let number = |value: usize| u64::try_from(value).expect("the ordinal is below 2^20");
     let mut end = 0;
     for neighbours in ordinals.chunk_by(|left, right| left + 1 == *right) {
         varint::write_unsigned(number(neighbours[0] - end), out);
@@ -80,16 +81,16 @@ pub(super) fn write_ordinals(ordinals: &[usize], out: &mut Vec<u8>) {
 }
 
 pub(super) fn decode_run(key: &[u8], value: &[u8]) -> Result<Run, StoreError> {
-    let content = record::unseal_or_corrupted("a row of the index", key, value)?;
+    let content = record::unseal_or_corrupted("an index row", key, value)?;
     let decode = || -> Result<Run, DecodeError> {
-        let mut reader = Reader::new("a row of the index", content);
-        let version = key.last_chunk().ok_or_else(|| reader.error("its key is too short"))?;
+        let mut reader = Reader::new("an index row", content);
+        let version = key.last_chunk().ok_or_else(|| reader.error("key is too short"))?;
         let index = LogIndex(reader.unsigned()?);
         let mut ordinals = Vec::new();
         let mut end: usize = 0;
         while reader.remaining() > 0 {
             let (skipped, length): (u32, u32) = (reader.unsigned_as()?, reader.unsigned_as()?);
-            let number = |value: u32| usize::try_from(value).expect("fits memory");
+            let number = |value: u32| usize::try_from(value).expect("the value fits a usize");
             let start = end + number(skipped);
             end = start + number(length);
             ordinals.push(start..end);
@@ -115,8 +116,8 @@ pub(super) fn read_applied(
 ) -> Result<Option<Applied>, StoreError> {
     let key = applied_key(shard);
     let Some(value) = db.get(families.index, &key)? else { return Ok(None) };
-    let content = record::unseal_or_corrupted("how far the index has come", &key, &value)?;
-    let mut reader = Reader::new("how far the index has come", content);
+    let content = record::unseal_or_corrupted("the applied position of the index", &key, &value)?;
+    let mut reader = Reader::new("the applied position of the index", content);
     let applied = Applied {
         index: LogIndex(u64::from_be_bytes(reader.array()?)),
         leader: Leader::read(&mut reader)?,

@@ -145,7 +145,7 @@ impl LogStore {
     ) -> Result<Vec<LogRow>, StoreError> {
         let Some(archive) = self.archive.get() else {
             return Err(StoreError::Incompatible(format!(
-                "row {} of shard {shard} is in the archive, and log_archive does not say where that is",
+                "log entry {} of shard {shard} is archived, but log_archive is not set",
                 range.start.0
             )));
         };
@@ -156,7 +156,7 @@ impl LogStore {
             for row in read {
                 if row.index != next {
                     return Err(StoreError::Corrupted(format!(
-                        "row {} of shard {shard} is missing from the archive",
+                        "log entry {} of shard {shard} is missing from the archive",
                         next.0
                     )));
                 }

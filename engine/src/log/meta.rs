@@ -30,7 +30,7 @@ pub const STORE_FORMAT: u32 = 1;
 pub const ARCHIVED_FORMAT: u32 = 2;
 
 const STORE_WIDE: u16 = u16::MAX;
-const _: () = assert!(SHARDS_MAX < STORE_WIDE, "no shard has the store's own prefix");
+const _: () = assert!(SHARDS_MAX < STORE_WIDE, "no shard uses the store's reserved prefix");
 
 const IDENTITY: &[u8] = b"identity";
 const COMMITTED: &str = "committed";
@@ -116,7 +116,7 @@ pub(crate) fn leader_value(leader: Leader) -> Vec<u8> {
 /// Reads a metadata record and verifies its checksum.
 pub(crate) fn read(db: &Db, family: Family, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
     let Some(value) = db.get(family, key)? else { return Ok(None) };
-    let content = record::unseal_or_corrupted("a record of the store's own", key, &value)?;
+    let content = record::unseal_or_corrupted("a store metadata record", key, &value)?;
     Ok(Some(value.slice_ref(content)))
 }
 

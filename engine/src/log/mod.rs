@@ -194,7 +194,7 @@ impl LogStore {
     }
 
     fn shard(&self, shard: ShardId) -> &Mutex<ShardLog> {
-        self.shards.get(usize::from(shard.0)).expect("a shard of this store")
+        self.shards.get(usize::from(shard.0)).expect("the shard exists in this store")
     }
 
     /// Returns the watermarks of a shard's log.
@@ -305,7 +305,7 @@ impl LogStore {
         for row in &rows {
             assert!(
                 log.last.is_none_or(|last| row.index.0 == last.0 + 1),
-                "rows of a log follow each other"
+                "log entries are consecutive"
             );
             if log.leaders.last().is_none_or(|(_, leader)| *leader != row.leader) {
                 log.leaders.push((row.index, row.leader));
@@ -394,7 +394,7 @@ impl LogStore {
         let mut log = self.shard(mark.shard).lock();
         if log.epoch == mark.epoch {
             log.durable = log.durable.max(Some(mark.index));
-            assert!(log.durable <= log.written, "what is durable was written");
+            assert!(log.durable <= log.written, "only written entries become durable");
         }
     }
 }

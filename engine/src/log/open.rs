@@ -84,7 +84,7 @@ impl ShardLog {
             || leaders.last().map(|(first, _)| *first) > last.as_ref().map(|row| row.index)
         {
             return Err(StoreError::Corrupted(format!(
-                "the leader table of shard {shard} does not agree with its log"
+                "the leader table of shard {shard} does not match its log"
             )));
         }
         let last = last.map(|row| row.index);
@@ -152,19 +152,19 @@ fn read_or_create_identity(
         if options.shards.is_some_and(|shards| shards != identity.shards) {
             let shards = identity.shards;
             return Err(StoreError::Incompatible(format!(
-                "the directory \"{shown}\" was created with {shards} shards, which is fixed"
+                "the directory \"{shown}\" was created with {shards} shards, and the number cannot be changed"
             )));
         }
         return Ok(identity);
     }
     let Some(identity) = options.create else {
         return Err(StoreError::Incompatible(format!(
-            "the database in the directory \"{shown}\" is not one of ours"
+            "the directory \"{shown}\" does not hold a Rotabase database"
         )));
     };
     if identity.shards == 0 || identity.shards > SHARDS_MAX {
         return Err(StoreError::Incompatible(format!(
-            "a database has 1 to {SHARDS_MAX} shards, not {}",
+            "a database must have 1 to {SHARDS_MAX} shards, not {}",
             identity.shards
         )));
     }

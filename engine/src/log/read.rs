@@ -177,5 +177,5 @@ fn rows_of_tail(tail: &Tail, range: Range<LogIndex>, bytes_max: usize) -> Vec<Lo
 }
 
 fn hole(shard: ShardId, index: LogIndex) -> StoreError {
-    StoreError::Corrupted(format!("row {} is missing from the log of shard {shard}", index.0))
+    StoreError::Corrupted(format!("entry {} is missing from the log of shard {shard}", index.0))
 }

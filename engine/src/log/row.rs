@@ -97,7 +97,7 @@ impl LogRow {
         let damaged = |why: &str| {
             let index = decode_key(key)
                 .map_or_else(|| format!("{key:02x?}"), |(_, index)| index.0.to_string());
-            StoreError::Corrupted(format!("row {index} in the log of shard {shard}: {why}"))
+            StoreError::Corrupted(format!("entry {index} in the log of shard {shard}: {why}"))
         };
         let content = record::unseal(key, value).ok_or_else(|| damaged("wrong checksum"))?;
         let (stored_shard, index) = decode_key(key).ok_or_else(|| damaged("malformed key"))?;
@@ -109,7 +109,7 @@ impl LogRow {
         let leader = Leader::read(&mut reader)?;
         if format != ROW_FORMAT {
             return Err(StoreError::Incompatible(format!(
-                "row {} in the log of shard {shard} has unknown format {format}",
+                "entry {} in the log of shard {shard} has unknown format {format}",
                 index.0
             )));
         }

@@ -155,7 +155,10 @@ struct Shared {
 }
 
 #[derive(Default)]
-#[expect(clippy::struct_excessive_bools, reason = "what its two threads do, each by itself")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each flag is independent state of the two threads"
+)]
 struct Queue {
     tasks: VecDeque<Pending>,
     /// Batches that are written but not yet durable.
@@ -304,13 +307,13 @@ impl LogWriter {
 
     /// Writes the queued tasks as one batch. Returns `false` if there were none.
     pub fn step_write(&self) -> bool {
-        assert!(self.stepped, "the threads write");
+        assert!(self.stepped, "the writer threads perform the writes");
         self.shared.step_write()
     }
 
     /// Syncs the written batches, runs their callbacks and writes derived data. Returns `false` if there was no work.
     pub fn step_sync(&self) -> bool {
-        assert!(self.stepped, "the threads sync");
+        assert!(self.stepped, "the writer threads perform the syncs");
         let synced = self.shared.step_sync();
         self.shared.step_derive() || synced
     }

@@ -102,7 +102,7 @@ fn leg_of(event: &Event) -> Option<LegId> {
 }
 
 fn path(name: &str, version: u16) -> PathBuf {
-    PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
+    PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
         .join(format!("tests/golden/{name}.v{version}"))
 }
 

@@ -25,7 +25,7 @@ type Fallible<T> = Result<T, Box<dyn Error>>;
 
 #[test]
 fn domain_scripts_match_their_golden_output() {
-    let root = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
+    let root = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
         .join("tests/scripts");
     let mut count = 0;
     for aggregate in ["airport", "airplane", "rotation", "flight"] {

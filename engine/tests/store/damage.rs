@@ -130,13 +130,13 @@ fn open_fails_if_the_wal_lost_durable_data() {
 
     // Three faults: the WAL loses half of its durable part, has a flipped byte in it, or is missing.
     std::fs::write(&wal, &bytes[..length_of_30 / 2]).unwrap();
-    assert!(corruption(&noted).contains("has lost its end"));
-    assert!(corruption(&noted).contains("has lost its end"), "a second start says the same");
+    assert!(corruption(&noted).contains("is truncated"));
+    assert!(corruption(&noted).contains("is truncated"), "a second start returns the same error");
     std::fs::write(&wal, &bytes).unwrap();
     flip(&wal, length_of_30 / 2);
-    assert!(corruption(&noted).contains("cannot be read from byte"));
+    assert!(corruption(&noted).contains("is unreadable from byte"));
     std::fs::remove_file(&wal).unwrap();
-    assert!(corruption(&noted).contains("it is missing"));
+    assert!(corruption(&noted).contains("the file is missing"));
     // The failed opens changed nothing, so the store opens once the file is restored.
     std::fs::write(&wal, &bytes).unwrap();
     assert_eq!(rows_left(&noted).unwrap(), 40);
@@ -153,7 +153,7 @@ fn torn_last_write_is_truncated_and_reported() {
         // Simulate a file that was extended but whose new data never reached the disk.
         std::fs::write(&wal, [whole.as_slice(), &[0xA5; 5_000]].concat()).unwrap();
         let store = LogStore::open(&path, &options()).unwrap();
-        let torn = store.torn_tail().expect("it tells").clone();
+        let torn = store.torn_tail().expect("the corruption is reported").clone();
         assert_eq!((torn.kept_bytes, torn.cut_bytes), (u64::try_from(whole.len()).unwrap(), 5_000));
         drop(store);
         assert_eq!(rows_left(&path).unwrap(), 40);
@@ -237,7 +237,7 @@ fn entry_checksum_detects_corruption_that_rocksdb_misses() {
     drop(raw);
     let store = open(directory.path());
     let error = store.get(SHARD, LogIndex(7)).unwrap_err().to_string();
-    assert!(error.contains("row 7 in the log of shard 1"), "{error}");
+    assert!(error.contains("entry 7 in the log of shard 1"), "{error}");
     assert!(store.read(SHARD, LogIndex(5)..LogIndex(9), usize::MAX).is_err());
     assert_eq!(store.read(SHARD, LogIndex(8)..LogIndex(9), usize::MAX).unwrap(), rows()[8..9]);
 }

@@ -90,8 +90,9 @@ impl Domain for Counters {
     }
 
     fn decode_state(_: &String, bytes: &[u8]) -> Result<Vec<i64>, DecodeError> {
-        let added =
-            bytes.chunks(8).map(|chunk| i64::from_be_bytes(chunk.try_into().expect("eight bytes")));
+        let added = bytes
+            .chunks(8)
+            .map(|chunk| i64::from_be_bytes(chunk.try_into().expect("the slice has eight bytes")));
         Ok(added.collect())
     }
 
@@ -195,7 +196,7 @@ impl Shard {
         let effect = self
             .indexer
             .apply(&row, Some(&Resolved { entry: Arc::new(entry.clone()), held_at: row.index }));
-        let update = self.indexer.take().expect("a row was applied");
+        let update = self.indexer.take().expect("a log entry was applied");
         self.writer.submit(WriteTask::Index(update)).expect("it is taken");
         if effect == Effect::Events {
             let committed =

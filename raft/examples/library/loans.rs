@@ -189,5 +189,5 @@ impl Domain for Library {
 }
 
 fn damaged(what: &'static str) -> DecodeError {
-    DecodeError { what, reason: "the bytes are not its own".to_owned() }
+    DecodeError { what, reason: "invalid encoding".to_owned() }
 }

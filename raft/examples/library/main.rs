@@ -4,7 +4,7 @@
 //! the feed. `cargo run -p rotabase-raft --example library` lends a book, reopens the node and finds the book still
 //! lent.
 
-#![expect(clippy::print_stdout, reason = "an example prints what it does")]
+#![expect(clippy::print_stdout, reason = "the example prints its results")]
 
 mod loans;
 
@@ -32,7 +32,7 @@ const DEADLINE: Duration = Duration::from_secs(10);
 struct WallClock;
 
 impl Clock for WallClock {
-    #[expect(clippy::disallowed_methods, reason = "this is where time is passed in")]
+    #[expect(clippy::disallowed_methods, reason = "the example supplies the real clock")]
     fn now_microseconds(&self) -> i64 {
         const UNIX_TO_2000_SECONDS: u64 = 946_684_800;
         let y2000 = SystemTime::UNIX_EPOCH + Duration::from_secs(UNIX_TO_2000_SECONDS);

@@ -172,7 +172,7 @@ pub async fn join(
 ) -> io::Result<Admission> {
     match ask(seed, security, &Admin::Join { address, token }).await? {
         Ok(AdminAnswer::Admitted(admission)) => Ok(admission),
-        Ok(_) => Err(io::Error::other("it gave another answer")),
+        Ok(_) => Err(io::Error::other("unexpected response from the other node")),
         Err(refusal) => Err(io::Error::other(refusal)),
     }
 }
@@ -196,7 +196,7 @@ impl Guests for AdminService {
         let cluster = self.cluster.upgrade();
         Box::pin(async move {
             let answer = match (cluster, unpack::<Admin>(&question)) {
-                (None, _) => Err("the node is closing".to_owned()),
+                (None, _) => Err("the node is shutting down".to_owned()),
                 (_, Err(error)) => Err(error.to_string()),
                 (Some(cluster), Ok(question)) => cluster.answer(question).await,
             };
@@ -208,7 +208,7 @@ impl Guests for AdminService {
 impl Inner {
     async fn answer(&self, question: Admin) -> Result<AdminAnswer, String> {
         if let Some(claim) = self.claimed.get().filter(|_| question != Admin::Status) {
-            return Err(format!("{claim}, and has lost its data: ask another node"));
+            return Err(format!("{claim}, but this node has lost its data: use another node"));
         }
         // The log of a rolled-back node must not serve as the source of a repair.
         if let Some(rollback) = self.network.rollback().filter(|_| question != Admin::Status) {
@@ -225,7 +225,7 @@ impl Inner {
                 if let Some(shard) = status.needs(machine) {
                     let voters = shard.voters.len();
                     return Err(format!(
-                        "a shard with {voters} voters would have no majority without node {machine}: drain it first"
+                        "a shard with {voters} voters would lose its quorum without node {machine}: drain the node first"
                     ));
                 }
                 // Transfer its leaderships first, so that clients need not wait for elections.
@@ -260,7 +260,8 @@ impl Inner {
         self.run(Command::Admit(member)).await?;
         let state = self.view.state();
         let admitted = state.members.iter().find(|(_, member)| member.token == token);
-        let (machine, _) = admitted.ok_or_else(|| "it was admitted and is gone".to_owned())?;
+        let (machine, _) =
+            admitted.ok_or_else(|| "the node was admitted but is no longer a member".to_owned())?;
         let members =
             state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect();
         let (cluster, shards) = self.network.identity();
@@ -347,7 +348,7 @@ impl Codec for Admin {
             },
             9 => Self::Condition,
             10 => Self::Rows { shard: Codec::get(from)?, from: LogIndex::get(from)? },
-            kind => return Err(from.error(format!("{kind} is nothing that can be asked"))),
+            kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }
 }
@@ -382,7 +383,7 @@ impl Codec for AdminAnswer {
             3 => Self::Status(Codec::get(from)?),
             4 => Self::Condition(Codec::get(from)?),
             5 => Self::Rows(Codec::get(from)?),
-            kind => return Err(from.error(format!("{kind} is no answer"))),
+            kind => return Err(from.error(format!("unknown response type {kind}"))),
         })
     }
 }

@@ -47,7 +47,7 @@ impl Inner {
             let own = self.network.identity().0;
             tracing::error!(
                 cluster = %own,
-                "{claim}: this node was started on an empty directory and without --join, so it has founded a cluster of its own; it takes no statements"
+                "{claim}: this node was started on an empty directory without --join, so it bootstrapped a new cluster and cannot accept statements"
             );
         }
         self.retire_data();

@@ -43,7 +43,7 @@ impl Inner {
                 let has_heard = self.compare_once().await;
                 if !has_heard && self.standing.yields() && started.elapsed() > PATIENCE_AT_START {
                     tracing::warn!(
-                        "no other node tells the time: whether the clock is right is unknown"
+                        "could not check the clock: no other node has reported its time"
                     );
                     self.standing.compare(&[]);
                 }
@@ -76,10 +76,10 @@ impl Inner {
         match self.standing.compare(&told) {
             Some(true) => tracing::error!(
                 seconds = seconds(),
-                "the clock is ahead of the other nodes' by so many seconds, or behind them: this node leads nothing until that is mended"
+                "the clock offset from the other nodes is too large; this node will not lead any shard until its clock is corrected"
             ),
             Some(false) => {
-                tracing::info!(seconds = seconds(), "the clock agrees with the other nodes'");
+                tracing::info!(seconds = seconds(), "the clock is in sync with the other nodes");
             }
             None => {}
         }

@@ -56,7 +56,7 @@ fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<Lost> {
 }
 
 async fn stand<D: Domain>(shard: Arc<Shard<D>>, machine: MachineId, lost: Lost, pause: Duration) {
-    tracing::info!(shard = shard.id.0, %machine, "standing for election: the leader's process has ended");
+    tracing::info!(shard = shard.id.0, %machine, "starting an election: the leader's process has ended");
     let Some(replica) = shard.group.raft() else { return };
     // Simulate a transfer from the leader to itself. This ends its lease on this replica if its vote is still current.
     let handed = TransferLeaderRequest::new(lost.vote, lost.leader, None);
@@ -166,7 +166,7 @@ mod tests {
                 {
                     return (leader, term);
                 }
-                assert!(tokio::time::Instant::now() < until, "nobody leads: {known:?}");
+                assert!(tokio::time::Instant::now() < until, "no leader was elected: {known:?}");
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }

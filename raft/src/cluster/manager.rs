@@ -215,7 +215,7 @@ pub(super) async fn tend<D: Domain>(
 
 async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: Step) {
     let Some(raft) = shard.group.raft() else { return };
-    tracing::info!(shard = shard.id.0, ?step, "changing the replicas");
+    tracing::info!(shard = shard.id.0, ?step, "changing shard membership");
     // The replica is about to have peers, so it needs heartbeats and election timeouts.
     raft.runtime_config().tick(true);
     let change = async {
@@ -237,9 +237,9 @@ async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: Step) {
     match tokio::time::timeout(CHANGE_TIMEOUT, change).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
-            tracing::info!(shard = shard.id.0, %error, "could not change the replicas");
+            tracing::info!(shard = shard.id.0, %error, "could not change shard membership");
         }
-        Err(_) => tracing::info!(shard = shard.id.0, "changing the replicas takes long"),
+        Err(_) => tracing::info!(shard = shard.id.0, "shard membership change is slow"),
     }
 }
 
@@ -274,7 +274,7 @@ pub(super) async fn balance<D: Domain>(
             .min_by_key(|machine| led.get(machine).copied().unwrap_or(0));
         let Some(to) = other else { continue };
         if led.get(&to).copied().unwrap_or(0) + uneven <= own {
-            tracing::info!(shard = shard.id.0, %to, "handing over the leadership");
+            tracing::info!(shard = shard.id.0, %to, "transferring leadership");
             return node.transfer_here(shard.id, to).await.is_ok();
         }
     }

@@ -68,7 +68,7 @@ pub(super) async fn logged_rows<D: Domain>(
     from: LogIndex,
 ) -> Result<LoggedRows, String> {
     if shard.0 >= node.shards() {
-        return Err(format!("there is no shard {shard}"));
+        return Err(format!("shard {shard} does not exist"));
     }
     let log = Arc::clone(&node.inner.log);
     let read = move || {
@@ -134,11 +134,11 @@ impl OtherMembers {
             let asked = ask(address, &*self.security, &question);
             let why = match self.runtime.block_on(asked) {
                 Ok(Ok(AdminAnswer::Rows(rows))) => return Ok(rows),
-                Ok(Ok(_)) => "it gave another answer".to_owned(),
+                Ok(Ok(_)) => "unexpected response from the other node".to_owned(),
                 Ok(Err(refusal)) => refusal,
                 Err(error) => error.to_string(),
             };
-            tracing::warn!(%machine, address, shard = shard.0, why, "waiting for rows of the log");
+            tracing::warn!(%machine, address, shard = shard.0, why, "waiting for log entries from other nodes");
             if self.wanted.strong_count() == 0 {
                 return Err(StoreError::Io("the node was stopped".to_owned()));
             }

@@ -81,7 +81,7 @@ pub const CONTROL_SPACE: u8 = 1;
 const TEND_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The consequences of removal, as logged by a removed node.
-const REMOVED: &str = "it takes no writes, and what it shows grows old";
+const REMOVED: &str = "it rejects writes and its data is no longer updated";
 
 /// The timeout of a command to the system shard.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -183,7 +183,7 @@ impl<D: Domain> Tended for Node<D> {
                 if let Some(other) = other.filter(|_| leads)
                     && let Err(error) = self.transfer_here(status.shard, other).await
                 {
-                    tracing::info!(shard = status.shard.0, %error, "could not hand over a shard");
+                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
                 }
             }
         }
@@ -213,7 +213,7 @@ impl<D: Domain> Tended for Node<D> {
                 if let Some(other) = other.filter(|_| led)
                     && let Err(error) = self.transfer_leader(status.shard, other).await
                 {
-                    tracing::info!(shard = status.shard.0, %error, "could not hand over a shard");
+                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
                 }
             }
         }
@@ -223,7 +223,7 @@ impl<D: Domain> Tended for Node<D> {
     fn transfer(&self, shard: ShardId, to: MachineId) -> BoxFuture<'_, Result<(), String>> {
         async move {
             if shard.0 >= self.shards() {
-                return Err(format!("there is no shard {shard}"));
+                return Err(format!("shard {shard} does not exist"));
             }
             self.transfer_leader(shard, to).await.map_err(|error| error.to_string())
         }
@@ -478,7 +478,7 @@ impl Inner {
                 if moved {
                     let here = Command::Move(self.machine.id, self.machine.address.clone());
                     if let Err(error) = self.execute(here).await {
-                        tracing::warn!(%error, "could not tell the others where this node is now");
+                        tracing::warn!(%error, "could not announce this node's new address to the cluster");
                     }
                     // Give a committed address change time to replicate here before retrying.
                     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -511,7 +511,7 @@ impl Inner {
         }
         let (_, shards) = self.network.identity();
         if let Err(error) = self.execute(Command::CountShards(shards)).await {
-            tracing::info!(%error, "could not note how many shards there are");
+            tracing::info!(%error, "could not record the number of shards");
         }
     }
 

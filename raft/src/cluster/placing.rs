@@ -116,7 +116,8 @@ fn balance(shards: &mut [Voters], eligible: &Voters) {
             return;
         }
         let moved = shards.iter_mut().find(|it| it.contains(&most) && !it.contains(&least));
-        let voters = moved.expect("who votes in more shards votes in one that the other does not");
+        let voters =
+            moved.expect("the node with more shards votes in a shard that the other node lacks");
         voters.remove(&most);
         voters.insert(least);
         loads.entry(most).and_modify(|load| *load -= 1);

@@ -186,8 +186,8 @@ mod tests {
         assert!(!wrong(&[]) && !wrong(&[0, 0]) && !wrong(&[30_000_000, -30_000_000]));
         assert!(wrong(&[YEAR, YEAR + 5]) && wrong(&[-YEAR, -YEAR]));
         assert!(!wrong(&[YEAR, 0]), "the other one is wrong");
-        assert!(!wrong(&[YEAR]), "of two, nobody knows");
-        assert!(!wrong(&[YEAR, -YEAR]), "nobody agrees with anybody");
+        assert!(!wrong(&[YEAR]), "two nodes cannot determine which clock is wrong");
+        assert!(!wrong(&[YEAR, -YEAR]), "no two clocks agree");
         assert!(wrong(&[YEAR, YEAR, YEAR, 0]), "three of five");
         assert!(!wrong(&[YEAR, YEAR, 0, 0]), "two of five");
     }
@@ -200,7 +200,7 @@ mod tests {
             standing.steady(microseconds)
         };
         assert_eq!(now(YEAR + 1_000_000), YEAR + 1_000_000);
-        assert!(now(3 * YEAR) < YEAR + HOUR, "it goes on from where it was");
+        assert!(now(3 * YEAR) < YEAR + HOUR, "the clock continues from its previous value");
         assert_eq!(standing.compare(&[(-2 * YEAR, false), (-2 * YEAR, true)]), Some(true));
         assert!(standing.yields() && standing.others_have_room() && standing.others_are_full());
         assert!(standing.offset_microseconds() == 2 * YEAR && now(3 * YEAR) < YEAR + HOUR);

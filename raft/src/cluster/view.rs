@@ -86,11 +86,11 @@ async fn follow(view: std::sync::Weak<View>, mut subscription: Subscription) {
                 }
             }
             Err(StoreError::Io(error)) => {
-                tracing::warn!(%error, "the cluster's events could not be read");
+                tracing::warn!(%error, "could not read the cluster events");
                 tokio::time::sleep(READ_RETRY).await;
             }
             Err(error) => {
-                tracing::error!(%error, "the cluster's state cannot be read");
+                tracing::error!(%error, "could not read the cluster state");
                 return;
             }
         }

@@ -135,7 +135,7 @@ impl NodeFeed {
     }
 
     fn shard(&self, shard: ShardId) -> &Mutex<ShardFeed> {
-        self.shards.get(usize::from(shard.0)).expect("a shard of this node")
+        self.shards.get(usize::from(shard.0)).expect("the shard exists on this node")
     }
 
     /// Returns whether the entries after `after` can be read without disk I/O.
@@ -147,7 +147,7 @@ impl NodeFeed {
 
 impl Feed for NodeFeed {
     fn shards(&self) -> u16 {
-        u16::try_from(self.shards.len()).expect("at most SHARDS_MAX")
+        u16::try_from(self.shards.len()).expect("the shard count is at most SHARDS_MAX")
     }
 
     fn committed(&self, shard: ShardId) -> LogIndex {
@@ -243,7 +243,7 @@ impl ShardFeed {
         committed: LogIndex,
         bytes_max: usize,
     ) {
-        assert!(committed >= self.committed, "the feed only grows");
+        assert!(committed >= self.committed, "the feed position never decreases");
         for published in entries {
             assert!(
                 published.entry.index > self.committed || self.committed == LogIndex(0),
@@ -255,7 +255,7 @@ impl ShardFeed {
         self.voids.extend(voids);
         self.committed = committed;
         while self.bytes > bytes_max && self.entries.len() > 1 && !planted::has(Bug::FeedKept) {
-            let oldest = self.entries.pop_front().expect("there are entries");
+            let oldest = self.entries.pop_front().expect("the list of entries is not empty");
             self.bytes -= oldest.bytes;
             self.recent_after = oldest.entry.index;
         }

@@ -46,7 +46,7 @@ impl RowSubscription {
         self.published.borrow_and_update();
         for _ in 0..self.next.len() {
             let at = self.turn % self.next.len();
-            let shard = ShardId(u16::try_from(at).expect("at most SHARDS_MAX"));
+            let shard = ShardId(u16::try_from(at).expect("the shard count is at most SHARDS_MAX"));
             let rows = read(&self.feed, shard, self.next[at]).await?;
             self.turn = at + 1;
             if let Some(last) = rows.last() {

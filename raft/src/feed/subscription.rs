@@ -67,7 +67,7 @@ impl Subscription {
         self.published.borrow_and_update();
         for _ in 0..self.after.len() {
             let at = self.next % self.after.len();
-            let shard = ShardId(u16::try_from(at).expect("at most SHARDS_MAX"));
+            let shard = ShardId(u16::try_from(at).expect("the shard count is at most SHARDS_MAX"));
             loop {
                 let mut entries = Vec::new();
                 let read = read(&self.feed, shard, self.after[at], &mut entries).await?;

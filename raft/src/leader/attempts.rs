@@ -209,7 +209,7 @@ impl<D: Domain> LeaderTask<D> {
         self.attempts.prepared.insert(attempt, part);
         self.attempts.seized = true;
         self.shard.orphans.lock().insert(attempt, open.deciding);
-        tracing::info!(shard = self.shard.id.0, %attempt, "a transaction waits for its outcome");
+        tracing::info!(shard = self.shard.id.0, %attempt, "a prepared transaction is waiting for its outcome");
         Ok(())
     }
 
@@ -313,7 +313,7 @@ impl<D: Domain> LeaderTask<D> {
                 self.confirm(timestamp, vec![Answer::Decision { verdict, reply }]);
             }
             Err(error) => {
-                tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a decision");
+                tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a transaction decision");
                 // The requester may have gone.
                 let _ = reply.send(DecisionAnswer::Unknown);
             }
@@ -360,10 +360,10 @@ impl<D: Domain> LeaderTask<D> {
     /// releases its reservations.
     fn take_only_entry(&mut self, write: WriteId, timestamp: Timestamp) -> Option<EntryBuilder> {
         let StatementPart { draft, entries, early, .. } = self.parts.remove(&write)?;
-        assert!(early.is_none(), "what is prepared is not stored with the decision");
+        assert!(early.is_none(), "a prepared part is not stored with the decision");
         let mut entries = entries.into_entries().into_iter();
         let entry = entries.next().unwrap_or_default();
-        assert!(entries.next().is_none(), "a part of several entries is prepared");
+        assert!(entries.next().is_none(), "a part that spans several entries is always prepared");
         let sequence = self.speculation.sequence();
         self.note_times(timestamp, sequence, draft.ids().into_iter());
         self.speculation.accept(draft, sequence);
@@ -414,7 +414,7 @@ impl<D: Domain> LeaderTask<D> {
         };
         let PreparedPart { write, draft, events, .. } = part;
         if verdict.commit {
-            assert_eq!(prepares.len(), events.len(), "what commits was prepared as a whole");
+            assert_eq!(prepares.len(), events.len(), "a committing transaction is fully prepared");
             let others = u64::try_from(prepares.len() - 1).expect("a usize fits 64 bits");
             let sequence = self.speculation.sequence() + others;
             self.note_times(verdict.timestamp, sequence, draft.ids().into_iter());

@@ -79,7 +79,7 @@ impl Batching {
     /// Counts statements as no longer in flight, after success or failure.
     pub(crate) fn ended(&self, statements: usize) {
         let mut counts = self.counts.lock();
-        assert!(statements <= counts.under_way, "a statement ends once");
+        assert!(statements <= counts.under_way, "a statement completes only once");
         counts.under_way -= statements;
         if counts.under_way == 0 {
             self.release(&mut counts);
@@ -108,7 +108,7 @@ impl Counts {
     fn take(&mut self, shard: ShardId) -> BatchState {
         let state = std::mem::replace(&mut self.shards[usize::from(shard.0)], BatchState::None);
         if let BatchState::Waiting(statements) = state {
-            assert!(statements <= self.gathered, "what waits has gathered");
+            assert!(statements <= self.gathered, "waiting statements are counted as gathered");
             self.gathered -= statements;
         }
         state
@@ -151,7 +151,10 @@ mod tests {
         let batching = Batching::new(3);
         batching.proposed(4);
         assert!(!batching.may_propose(ShardId(0), 2));
-        assert!(!batching.may_propose(ShardId(0), 3), "what it had before counts once");
+        assert!(
+            !batching.may_propose(ShardId(0), 3),
+            "a shard's earlier statements are counted only once"
+        );
         assert!(batching.may_propose(ShardId(1), 1));
         assert!(is_woken(&batching, ShardId(0)));
         batching.proposed(1);

@@ -202,7 +202,7 @@ impl<D: Domain> LeaderTask<D> {
     async fn take_over(&mut self, leader: LeaderId) -> Readiness {
         self.begin_leading(leader);
         if let Err(error) = self.recover_attempts().await {
-            tracing::error!(shard = self.shard.id.0, %error, "could not take up what was prepared");
+            tracing::error!(shard = self.shard.id.0, %error, "could not recover prepared transactions");
             self.let_others_lead().await;
             return Readiness::Closed;
         }
@@ -216,7 +216,10 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     fn begin_leading(&mut self, leader: LeaderId) {
-        assert!(self.entry.is_empty() && self.answers.is_empty(), "nothing is left undecided");
+        assert!(
+            self.entry.is_empty() && self.answers.is_empty(),
+            "no transaction is left undecided"
+        );
         let sequence = self.shard.applied.lock().entries;
         if !planted::has(Bug::SpeculationKept) {
             self.speculation.reset(sequence);
@@ -265,7 +268,7 @@ impl<D: Domain> LeaderTask<D> {
             let applied = self.shard.applied.lock().entries;
             assert!(
                 self.sole.is_none() || applied <= self.speculation.sequence(),
-                "a sole voter applies only what was proposed here"
+                "a sole voter applies only its own proposals"
             );
             self.speculation.settle(applied);
         }

@@ -408,7 +408,7 @@ impl<D: Domain> LeaderTask<D> {
         let proposed = replica.write(entry).with_leader(leader).responder(responder).await;
         if let Err(error) = proposed {
             // The proposal was dropped, which has sent its responses.
-            tracing::debug!(shard = self.shard.id.0, %error, "could not propose");
+            tracing::debug!(shard = self.shard.id.0, %error, "could not propose a log entry");
         }
     }
 

@@ -87,7 +87,7 @@ impl PartProgress {
             }
             Ending::Unknown => state.outcome.unknown = true,
         }
-        assert!(state.unfinished > 0, "each entry ends once");
+        assert!(state.unfinished > 0, "each entry completes only once");
         state.unfinished -= 1;
         if state.unfinished == 0
             && let Some(reply) = state.reply.take()

@@ -101,7 +101,8 @@ impl<D: Domain> LeaderTask<D> {
             Ok(Decided { versions, emitted }) => {
                 self.prepare_early(leader, timestamp, (attempt, deciding), &mut part).await;
                 let early = part.early.as_ref().map_or(0, |early| early.events.len());
-                let entries = u32::try_from(early + part.entries.count()).expect("they are long");
+                let entries = u32::try_from(early + part.entries.count())
+                    .expect("the entry count fits 32 bits");
                 let bytes = part.entries.bytes() + part.draft.bytes();
                 Ok(PartDecided { versions, emitted, bytes, entries, prepared: early > 0 })
             }
@@ -212,7 +213,7 @@ impl<D: Domain> LeaderTask<D> {
         let Some(StatementPart { draft, entries, early, after }) = self.parts.remove(&write) else {
             return self.refuse_part(write, reply);
         };
-        assert!(early.is_none(), "what is prepared is decided and concluded");
+        assert!(early.is_none(), "a prepared part is decided and concluded");
         let timestamp = self.shard.clock.tick_after(after);
         let mut entries = entries.into_entries().into_iter();
         let answer = Answer::Part(PartProgress::new(1, reply));

@@ -300,7 +300,7 @@ impl<D: Domain> Proposal<D> {
         }
         let statements = self.pipeline.statements.fetch_sub(self.statements, Ordering::AcqRel);
         let unfinished = self.pipeline.unfinished.fetch_sub(1, Ordering::AcqRel);
-        assert!(statements >= self.statements && unfinished > 0, "a proposal ends once");
+        assert!(statements >= self.statements && unfinished > 0, "a proposal completes only once");
         let Pipeline { batching, shard, .. } = &*self.pipeline;
         batching.ended(if self.paced { self.statements } else { 0 });
         batching.wake(*shard).notify_one();

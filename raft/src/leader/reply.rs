@@ -33,7 +33,7 @@ pub(crate) const QUEUE_COMMANDS_MAX: usize = 65_536;
 #[derive(Debug)]
 #[expect(
     clippy::large_enum_variant,
-    reason = "most jobs are statements: none is to cost an allocation"
+    reason = "most jobs are statements, and boxing them would cost an allocation each"
 )]
 pub(crate) enum Job<D: Domain> {
     /// Decide and store a statement whose aggregates are all in this shard.

@@ -105,7 +105,10 @@ impl<D: Domain> LeaderTask<D> {
         };
         let read = crate::runtime::spawn_blocking(read).await;
         let mut floors: Floors<D> = read.map_err(|error| StoreError::Io(error.to_string()))??;
-        #[expect(clippy::iter_over_hash_type, reason = "each takes the later time, in any order")]
+        #[expect(
+            clippy::iter_over_hash_type,
+            reason = "each update keeps the later time, so the order is irrelevant"
+        )]
         for (id, (_, ahead)) in &self.times.ahead {
             let floor = floors.entry(id.clone()).or_default();
             *floor = (*floor).max(*ahead);

@@ -29,10 +29,7 @@ pub struct Claim {
 impl fmt::Display for Claim {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { cluster, machine, caller } = self;
-        write!(
-            f,
-            "this is the address of node {machine} of cluster {cluster}, says its node {caller}"
-        )
+        write!(f, "node {caller} of cluster {cluster} expects node {machine} at this address")
     }
 }
 

@@ -100,12 +100,12 @@ pub(super) async fn read(
     }
     // Grow the buffer as bytes arrive, because the length is untrusted.
     let mut sealed = Vec::with_capacity(length.min(FRAME_BYTES_FULL));
-    let wanted = u64::try_from(length).expect("it was 32 bits");
+    let wanted = u64::try_from(length).expect("the length was read from 32 bits");
     from.take(wanted).read_to_end(&mut sealed).await?;
     if sealed.len() < length {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    let body = unseal(&[], &sealed).ok_or_else(|| malformed("a frame has the wrong checksum"))?;
+    let body = unseal(&[], &sealed).ok_or_else(|| malformed("frame has an invalid checksum"))?;
     let length = body.len();
     sealed.truncate(length);
     Ok(Bytes::from(sealed))

@@ -119,7 +119,7 @@ impl Codec for Purpose {
             1 => Self::Control,
             2 => Self::Data,
             3 => Self::Guest,
-            purpose => return Err(from.error(format!("{purpose} is no purpose"))),
+            purpose => return Err(from.error(format!("unknown connection purpose {purpose}"))),
         })
     }
 }
@@ -202,7 +202,10 @@ pub(super) async fn welcome(
         let mut magic = [0; MAGIC.len()];
         connection.read_exact(&mut magic).await?;
         if magic != MAGIC {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "no node of a cluster"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "the other side is not a cluster node",
+            ));
         }
         let version = connection.read_u16().await?;
         let hello = frame::read(connection, GREETING_BYTES_MAX).await?;

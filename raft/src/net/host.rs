@@ -55,19 +55,19 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
         match accepted {
             Ok((socket, from)) => {
                 let Ok(place) = Arc::clone(&room).try_acquire_owned() else {
-                    tracing::warn!(%from, "too many connections between machines");
+                    tracing::warn!(%from, "too many peer connections");
                     continue;
                 };
                 let shared = Arc::clone(&shared);
                 connections.spawn(async move {
                     let _place = place;
                     if let Err(error) = serve(&shared, socket).await {
-                        tracing::debug!(%from, %error, "a connection has ended");
+                        tracing::debug!(%from, %error, "peer connection closed");
                     }
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "could not take a connection");
+                tracing::warn!(%error, "could not accept a peer connection");
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         }
@@ -110,7 +110,7 @@ async fn serve_guest(shared: &Arc<Shared>, mut connection: Connection) -> io::Re
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
     let question = match frame::messages(&body)?.as_slice() {
         [message] if message.kind == kind::CALL => body.slice_ref(message.payload),
-        _ => return Err(malformed("a guest asks one question")),
+        _ => return Err(malformed("a non-member may send only one request")),
     };
     let Some(guests) = shared.guests.get() else { return Ok(()) };
     let answer = guests.answer(question).await;
@@ -142,7 +142,7 @@ impl Visit {
             let read = tokio::time::timeout(SILENCE_MAX, frame::read(reading, FRAME_BYTES_MAX));
             let body = read.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
             if !self.shared.hears(self.from) {
-                return Err(io::Error::other("it is no member any more"));
+                return Err(io::Error::other("the peer is no longer a cluster member"));
             }
             if let Some(rollback) = self.shared.rollback.detected() {
                 return Err(io::Error::other(rollback.to_string()));
@@ -193,7 +193,7 @@ impl Visit {
                 self.run(id, answer, true);
                 Ok(())
             }
-            kind => Err(from.error(format!("{kind} is no kind of message"))),
+            kind => Err(from.error(format!("unknown message type {kind}"))),
         }
     }
 

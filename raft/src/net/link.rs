@@ -238,7 +238,9 @@ impl Link {
             outbox: Outbox::default(),
             traffic,
             waiting: Mutex::default(),
-            room: Arc::new(Semaphore::new(usize::try_from(APPEND_BYTES_MAX).expect("32 bits"))),
+            room: Arc::new(Semaphore::new(
+                usize::try_from(APPEND_BYTES_MAX).expect("the value fits 32 bits"),
+            )),
             heard: Mutex::new(tokio::time::Instant::now()),
         });
         *self.live.lock() = Some(Arc::clone(&live));
@@ -397,7 +399,7 @@ impl Live {
             };
             for message in messages {
                 if !self.hand_out(&message, body.slice_ref(message.payload)) {
-                    let why = format!("kind {} is no answer that was asked for", message.kind);
+                    let why = format!("unexpected response type {}", message.kind);
                     return io::Error::new(io::ErrorKind::InvalidData, why);
                 }
             }

@@ -49,7 +49,7 @@ impl Codec for LeaderId {
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         let term = u64::get(from)?;
         if term >= TERM_END {
-            return Err(from.error(format!("{term} is too high for a term")));
+            return Err(from.error(format!("term {term} is out of range")));
         }
         Ok(Self { term, node_id: ReplicaId(Codec::get(from)?) })
     }
@@ -99,7 +99,7 @@ impl Codec for RaftEntry {
             0 => RowKind::Blank,
             1 => RowKind::Events,
             2 => RowKind::Membership,
-            kind => return Err(from.error(format!("{kind} is no kind of row"))),
+            kind => return Err(from.error(format!("unknown log entry kind {kind}"))),
         };
         let payload = Bytes::copy_from_slice(from.bytes()?);
         entry_of(LogRow { index, leader, kind, payload })
@@ -121,7 +121,7 @@ impl Codec for AppendEntriesRequest<TypeConfig> {
         let first = prev_log_id.map_or(0, |prev| prev.index + 1);
         let consecutive = (first..).zip(&entries).all(|(index, it)| it.log_id.index == index);
         if !consecutive {
-            return Err(from.error("entries do not follow each other"));
+            return Err(from.error("log entries are not consecutive"));
         }
         Ok(Self { vote, prev_log_id, entries, leader_commit })
     }
@@ -149,7 +149,7 @@ impl Codec for AppendEntriesResponse<TypeConfig> {
             1 => Self::PartialSuccess(Codec::get(from)?),
             2 => Self::Conflict,
             3 => Self::HigherVote(Codec::get(from)?),
-            kind => return Err(from.error(format!("{kind} is no answer to an append"))),
+            kind => return Err(from.error(format!("unknown append response type {kind}"))),
         })
     }
 }
@@ -181,7 +181,7 @@ impl Codec for Streamed {
             0 => Ok(Codec::get(from)?),
             1 => Err(StreamAppendError::Conflict(Codec::get(from)?)),
             2 => Err(StreamAppendError::HigherVote(Codec::get(from)?)),
-            kind => return Err(from.error(format!("{kind} is no answer to a stream"))),
+            kind => return Err(from.error(format!("unknown stream response type {kind}"))),
         }))
     }
 }
@@ -263,7 +263,7 @@ impl Codec for Transferred {
                 expected: Codec::get(from)?,
                 actual: Codec::get(from)?,
             }),
-            kind => return Err(from.error(format!("{kind} is no answer to a transfer"))),
+            kind => return Err(from.error(format!("unknown transfer response type {kind}"))),
         }))
     }
 }

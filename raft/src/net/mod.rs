@@ -369,7 +369,7 @@ impl Shared {
         let mut removed = false;
         let reason = if theirs != ours {
             self.note_claim(hello);
-            format!("this node is of cluster {ours}, not {theirs}")
+            format!("this node belongs to cluster {ours}, not {theirs}")
         } else if hello.shards != self.shards {
             format!("the cluster has {} shards, not {}", self.shards, hello.shards)
         } else if hello.to != here {
@@ -379,7 +379,7 @@ impl Shared {
         } else if !self.hears(from) {
             // A higher id may belong to a new member whose admission has not replicated here yet.
             removed = from.0 <= self.last.load(Ordering::Acquire);
-            format!("node {from} is no member of the cluster")
+            format!("node {from} is not a member of the cluster")
         } else {
             return None;
         };
@@ -481,7 +481,7 @@ impl Space {
             let answer = tokio::time::timeout(ttl, asked.answer()).await.map_err(|_| {
                 RPCError::Timeout(Timeout { action: what, id: from, target: to, timeout: ttl })
             })?;
-            let answer = answer.ok_or_else(|| unreachable("it has failed"))?;
+            let answer = answer.ok_or_else(|| unreachable("the replica has failed"))?;
             unpack(&answer).map_err(|error| unreachable(&error.to_string()))
         })
     }
@@ -549,7 +549,7 @@ impl Transport for Space {
         Box::pin(async move {
             let live = live.ok_or_else(|| unreachable("not connected"))?;
             let (id, answers) =
-                live.open_stream().map_err(|_| unreachable("the connection is lost"))?;
+                live.open_stream().map_err(|_| unreachable("the connection was lost"))?;
             let window = Arc::new(Semaphore::new(STREAM_WINDOW));
             let pump =
                 tokio::spawn(pump(Arc::clone(&live), id, address, requests, Arc::clone(&window)));

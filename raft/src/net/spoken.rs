@@ -47,7 +47,7 @@ impl Spoken {
                 let value = pack(&Vec::from_iter(changes.borrow_and_update().clone()));
                 let record = |done| WriteTask::Meta { shard, name: RECORD, value, done };
                 if let Err(error) = submit_and_wait(&*log, record).await {
-                    tracing::debug!(%error, "could not record what members speak");
+                    tracing::debug!(%error, "could not record the protocol versions of the members");
                 }
             }
         });

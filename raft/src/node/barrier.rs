@@ -124,7 +124,7 @@ impl<D: Domain> Node<D> {
         // far ahead.
         if !self.inner.clock.observe(instant) {
             tracing::warn!(
-                "an instant is asked for that is still to come here: the clocks of two nodes differ"
+                "the requested timestamp is in this node's future: the clocks of two nodes differ"
             );
             return Err(WriteError::Unavailable {
                 shard: shards.first().copied().unwrap_or_default(),

@@ -91,7 +91,7 @@ impl Follower {
         for row in rows.drain(..rows.partition_point(|row| row.index < next)) {
             if read_row(&*self.log, shard, row.index)? != row {
                 return Err(StoreError::Incompatible(format!(
-                    "shard {shard} has another row {} there than here",
+                    "log entry {} of shard {shard} differs between the upstream and this replica",
                     row.index.0
                 )));
             }
@@ -102,7 +102,7 @@ impl Follower {
         if !consecutive {
             let next = self.next(shard).0;
             return Err(StoreError::Incompatible(format!(
-                "rows of shard {shard} do not follow each other: {next} is the next"
+                "log entries of shard {shard} are not consecutive: expected entry {next}"
             )));
         }
         // A write failure surfaces in the next task and in the log's health status.
@@ -188,7 +188,7 @@ impl Follower {
     }
 
     fn shard(&self, shard: ShardId) -> &Mutex<Indexer> {
-        self.shards.get(usize::from(shard.0)).expect("a shard of this node")
+        self.shards.get(usize::from(shard.0)).expect("the shard exists on this node")
     }
 }
 
@@ -230,8 +230,11 @@ impl<D: Domain> Node<D> {
     /// Appends committed entries from the source's log, which must continue the local log. Fails unless this node is a
     /// read replica.
     pub async fn append(&self, shard: ShardId, rows: Vec<LogRow>) -> Result<(), StoreError> {
-        let with_vote =
-            || StoreError::Incompatible("a machine with a vote decides itself".to_owned());
+        let with_vote = || {
+            StoreError::Incompatible(
+                "only a read replica can append log entries from an upstream".to_owned(),
+            )
+        };
         self.inner.follower.as_ref().ok_or_else(with_vote)?.append(shard, rows).await
     }
 
@@ -251,7 +254,7 @@ pub fn is_follower(log: &LogStore) -> Result<bool, StoreError> {
 pub(crate) fn refuse_follower(log: &dyn ShardLog) -> Result<(), NodeError> {
     if log.meta(ShardId(0), FOLLOWER)?.is_some() {
         return Err(NodeError::Config(
-            "the data is that of a read replica: start it with --replica-of".to_owned(),
+            "the data directory belongs to a read replica: start it with --replica-of".to_owned(),
         ));
     }
     Ok(())
@@ -265,7 +268,7 @@ async fn mark(log: &dyn ShardLog) -> Result<(), NodeError> {
     }
     if identity::recorded(log, first)?.is_some() || log.last(first).is_some() {
         return Err(NodeError::Config(
-            "the data is that of a database of its own, not of a read replica: start it without --replica-of"
+            "the data directory belongs to a writable database, not a read replica: start it without --replica-of"
                 .to_owned(),
         ));
     }

@@ -39,15 +39,19 @@ impl<D: Domain> Node<D> {
     pub fn memory_report(&self) -> Vec<MemoryUse> {
         let open = self.inner.open_writes.load(Ordering::Acquire);
         let mut all =
-            vec![MemoryUse { what: "statements in pieces", held: open, limit: WRITES_MAX }];
+            vec![MemoryUse { what: "open multi-part statements", held: open, limit: WRITES_MAX }];
         let (feed, limit) = self.inner.feed.recent_bytes();
-        all.push(MemoryUse { what: "bytes of the newest entries of a shard", held: feed, limit });
+        all.push(MemoryUse { what: "cached log bytes per shard", held: feed, limit });
         for shard in &self.inner.shards {
             let (jobs, commands) = (shard.queue.jobs(), shard.queue.commands());
             let (_, waiting) = shard.reservations.counts();
             all.extend([
-                MemoryUse { what: "jobs of a shard", held: jobs, limit: QUEUE_JOBS_MAX },
-                MemoryUse { what: "commands of these", held: commands, limit: QUEUE_COMMANDS_MAX },
+                MemoryUse { what: "queued jobs per shard", held: jobs, limit: QUEUE_JOBS_MAX },
+                MemoryUse {
+                    what: "queued commands per shard",
+                    held: commands,
+                    limit: QUEUE_COMMANDS_MAX,
+                },
                 MemoryUse { what: "waiters for aggregates", held: waiting, limit: WAITERS_MAX },
             ]);
         }
@@ -86,9 +90,9 @@ impl<D: Domain> Node<D> {
                 all.push(format!("{count} {what}"));
             }
         };
-        note("statements in pieces", self.inner.open_writes.load(Ordering::Acquire));
+        note("open multi-part statements", self.inner.open_writes.load(Ordering::Acquire));
         for shard in &self.inner.shards {
-            note("transactions prepared", shard.applied.lock().prepared.len());
+            note("prepared transactions", shard.applied.lock().prepared.len());
             if shard.leads() {
                 shard.unfinished(&mut note);
             }
@@ -113,11 +117,11 @@ impl<D: Domain> Shard<D> {
 
     fn unfinished(&self, note: &mut impl FnMut(&str, usize)) {
         let (held, waiting) = self.reservations.counts();
-        note("aggregates held", held);
+        note("reserved aggregates", held);
         note("waiters for aggregates", waiting);
         note("orphans", self.orphans.lock().len());
-        note("commands waiting", self.queue.commands());
-        note("parts of statements", self.parts.load(Ordering::Acquire));
+        note("waiting commands", self.queue.commands());
+        note("statement parts", self.parts.load(Ordering::Acquire));
         let part_orders = self.part_orders.lock();
         note("orders", part_orders.orders.len() + part_orders.aborted.len());
     }

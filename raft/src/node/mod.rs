@@ -137,7 +137,7 @@ pub(crate) struct NodeInner<D: Domain> {
 
 impl<D: Domain> NodeInner<D> {
     pub(crate) fn shard(&self, shard: ShardId) -> &Shard<D> {
-        self.shards.get(usize::from(shard.0)).expect("a shard of this node")
+        self.shards.get(usize::from(shard.0)).expect("the shard exists on this node")
     }
 
     /// Refines an error for the client. A remote leader reports a full disk as `Overloaded`, because the protocol has
@@ -217,14 +217,14 @@ impl<D: Domain> Node<D> {
         }
         let log = Arc::clone(&self.inner.log);
         if let Err(error) = crate::runtime::spawn_blocking(move || log.shutdown()).await {
-            tracing::error!(%error, "the log did not close");
+            tracing::error!(%error, "could not close the log");
         }
     }
 
     async fn close_replica(&self, shard: &Shard<D>) {
         self.inner.transport.leave(shard.id, shard.replica_id);
         if let Err(error) = shard.replica_log.save_committed_mark().await {
-            tracing::debug!(shard = shard.id.0, %error, "could not note what is committed");
+            tracing::debug!(shard = shard.id.0, %error, "could not record the commit index");
         }
         shard.group.close(shard.id).await;
     }

@@ -92,7 +92,7 @@ impl<D: Domain> Common<D> {
         config.networked |= config.voters.len() > 1 || config.joins;
         if !config.voters.contains(&config.machine) {
             let machine = &config.machine;
-            return Err(NodeError::Config(format!("machine {machine} is none of the voters")));
+            return Err(NodeError::Config(format!("node {machine} is not a voter")));
         }
         let Environment { store, transport, clock, random } = environment;
         let log = store.log();
@@ -242,7 +242,7 @@ impl<D: Domain> Common<D> {
         match identity::recorded(&*self.log, shard)? {
             Some((replica, machine)) if machine == here => Ok(replica),
             Some((_, machine)) => Err(NodeError::Config(format!(
-                "the data is that of machine {machine}, but this is machine {here}"
+                "the data directory belongs to node {machine}, but this is node {here}"
             ))),
             None => Ok(identity::claim(&*self.log, shard, here).await?),
         }
@@ -317,9 +317,11 @@ async fn wait_until_leading<D: Domain>(node: &Node<D>) -> Result<(), NodeError> 
             return Err(NodeError::Store(failure));
         }
         if tokio::time::Instant::now() >= until {
-            let late =
-                status.into_iter().find(|status| !status.leading).expect("one is not leading");
-            let reason = late.error.unwrap_or_else(|| "it was not elected in time".to_owned());
+            let late = status
+                .into_iter()
+                .find(|status| !status.leading)
+                .expect("at least one shard has no leader");
+            let reason = late.error.unwrap_or_else(|| "leader election timed out".to_owned());
             return Err(NodeError::Start { shard: late.shard, reason });
         }
         tokio::time::sleep(Duration::from_millis(1)).await;

@@ -57,7 +57,7 @@ pub async fn found_anew(
 pub fn origins(log: &LogStore) -> Result<Vec<Uuid>, StoreError> {
     let Some(record) = log.meta(ShardId(0), ORIGIN)? else { return Ok(Vec::new()) };
     let unreadable = |error: &dyn std::fmt::Display| {
-        StoreError::Corrupted(format!("what the database was made of cannot be read: {error}"))
+        StoreError::Corrupted(format!("could not read the database's former cluster IDs: {error}"))
     };
     let text = std::str::from_utf8(&record).map_err(|error| unreadable(&error))?;
     text.lines().map(|name| name.parse().map_err(|error| unreadable(&error))).collect()

@@ -45,7 +45,7 @@ macro_rules! encoded_as_number {
     ($($type:ty),*) => {$(
         impl Codec for $type {
             fn put(&self, out: &mut Vec<u8>) {
-                write_unsigned(u64::try_from(*self).expect("at most 64 bits"), out);
+                write_unsigned(u64::try_from(*self).expect("the value has at most 64 bits"), out);
             }
             fn get(from: &mut Reader<'_>) -> Read<Self> {
                 from.unsigned_as()
@@ -98,7 +98,7 @@ macro_rules! encoded_below_the_end {
             fn get(from: &mut Reader<'_>) -> Read<Self> {
                 match u64::get(from)? {
                     number if number < $end => Ok(Self(number)),
-                    number => Err(from.error(format!("{number} is too high"))),
+                    number => Err(from.error(format!("{number} is out of range"))),
                 }
             }
         }
@@ -147,7 +147,7 @@ impl Codec for Metadata {
         let (user, application) = (String::get(from)?, String::get(from)?);
         let flags = from.byte()?;
         if flags & !(CORRELATION | NOTE | UNDOES) != 0 {
-            return Err(from.error(format!("{flags} are no flags of metadata")));
+            return Err(from.error(format!("invalid metadata flags {flags}")));
         }
         let mut text = |flag| (flags & flag != 0).then(|| String::get(from)).transpose();
         let (correlation, note) = (text(CORRELATION)?, text(NOTE)?);
@@ -166,7 +166,7 @@ impl Codec for bool {
         match from.byte()? {
             0 => Ok(false),
             1 => Ok(true),
-            flag => Err(from.error(format!("{flag} is no flag"))),
+            flag => Err(from.error(format!("invalid flag {flag}"))),
         }
     }
 }
@@ -218,7 +218,7 @@ impl Codec for Position {
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         let value = from.signed()?;
-        Self::from_i64(value).ok_or_else(|| from.error(format!("{value} is no position")))
+        Self::from_i64(value).ok_or_else(|| from.error(format!("invalid position {value}")))
     }
 }
 
@@ -348,7 +348,7 @@ impl Codec for DecisionAnswer {
             0 => Ok(Self::Decided { verdict: Codec::get(from)?, position: Codec::get(from)? }),
             1 => Ok(Self::Refused(Codec::get(from)?)),
             2 => Ok(Self::Unknown),
-            kind => Err(from.error(format!("{kind} is no answer to a question for a decision"))),
+            kind => Err(from.error(format!("unknown decision response type {kind}"))),
         }
     }
 }

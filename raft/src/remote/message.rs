@@ -133,7 +133,7 @@ impl<D: Domain> Codec for LockError<D> {
             2 => Self::Full,
             3 => Self::Deadlock,
             4 => Self::Unreachable(Codec::get(from)?),
-            kind => return Err(from.error(format!("{kind} is no answer to who locks rows"))),
+            kind => return Err(from.error(format!("unknown row lock response type {kind}"))),
         })
     }
 }
@@ -259,7 +259,7 @@ impl<D: Domain> Codec for Ask<D> {
                 only_waits: Codec::get(from)?,
             },
             11 => Self::Waits,
-            kind => return Err(from.error(format!("{kind} is nothing that can be asked"))),
+            kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }
 }
@@ -313,7 +313,7 @@ impl Codec for OrderMessage {
                 write: Codec::get(from)?,
                 verdict: Codec::get(from)?,
             },
-            kind => return Err(from.error(format!("{kind} is no order"))),
+            kind => return Err(from.error(format!("unknown order type {kind}"))),
         })
     }
 }
@@ -348,7 +348,7 @@ impl<D: Domain> Codec for WriteError<D> {
             Self::Removed => out.push(10),
             // A remote client only needs to know that nothing was stored, so the storage error is logged here.
             Self::Store(error) => {
-                tracing::error!(%error, "another machine was told that nothing was stored");
+                tracing::error!(%error, "could not store a write forwarded by another node");
                 out.push(7);
             }
         }
@@ -366,7 +366,7 @@ impl<D: Domain> Codec for WriteError<D> {
             8 => Self::Conflict,
             9 => Self::TooLarge,
             10 => Self::Removed,
-            kind => return Err(from.error(format!("{kind} is no error"))),
+            kind => return Err(from.error(format!("unknown error type {kind}"))),
         })
     }
 }
@@ -395,7 +395,7 @@ impl<D: Domain> Codec for PartFailure<D> {
             1 => Self::Refused(Codec::get(from)?, get_refusal::<D>(from)?),
             2 => Self::Mismatch(Codec::get(from)?),
             3 => Self::Other(Codec::get(from)?),
-            kind => return Err(from.error(format!("{kind} is no failure of a part"))),
+            kind => return Err(from.error(format!("unknown part failure type {kind}"))),
         })
     }
 }

@@ -127,7 +127,7 @@ impl RemoteLeader {
         let (answer, machine) = (self.transport.call(self.machine, pack(ask)), self.machine);
         async move {
             unpack(&answer.await?).map_err(|error| {
-                tracing::error!(%machine, %error, "an answer could not be read");
+                tracing::error!(%machine, %error, "could not decode a response from another node");
                 CallFailure::Lost
             })
         }

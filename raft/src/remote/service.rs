@@ -95,7 +95,7 @@ impl<D: Domain> Session for NodeSession<D> {
             }
             Ok(_) => nothing(),
             Err(error) => {
-                tracing::warn!(%error, "a question of another machine could not be read");
+                tracing::warn!(%error, "could not decode a request from another node");
                 nothing()
             }
         }
@@ -233,7 +233,7 @@ impl<D: Domain> NodeSession<D> {
                     OrderMessage::Conclude { attempt, write, verdict } => {
                         Order::Conclude { attempt, write, verdict, reply }
                     }
-                    OrderMessage::Decide { .. } => unreachable!("answered above"),
+                    OrderMessage::Decide { .. } => unreachable!("this request is handled above"),
                 });
                 answer.map(|answer| pack(&answer.ok())).boxed()
             }

@@ -96,7 +96,7 @@ pub fn raft_config(timing: Timing) -> Arc<Config> {
         backoff: "50ms,100ms,200ms..1s".to_owned(),
         ..Config::default()
     };
-    let config = config.validate().expect("a configuration of constants");
+    let config = config.validate().expect("the constant configuration is valid");
     assert_eq!(
         config.enable_leader_restore,
         Some(restores_leaders),

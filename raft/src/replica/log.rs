@@ -281,7 +281,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         Err(io::Error::other(format!(
-            "the log of shard {} is the data and is never purged, not up to {log_id}",
+            "cannot purge the log of shard {} up to {log_id}: the log is the source of truth",
             self.shard
         )))
     }

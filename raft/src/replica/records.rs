@@ -134,7 +134,7 @@ pub fn decode_membership(record: &[u8]) -> Result<Membership, StoreError> {
         let id = MachineId(fields.u32()?);
         let length = usize::try_from(fields.u32()?).expect("32 bits fit a usize");
         let address = std::str::from_utf8(fields.take(length)?)
-            .map_err(|_| fields.corrupted("an address is no text"))?;
+            .map_err(|_| fields.corrupted("address is not valid UTF-8"))?;
         machines.insert(replica, Machine { id, address: address.to_owned() });
     }
     fields.end()?;
@@ -166,7 +166,7 @@ impl<'a> Fields<'a> {
         match fields.u8()? {
             VERSION => Ok(fields),
             version => {
-                Err(StoreError::Incompatible(format!("{what} of unknown version {version}")))
+                Err(StoreError::Incompatible(format!("{what} has unknown version {version}")))
             }
         }
     }
@@ -176,8 +176,10 @@ impl<'a> Fields<'a> {
     }
 
     fn take(&mut self, count: usize) -> Result<&'a [u8], StoreError> {
-        let (taken, rest) =
-            self.rest.split_at_checked(count).ok_or_else(|| self.corrupted("ends too early"))?;
+        let (taken, rest) = self
+            .rest
+            .split_at_checked(count)
+            .ok_or_else(|| self.corrupted("record is truncated"))?;
         self.rest = rest;
         Ok(taken)
     }
@@ -187,15 +189,15 @@ impl<'a> Fields<'a> {
     }
 
     fn u32(&mut self) -> Result<u32, StoreError> {
-        Ok(u32::from_le_bytes(self.take(4)?.try_into().expect("four bytes")))
+        Ok(u32::from_le_bytes(self.take(4)?.try_into().expect("the slice has four bytes")))
     }
 
     fn u64(&mut self) -> Result<u64, StoreError> {
-        Ok(u64::from_le_bytes(self.take(8)?.try_into().expect("eight bytes")))
+        Ok(u64::from_le_bytes(self.take(8)?.try_into().expect("the slice has eight bytes")))
     }
 
     fn end(&self) -> Result<(), StoreError> {
-        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupted("is too long")) }
+        if self.rest.is_empty() { Ok(()) } else { Err(self.corrupted("record has trailing bytes")) }
     }
 }
 

@@ -167,7 +167,7 @@ impl<D: Domain> SoleVoter<D> {
             }
             Err(error) => {
                 // Dropping the proposal reports an unknown outcome.
-                tracing::debug!(shard = self.shard.0, %error, "could not propose");
+                tracing::debug!(shard = self.shard.0, %error, "could not propose a log entry");
                 self.status.end();
             }
         }
@@ -181,7 +181,7 @@ impl<D: Domain> SoleVoter<D> {
         // Read this first, so that the commit index includes every entry that became durable before a failure.
         let has_ended = self.status.has_ended();
         let committed = self.status.committed();
-        assert!(committed < self.next, "only what was written is durable");
+        assert!(committed < self.next, "only written entries become durable");
         let mut durable = Vec::new();
         while let Some((row, mut proposal)) =
             self.under_way.pop_front_if(|(row, _)| row.index <= committed)
@@ -197,7 +197,7 @@ impl<D: Domain> SoleVoter<D> {
         if !durable.is_empty()
             && let Err(error) = self.machine.apply_rows(durable).await
         {
-            tracing::error!(shard = self.shard.0, %error, "could not apply what is committed");
+            tracing::error!(shard = self.shard.0, %error, "could not apply committed entries");
             self.status.end();
         }
     }
@@ -248,7 +248,7 @@ fn founding_row(replica: ReplicaId, machine: &Machine) -> LogRow {
 pub(crate) fn sole_membership(replica: ReplicaId, machine: &Machine) -> Membership {
     let voters = BTreeSet::from([replica]);
     let nodes = BTreeMap::from([(replica, machine.clone())]);
-    Membership::new(vec![voters], nodes).expect("its only voter is one of its replicas")
+    Membership::new(vec![voters], nodes).expect("the sole voter is a member of the shard")
 }
 
 #[cfg(test)]

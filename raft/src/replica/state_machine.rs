@@ -196,7 +196,7 @@ impl StateMachine {
                 tracing::warn!(
                     shard = self.shard.0,
                     index = row.index.0,
-                    "an entry is void: it was decided on one that was lost"
+                    "skipping a void log entry: it depends on an entry that was lost"
                 );
                 batch.voids.push(row.index);
             }
@@ -215,8 +215,8 @@ impl StateMachine {
         {
             let mut state = self.state.lock();
             let is_newer = state.log_id.is_none_or(|before| before.index < last.index);
-            assert!(is_newer, "the log is applied forwards");
-            assert!(state.entries <= entries, "an entry that counts counts for ever");
+            assert!(is_newer, "entries are applied in log order");
+            assert!(state.entries <= entries, "an effective entry stays effective");
             state.log_id = Some(last);
             state.entries = entries;
             for (index, step) in batch.steps {
@@ -242,7 +242,7 @@ fn read_membership(
     let row = rows.into_iter().next().filter(|row| row.kind == RowKind::Membership);
     let row = row.ok_or_else(|| {
         StoreError::Corrupted(format!(
-            "row {} of shard {shard} should say who its replicas are",
+            "log entry {} of shard {shard} is not a membership entry",
             index.0
         ))
     })?;

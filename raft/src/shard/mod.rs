@@ -63,7 +63,7 @@ impl Group {
         match self {
             Self::Raft(replica) => {
                 if let Err(error) = replica.shutdown().await {
-                    tracing::error!(shard = shard.0, ?error, "the replica did not close");
+                    tracing::error!(shard = shard.0, ?error, "could not close the replica");
                 }
             }
             Self::SoleVoter(status) => status.end(),
@@ -228,7 +228,7 @@ impl<D: Domain> Shard<D> {
                 Ok(Some(Verdict { commit, timestamp: entry.timestamp, parts }))
             }
             _ => Err(StoreError::Corrupted(format!(
-                "row {} of shard {} should be a decision",
+                "log entry {} of shard {} is not a decision",
                 index.0, self.id
             ))),
         }

@@ -205,7 +205,7 @@ impl Content {
             let last = self.rows.last_key_value().map(|(index, _)| *index);
             assert!(
                 last.is_none_or(|last| row.index.0 == last.0 + 1),
-                "rows of a log follow each other"
+                "log entries are consecutive"
             );
             self.rows.insert(row.index, row);
         }
@@ -238,15 +238,15 @@ impl Content {
                 places.push((resolved.held_at, ordinal));
             }
         }
-        assert_eq!(entries, applied.entries, "the index is a fold of the log");
+        assert_eq!(entries, applied.entries, "the index matches the log");
         self.applied = Some(applied);
     }
 
     fn resolve(&self, row: &LogRow) -> Resolved {
         let decode = |row: &LogRow| Entry::decode(row.payload.clone());
-        let entry = decode(row).expect("rows in memory are sound");
+        let entry = decode(row).expect("log entries in memory are valid");
         let prepare = |prepared| decode(&self.rows[&prepared]);
-        Resolved::new(row.index, entry, prepare).expect("rows in memory are sound")
+        Resolved::new(row.index, entry, prepare).expect("log entries in memory are valid")
     }
 
     fn note_step(&mut self, index: LogIndex, step: &Step) {
@@ -279,7 +279,7 @@ impl Content {
 
 impl ShardLog for MemoryLog {
     fn shards(&self) -> u16 {
-        u16::try_from(self.inner.lock().written.len()).expect("made from a u16")
+        u16::try_from(self.inner.lock().written.len()).expect("the shard count came from a u16")
     }
 
     fn last(&self, shard: ShardId) -> Option<(LogIndex, Leader)> {

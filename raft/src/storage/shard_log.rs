@@ -131,7 +131,7 @@ pub(crate) fn read_row(
 ) -> Result<LogRow, StoreError> {
     let rows = log.read(shard, index..LogIndex(index.0 + 1), 1)?;
     rows.into_iter().next().ok_or_else(|| {
-        StoreError::Corrupted(format!("row {} of shard {shard} is missing", index.0))
+        StoreError::Corrupted(format!("log entry {} of shard {shard} is missing", index.0))
     })
 }
 

@@ -73,7 +73,7 @@ impl<D: Domain> Commit<D> {
     }
 
     fn leader_of(&self, shard: ShardId) -> &LeaderHandle<D> {
-        self.leaders.get(&shard).expect("a shard of the statement")
+        self.leaders.get(&shard).expect("the shard takes part in the statement")
     }
 
     fn shards(&self) -> Vec<ShardId> {

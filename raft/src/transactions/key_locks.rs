@@ -76,7 +76,7 @@ impl<D: Domain> KeyLocks<D> {
 /// Fibonacci hashing (Knuth, The Art of Computer Programming, volume 3, 6.4), which spreads consecutive keys evenly.
 fn bucket_of(key: u128) -> u32 {
     let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
-    u32::try_from(hash >> (u128::BITS - BUCKET_BITS)).expect("a bucket has few bits")
+    u32::try_from(hash >> (u128::BITS - BUCKET_BITS)).expect("the bucket number fits a usize")
 }
 
 impl<D: Domain> Write<D> {

@@ -373,7 +373,7 @@ mod tests {
         let mut third = reserve(&table, 3, &["HAM"], true);
         let mut fourth = reserve(&table, 4, &["CGN"], true);
         assert!(!granted(&mut second), "one of its aggregates is held");
-        assert!(!granted(&mut third), "nobody overtakes one who waits for the same");
+        assert!(!granted(&mut third), "reservations of an aggregate are granted in request order");
         assert!(granted(&mut fourth));
         assert!(
             table.holds_any([airport("FRA")].iter()) && !table.holds_any([airport("HAM")].iter())

@@ -72,13 +72,13 @@ async fn resolve<D: Domain>(
     deciding: ShardId,
 ) -> bool {
     let Some(verdict) = ask(node, deciding, attempt).await else { return false };
-    tracing::info!(shard = shard.0, %attempt, commit = verdict.commit, "a transaction is ended");
+    tracing::info!(shard = shard.0, %attempt, commit = verdict.commit, "resolved a prepared transaction");
     let (reply, ended) = oneshot::channel();
     node.shard(shard).order(Order::Conclude { attempt, write: None, verdict, reply });
     let ended = ended.await.is_ok_and(|outcome| !outcome.refused && !outcome.unknown);
     if !ended {
         // The next leader will list it as an orphan again.
-        tracing::debug!(shard = shard.0, %attempt, "a transaction could not be ended");
+        tracing::debug!(shard = shard.0, %attempt, "could not resolve a prepared transaction");
     }
     ended
 }
@@ -89,7 +89,7 @@ async fn ask<D: Domain>(
     attempt: Attempt,
 ) -> Option<Verdict> {
     if deciding.0 >= node.log.shards() {
-        tracing::error!(%attempt, shard = deciding.0, "a transaction names a shard that is not there");
+        tracing::error!(%attempt, shard = deciding.0, "a transaction refers to a shard that does not exist");
         return None;
     }
     if planted::has(Bug::ResolvedWithoutAsking) {

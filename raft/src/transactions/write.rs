@@ -403,7 +403,7 @@ impl<D: Domain> Write<D> {
         part: &PartDecided,
         decided: &mut Decided,
     ) {
-        assert_eq!(numbers.len(), part.versions.len(), "each request has its answer");
+        assert_eq!(numbers.len(), part.versions.len(), "each request has a response");
         for ((number, version), emitted) in numbers.iter().zip(&part.versions).zip(&part.emitted) {
             decided.versions[*number] = *version;
             decided.emitted[*number] = *emitted;
@@ -414,7 +414,7 @@ impl<D: Domain> Write<D> {
     }
 
     fn leader_of(&self, shard: ShardId) -> &LeaderHandle<D> {
-        self.leaders.get(&shard).expect("whatever is asked was reserved first")
+        self.leaders.get(&shard).expect("every requested aggregate was reserved first")
     }
 
     /// Commits all decided requests atomically and waits until they are durable. The outcome contains no versions,

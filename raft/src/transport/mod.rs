@@ -58,13 +58,13 @@ pub type AppendAnswers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallFailure {
     /// The request was not sent, so it had no effect.
-    #[error("the machine cannot be reached")]
+    #[error("the node is unreachable")]
     Unsent,
     /// The request exceeds the maximum message size.
-    #[error("the question is too long")]
+    #[error("the request is too large")]
     TooLong,
     /// The request was sent and may have taken effect.
-    #[error("the connection was lost before an answer came")]
+    #[error("the connection was lost before a response arrived")]
     Lost,
 }
 
@@ -204,7 +204,8 @@ fn heartbeat_answer(
         AppendEntriesResponse::PartialSuccess(matching) => Ok(matching),
         AppendEntriesResponse::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote)),
         AppendEntriesResponse::Conflict => {
-            let matching = matching.ok_or_else(|| unreachable("nothing conflicts with nothing"))?;
+            let matching = matching
+                .ok_or_else(|| unreachable("an append without a previous entry cannot conflict"))?;
             Err(StreamAppendError::Conflict(matching))
         }
     })

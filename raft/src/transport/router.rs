@@ -162,7 +162,7 @@ impl Attachment {
                 })
             })??;
             if here.is_cut_from(host) {
-                return Err(unreachable("the link back is cut"));
+                return Err(unreachable("the return link is cut"));
             }
             Ok(answer)
         })
@@ -238,7 +238,7 @@ impl Transport for Attachment {
                 requests.take_while(move |_| futures::future::ready(!way.is_cut_to(host)));
             let answers = replica.stream_append(requests).map(move |answer| {
                 if back.is_cut_from(host) {
-                    return Err(unreachable("the link back is cut"));
+                    return Err(unreachable("the return link is cut"));
                 }
                 answer.map_err(|error| unreachable(&error.to_string()))
             });

@@ -122,7 +122,7 @@ impl Cluster {
     pub(crate) fn check_equal(&self) {
         let first = entries(&self.nodes[0]);
         for node in &self.nodes[1..] {
-            assert_eq!(entries(node), first, "machines disagree on what happened");
+            assert_eq!(entries(node), first, "nodes disagree on the history");
         }
     }
 

@@ -197,7 +197,7 @@ async fn a_strong_read_needs_the_leader() {
     assert!(positions.covers(&outcome.positions), "a follower asks it");
     cluster.isolate(leader);
     let stale = cluster.nodes[leader].read_barrier(Duration::from_secs(2)).await;
-    assert!(stale.is_err(), "a leader that nobody hears must not answer: {stale:?}");
+    assert!(stale.is_err(), "an isolated leader must not serve reads: {stale:?}");
     cluster.router.heal();
     cluster.shutdown().await;
 }

@@ -106,6 +106,6 @@ pub(crate) fn check_answers(
         assert_eq!(it.position, outcome.positions.get(it.shard), "the position that was answered");
     }
     for tag in refused {
-        assert!(!by_tag.contains_key(tag), "what was refused left a trace: {tag}");
+        assert!(!by_tag.contains_key(tag), "a refused command left a trace: {tag}");
     }
 }

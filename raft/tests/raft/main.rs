@@ -1,7 +1,7 @@
 //! Tests of single nodes and clusters through the crate's public API, on disk and on in-memory storage that can lose
 //! unsynced writes.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod accounts;
 mod clocks;

@@ -113,7 +113,7 @@ async fn nodes_replicate_over_tcp_and_tolerate_one_failure() {
         node.read_barrier(DEADLINE).await.unwrap();
     }
     let refused = cluster.nodes[0].read_barrier(Duration::from_secs(1)).await;
-    assert!(refused.is_err(), "a machine that hears nobody must not answer: {refused:?}");
+    assert!(refused.is_err(), "an isolated node must not serve reads: {refused:?}");
     cluster.stop().await;
 }
 

@@ -206,7 +206,7 @@ impl Operator {
     async fn remove(&self, machine: MachineId) -> bool {
         match self.ask(&Admin::Remove(machine)).await {
             Some(Ok(_)) => true,
-            Some(Err(refusal)) if refusal.contains("no member") => true,
+            Some(Err(refusal)) if refusal.contains("not a member") => true,
             Some(Err(_)) | None => {
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 false

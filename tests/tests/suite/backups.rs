@@ -114,7 +114,7 @@ fn point_in_time_restore_reproduces_past_state() {
     for (number, (instant, then)) in instants.iter().enumerate() {
         let data = world.path(&format!("restored{number}"));
         let printed = restore(&backup, &data, &["--until", instant]).expect_success();
-        assert!(printed.contains("every aggregate's versions are right"), "{printed}");
+        assert!(printed.contains("aggregate versions verified"), "{printed}");
         let restored = Server::start_on(&data, &[]);
         assert!(restored.psql(EVERYTHING).expect_success() == *then, "not as it was at {instant}");
         if number + 1 == instants.len() {

@@ -74,9 +74,9 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     let after = cluster.node(3).psql(copies).expect_success();
     assert!(after.lines().any(|it| it == to) && !after.lines().any(|it| it == from), "{after}");
     for (arguments, error) in [
-        (["move-shard", "5", &from, &to], "votes in shard 5 already"),
-        (["move-shard", "99", "1", "2"], "no shard 99"),
-        (["move-shard", "5", &to, "9"], "no member"),
+        (["move-shard", "5", &from, &to], "is already a voter in shard 5"),
+        (["move-shard", "99", "1", "2"], "shard 99 does not exist"),
+        (["move-shard", "5", &to, "9"], "not a member"),
     ] {
         let refused = cluster.command(1, &arguments);
         assert!(!refused.success && refused.err.contains(error), "{refused:?}");
@@ -98,7 +98,7 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
         if counts == ["5", "5", "6"] && !votes.contains("2:") { Ok(()) } else { Err(votes) }
     });
     let needed = cluster.command(1, &["remove", "1"]);
-    assert!(!needed.success && needed.err.contains("drain it first"), "{needed:?}");
+    assert!(!needed.success && needed.err.contains("drain the node first"), "{needed:?}");
     cluster.node(2).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
     assert_eq!(cluster.node(1).psql("SELECT code FROM airports;").expect_success(), "FRA\n");
 }

@@ -269,13 +269,13 @@ fn replica_and_primary_directories_are_not_interchangeable() {
     assert!(replica.terminate().success());
     let printed = Server::try_start_on(&world.data("replica"), &[]).unwrap_err();
     assert!(
-        printed.contains("that of a read replica") && printed.contains("--replica-of"),
+        printed.contains("belongs to a read replica") && printed.contains("--replica-of"),
         "{printed}"
     );
     assert!(primary.terminate().success());
     let printed =
         Server::try_start_on(&world.data("primary"), &["--replica-of", &address]).unwrap_err();
-    assert!(printed.contains("not of a read replica"), "{printed}");
+    assert!(printed.contains("not a read replica"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -385,7 +385,9 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     for round in 0..3 {
         primary.psql(&many(&format!("new {round}."))).expect_success();
     }
-    eventually("that it has something else", || ready("another row"));
+    eventually("that it has something else", || {
+        ready("differs between the upstream and this replica")
+    });
     let count = "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations WHERE name LIKE 'new%';";
     assert_eq!(replica.psql_with(&["-At"], count).expect_success(), "SET\n0\n");
     let anew = world.replica("anew", &[&primary]);

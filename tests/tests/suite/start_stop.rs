@@ -118,7 +118,7 @@ fn startup_logs_the_state_of_the_data_directory() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");
     let mut server = Server::start_on(&data, &[]);
-    server.wait_for_log("made a new database in");
+    server.wait_for_log("created a new database in");
     assert_eq!(mode(&data), 0o700);
     server.psql("INSERT INTO airports (code) VALUES ('FRA'), ('MUC');").expect_success();
     server.terminate();
@@ -126,7 +126,7 @@ fn startup_logs_the_state_of_the_data_directory() {
     let server = Server::start_on(&data, &[]);
     let log = server.wait_for_log("opened the database in");
     assert!(log.contains("2 events, 0 legs, since 20") && log.contains("cluster "), "{log}");
-    assert!(log.contains("only its owner may enter"), "{log}");
+    assert!(log.contains("to its owner (its mode was"), "{log}");
     assert_eq!(mode(&data), 0o700);
 }
 
@@ -152,11 +152,11 @@ fn short_addresses_work_and_invalid_ones_are_rejected() {
         tool::run(&mut program, "")
     };
     for (arguments, said) in [
-        (["--listen", "localhost:seven"], "\"seven\" is no port"),
-        (["--listen", "plan db"], "is no address of this machine"),
-        (["--http", ":7480"], "names no host"),
-        (["--peer", "http://plan-db:1"], "is no address"),
-        (["--log-level", "inof"], "\"inof\" is no level"),
+        (["--listen", "localhost:seven"], "\"seven\" is not a valid port"),
+        (["--listen", "plan db"], "is not an address of this host"),
+        (["--http", ":7480"], "has no host"),
+        (["--peer", "http://plan-db:1"], "is not a valid address"),
+        (["--log-level", "inof"], "\"inof\" is not a log level"),
     ] {
         let refused = start(&arguments);
         assert!(!refused.success && refused.err.contains(said), "{arguments:?}: {refused:?}");

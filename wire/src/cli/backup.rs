@@ -20,17 +20,17 @@ use crate::moment::{self, count, size};
 
 #[derive(Args, Debug)]
 pub(super) struct BackupArguments {
-    /// The node to copy, any of a cluster or a read replica, as psql is told: "host=… user=…". The role needs
-    /// REPLICATION, or is a superuser.
+    /// Connection string of the node or read replica to back up, such as "host=… user=…". The role must have
+    /// REPLICATION or be a superuser.
     #[arg(long, value_name = "CONNECTION", required_unless_present_any = ["verify", "keep"])]
     from: Option<String>,
-    /// Where the backup lies: a directory, or `s3://bucket/folder`, `gs://…`, `az://…`
-    #[arg(long, value_name = "PLACE")]
+    /// Backup location: a directory, or `s3://bucket/folder`, `gs://…`, `az://…`
+    #[arg(long, value_name = "LOCATION")]
     to: String,
-    /// Go on, a few seconds behind, until stopped.
+    /// Back up continuously, a few seconds behind the database, until stopped.
     #[arg(long, requires = "from")]
     follow: bool,
-    /// Read all of the backup and check it, without restoring.
+    /// Read and verify the whole backup without restoring it.
     #[arg(long)]
     verify: bool,
     /// Retention period, such as '90 days'. Deletes unreferenced files, and lists the backups that ended before the period.
@@ -43,17 +43,17 @@ pub(super) struct BackupArguments {
 
 #[derive(Args, Debug)]
 pub(super) struct RestoreArguments {
-    /// Where the backup lies.
-    #[arg(long, value_name = "PLACE")]
+    /// Backup location: a directory or an object store URL.
+    #[arg(long, value_name = "LOCATION")]
     from: String,
-    /// The directory to make; there must be nothing in it.
+    /// The data directory to create. It must be empty or not exist.
     #[arg(long, value_name = "DIRECTORY")]
     data: PathBuf,
-    /// Up to which instant, as '2026-12-20 14:00Z', or which position, as SHOW rotabase.position says it.
-    #[arg(long, value_name = "INSTANT|POSITION")]
+    /// Restore up to this timestamp, such as '2026-12-20 14:00Z', or up to this position from SHOW rotabase.position.
+    #[arg(long, value_name = "TIMESTAMP|POSITION")]
     until: Option<String>,
-    /// Later times become this one, in their order: for a log that was written with a clock ahead.
-    #[arg(long, value_name = "INSTANT")]
+    /// Clamp later event timestamps to this one, keeping their order. Repairs a log written while a clock was ahead.
+    #[arg(long, value_name = "TIMESTAMP")]
     latest_time: Option<String>,
     /// Cluster ID of the database to restore. Required if the location holds several databases.
     #[arg(long, value_name = "ID")]
@@ -139,7 +139,7 @@ async fn verify_database(place: &Location, database: &str) -> Result<(), CliErro
     let (events, rows) = (count(found.events), count(found.rows));
     let (files, bytes) = (found.files, size(found.bytes));
     print(&format!(
-        "backup: {events} events in {rows} rows up to {at}, {files} files of {bytes}, all as they were written"
+        "backup: {events} events in {rows} log entries up to {at}, {files} files of {bytes}, all intact"
     ))
 }
 
@@ -157,7 +157,7 @@ async fn delete_old(
     }
     let removed = place.keep_since(since).await?;
     let (files, bytes) = (files + removed.files, size(bytes + removed.bytes));
-    print(&format!("backup: {files} files of {bytes} deleted that no restore needs"))?;
+    print(&format!("backup: deleted {files} unneeded files of {bytes}"))?;
     let mut earlier = place.backups().await?;
     earlier.pop();
     for backup in earlier.iter().filter(|backup| backup.at.is_some_and(|end| end < since)) {
@@ -206,7 +206,9 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         directory::prepare(&arguments.data, None)?;
         let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), moment::show);
         let events = count(done.restored.events);
-        print(&format!("restored {events} events up to {at}; every record's checksum and every aggregate's versions are right"))?;
+        print(&format!(
+            "restored {events} events up to {at}; all checksums and aggregate versions verified"
+        ))?;
         print(&format!("start it with: rotabase start --data {}", arguments.data.display()))
     })
 }
@@ -226,7 +228,7 @@ fn until(text: &str) -> Result<Until, CliError> {
 }
 
 const _: () =
-    assert!(FOLLOW_INTERVAL.as_secs() < 5, "the help says that it is a few seconds behind");
+    assert!(FOLLOW_INTERVAL.as_secs() < 5, "the help of --follow promises a lag of a few seconds");
 
 #[cfg(test)]
 mod tests {

@@ -15,13 +15,13 @@ use super::{print, runtime};
 use crate::address;
 use crate::config::{Config, PEER_PORT};
 
-/// What can be asked of a cluster.
+/// The arguments of `rotabase cluster`.
 #[derive(Args, Debug)]
 pub(crate) struct ClusterArguments {
-    /// What to do.
+    /// The subcommand to run.
     #[command(subcommand)]
     command: ClusterCommand,
-    /// The data directory of a node here, for its settings.
+    /// The data directory of a local node, from which settings are read.
     #[arg(
         long,
         global = true,
@@ -30,23 +30,23 @@ pub(crate) struct ClusterArguments {
         default_value = "./rotabase-data"
     )]
     data: PathBuf,
-    /// A node to ask: where other nodes connect [default: `peer` of the data directory's rotabase.toml].
+    /// Peer address of the node to contact [default: `peer` of the data directory's rotabase.toml].
     #[arg(long, global = true, value_name = "HOST:PORT")]
     peer: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
 enum ClusterCommand {
-    /// Print the nodes and, for each shard, who leads it, who votes and who learns.
+    /// Print the nodes and each shard's leader, voters and learners.
     Status,
-    /// Say how to add a node.
+    /// Print the command that adds a node.
     Add,
-    /// Let a node go for ever: what it leads is handed over, and its replicas are dropped.
+    /// Remove a node permanently, transferring its leaderships and dropping its replicas.
     Remove {
-        /// The node's number, as `status` prints it.
+        /// The node's number, as printed by `status`.
         node: u32,
     },
-    /// Hand the leadership of a shard over to a node that votes in it.
+    /// Transfer the leadership of a shard to one of its voters.
     TransferLeader {
         /// The shard's number.
         shard: u16,
@@ -55,34 +55,34 @@ enum ClusterCommand {
     },
     /// Set how many voters each shard has: 1, 3 or 5.
     Voters {
-        /// How many.
+        /// The number of voters per shard.
         voters: u8,
     },
     /// Move all votes and leaderships off a node, so that it can be stopped or removed.
     Drain {
         /// The node's number.
         node: u32,
-        /// Return at once, while shards still move.
+        /// Return without waiting for the shards to move.
         #[arg(long)]
         no_wait: bool,
     },
-    /// Have a node that was drained vote again.
+    /// Allow a drained node to be a voter again.
     Undrain {
         /// The node's number.
         node: u32,
-        /// Return at once, while shards still move.
+        /// Return without waiting for the shards to move.
         #[arg(long)]
         no_wait: bool,
     },
-    /// Have a node vote in a shard in the place of another.
+    /// Replace one voter of a shard with another node.
     MoveShard {
         /// The shard's number.
         shard: u16,
-        /// The node that votes there.
+        /// The number of the voter to replace.
         from: u32,
-        /// The node that is to.
+        /// The number of the node that becomes a voter.
         to: u32,
-        /// Return at once, while the shard still moves.
+        /// Return without waiting for the shard to move.
         #[arg(long)]
         no_wait: bool,
     },
@@ -98,7 +98,7 @@ const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
 pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     let config = Config::load(&arguments.data, None, std::env::vars(), &[])?;
     let Some(peer) = arguments.peer.as_ref().or(config.peer.as_ref()) else {
-        return Err(CliError::Cluster("name a node with --peer HOST:PORT".to_owned()));
+        return Err(CliError::Cluster("specify a node with --peer HOST:PORT".to_owned()));
     };
     let peer = address::reached(peer, PEER_PORT).map_err(CliError::Cluster)?;
     let security = config.node_security()?;
@@ -145,7 +145,7 @@ async fn put(
 ) -> Result<AdminAnswer, CliError> {
     ask(peer, &*security, question)
         .await
-        .map_err(|error| CliError::io(format!("ask {peer}"), error))?
+        .map_err(|error| CliError::io(format!("send a request to {peer}"), error))?
         .map_err(CliError::Cluster)
 }
 
@@ -159,7 +159,10 @@ async fn wait_until_settled(peer: &str, security: &Arc<dyn Security>) -> Result<
             }
         }
     };
-    let late = || "it is taken on, but shards still move: see `rotabase cluster status`".to_owned();
+    let late = || {
+        "the request was accepted, but shards are still moving: see `rotabase cluster status`"
+            .to_owned()
+    };
     tokio::time::timeout(MOVE_TIMEOUT, settled)
         .await
         .unwrap_or_else(|_| Err(CliError::Cluster(late())))
@@ -167,14 +170,14 @@ async fn wait_until_settled(peer: &str, security: &Arc<dyn Security>) -> Result<
 
 fn how_to_add(peer: &str) -> String {
     format!(
-        "rotabase start --data DIRECTORY --peer HOST:PORT --join {peer}  # an empty directory, on the new machine"
+        "rotabase start --data DIRECTORY --peer HOST:PORT --join {peer}  # run on the new host, with an empty directory"
     )
 }
 
 /// Formats the output of `rotabase cluster status`.
 fn describe(status: &ClusterStatus) -> Vec<String> {
     let mut lines = vec![format!(
-        "cluster {}, {} voters wanted, as node {} sees it",
+        "cluster {}, {} voters per shard, as seen by node {}",
         status.cluster, status.voters, status.machine
     )];
     if status.removed {
@@ -189,7 +192,7 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
             status.shards.iter().filter(|shard| shard.leader.as_ref().is_some_and(leads)).count();
         let votes = status.shards.iter().filter(|it| it.voters.contains(&member.machine)).count();
         let state = match (member.connected, member.draining) {
-            (false, _) => "not reached",
+            (false, _) => "unreachable",
             (true, true) => "draining",
             (true, false) => "connected",
         };
@@ -208,7 +211,7 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
         let (number, term, last) = (shard.shard.0, shard.term, shard.last_index.0);
         let placed = status.placement.of(shard.shard).map(|it| it.iter().copied().collect());
         let moving = match placed {
-            Some(placed) if list(&placed) != voters => format!("  (to be {})", list(&placed)),
+            Some(placed) if list(&placed) != voters => format!("  (target {})", list(&placed)),
             _ => String::new(),
         };
         lines.push(

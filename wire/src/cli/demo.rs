@@ -26,7 +26,7 @@ use crate::session::Session;
 
 /// Suggested queries, printed below the console's address and the psql command.
 const SUGGESTIONS: &str = "\
-Open the console's address in a browser, or try in psql:
+Open the console's address in a browser, or try these statements in psql:
   SELECT * FROM schedule_violations LIMIT 10;
   SELECT registration, flight_number, departure_airport, local_departure, ground_time_before
     FROM airplane_legs WHERE registration = 'D-RBAA' ORDER BY departure_time;
@@ -34,13 +34,13 @@ Open the console's address in a browser, or try in psql:
   UPDATE legs SET departure_time = departure_time + interval '30 minutes',
                   arrival_time = arrival_time + interval '30 minutes'
     WHERE id = (SELECT next_leg_id FROM ground_time_violations LIMIT 1);
-There are the roles anna and ben, who plan, and guest, who only looks.
+The roles anna and ben can edit the schedule. The role guest is read-only.
 Ctrl-C ends the demo and removes its data.";
 
-/// What the demo is told.
+/// The arguments of `rotabase demo`.
 #[derive(Args, Debug)]
 pub(super) struct DemoArguments {
-    /// The day around which its schedule is planned [default: today].
+    /// The date on which the sample schedule is centred [default: today].
     #[arg(long, value_name = "YYYY-MM-DD", value_parser = parse_day)]
     day: Option<i64>,
     #[command(flatten)]
@@ -51,10 +51,10 @@ pub(super) struct DemoArguments {
 fn parse_day(text: &str) -> Result<i64, String> {
     let parts: Vec<i64> = text.split('-').filter_map(|part| part.parse().ok()).collect();
     let [year @ 1970..=9998, month @ 1..=12, day] = parts[..] else {
-        return Err("it has to be a day from 1970 on, as 2026-11-02".to_owned());
+        return Err("expected a date in 1970 or later, such as 2026-11-02".to_owned());
     };
     if !(1..=calendar::month_days(year, month)).contains(&day) {
-        return Err("there is no such day".to_owned());
+        return Err("date does not exist".to_owned());
     }
     Ok(calendar::days(year, month, day))
 }
@@ -144,7 +144,7 @@ impl Directory {
     fn new(random: u64) -> Result<Self, CliError> {
         let path = std::env::temp_dir().join(format!("rotabase-demo-{random:016x}"));
         std::fs::create_dir(&path).map_err(|error| {
-            CliError::io(format!("make directory \"{}\"", path.display()), error)
+            CliError::io(format!("create directory \"{}\"", path.display()), error)
         })?;
         Ok(Self(path))
     }

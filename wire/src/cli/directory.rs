@@ -58,17 +58,18 @@ fn refuse_other_files(data: &Path) -> Result<(), CliError> {
     others.sort();
     let Some(first) = others.first() else { return Ok(()) };
     Err(CliError::Directory(format!(
-        "directory \"{}\" exists but is not empty: it holds \"{first}\"{}, and no database. Name a directory that is empty, \
-         or that is not there, with --data",
+        "directory \"{}\" exists but is not empty: it contains \"{first}\"{}, and no database. Specify an empty or \
+         new directory with --data",
         data.display(),
-        if others.len() > 1 { " and others" } else { "" }
+        if others.len() > 1 { " and other files" } else { "" }
     )))
 }
 
 /// Removes access for group and others, because the directory contains password verifiers. Only warns if the Unix
 /// socket is inside it or another user owns it.
 fn keep_others_out(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
-    let failed = |error| CliError::io(format!("protect directory \"{}\"", data.display()), error);
+    let failed =
+        |error| CliError::io(format!("set permissions of directory \"{}\"", data.display()), error);
     let found = std::fs::metadata(data).map_err(failed)?;
     let mode = found.mode() & 0o7777;
     if mode & OTHERS == 0 {
@@ -78,22 +79,22 @@ fn keep_others_out(data: &Path, config: Option<&Config>) -> Result<(), CliError>
     let socket = config.and_then(|config| config.unix_socket_directory.as_deref());
     if socket.is_some_and(|socket| is_within(socket, data)) {
         tracing::warn!(
-            "others may enter \"{data_shown}\" (mode {mode:o}), which holds what proves passwords: set \
-             unix_socket_directory to a directory elsewhere, and the mode to {DIRECTORY_MODE:o}"
+            "other users can access \"{data_shown}\" (mode {mode:o}), which contains password verifiers: set \
+             unix_socket_directory to another directory and change the mode to {DIRECTORY_MODE:o}"
         );
         return Ok(());
     }
     if found.uid() != rustix::process::geteuid().as_raw() {
         tracing::warn!(
-            "others may enter \"{data_shown}\" (mode {mode:o}), which holds what proves passwords, and it belongs to \
-             another user: have its owner set the mode to {DIRECTORY_MODE:o}"
+            "other users can access \"{data_shown}\" (mode {mode:o}), which contains password verifiers and belongs \
+             to another user: ask its owner to change the mode to {DIRECTORY_MODE:o}"
         );
         return Ok(());
     }
     let permissions = std::fs::Permissions::from_mode(mode & !OTHERS);
     std::fs::set_permissions(data, permissions).map_err(failed)?;
     tracing::info!(
-        "only its owner may enter \"{data_shown}\" from now on (its mode was {mode:o}): it holds what proves passwords"
+        "restricted \"{data_shown}\" to its owner (its mode was {mode:o}) because it contains password verifiers"
     );
     Ok(())
 }
@@ -115,7 +116,7 @@ pub(crate) fn tell_contents(data: &Path, was_there: bool, database: &Database) {
             "opened the database in \"{data}\": {events} events, {legs} legs, since {since}, cluster {cluster}"
         );
     } else {
-        tracing::info!("made a new database in \"{data}\", cluster {cluster}");
+        tracing::info!("created a new database in \"{data}\", cluster {cluster}");
     }
 }
 

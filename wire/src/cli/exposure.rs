@@ -19,7 +19,7 @@ fn warnings(config: &Config, address: SocketAddr, has_passwords: bool) -> Vec<St
         warnings.extend(without_password(config.auth_remote, address, has_passwords));
         if config.tls_certificate.is_none() {
             warnings.push(format!(
-                "{address} can be reached from other machines without TLS: whoever is on the way reads along; set \
+                "{address} is reachable from other hosts without TLS, so traffic can be intercepted; set \
                  tls_certificate and tls_key"
             ));
         }
@@ -28,7 +28,7 @@ fn warnings(config: &Config, address: SocketAddr, has_passwords: bool) -> Vec<St
         && config.peer_certificate.is_none()
     {
         warnings.push(format!(
-            "whoever reaches {peer} can act as a node of the cluster: set peer_certificate, peer_key and peer_ca"
+            "any host that can reach {peer} can act as a cluster node: set peer_certificate, peer_key and peer_ca"
         ));
     }
     warnings
@@ -41,15 +41,15 @@ fn without_password(
 ) -> Option<String> {
     match method {
         AuthMethod::Trust => Some(format!(
-            "whoever reaches {address} gets in as any role without a password: auth_remote is trust"
+            "any client that can reach {address} can log in as any role without a password: auth_remote is trust"
         )),
         _ if has_passwords => None,
         AuthMethod::PasswordIfSet => Some(format!(
-            "whoever reaches {address} gets in as any role: no role has a password; set one with ALTER ROLE"
+            "any client that can reach {address} can log in as any role: no role has a password; set one with ALTER ROLE"
         )),
         AuthMethod::Scram => Some(format!(
-            "{address} can be reached from other machines, but nobody gets in from there: no role has a password; set one \
-             with ALTER ROLE"
+            "{address} is reachable from other hosts, but remote clients cannot log in: no role has a password; set \
+             one with ALTER ROLE"
         )),
     }
 }

@@ -49,7 +49,7 @@ pub(crate) fn follow(config: &Config) {
     let filter = filter_of(config);
     let changed = REFILTER.get().zip(filter.ok()).is_some_and(|(refilter, it)| refilter(it));
     if !changed {
-        tracing::warn!(log_level = config.log_level, "could not change what is logged");
+        tracing::warn!(log_level = config.log_level, "could not change the log level");
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
         Database::open_with(config).await?.close().await;
         Ok::<_, CliError>(())
     })?;
-    print(&format!("made a database of {shards} shards in \"{}\"", data.display()))
+    print(&format!("created a database with {shards} shards in \"{}\"", data.display()))
 }
 
 /// Rebuilds the index from the log, and deletes the snapshots and projections so that they are derived again.
@@ -59,7 +59,7 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     })?;
     delete_projections(&data.join(PROJECTIONS_DIRECTORY)).map_err(SqlError::from)?;
     print(&format!(
-        "rebuilt the index from {} log rows with {} events; projections are folded again at the next start",
+        "rebuilt the index from {} log entries with {} events; projections will be rebuilt at the next start",
         report.rows, report.events
     ))
 }
@@ -97,7 +97,7 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
     }
     // Continue after an error: verification below names the entries that cannot be indexed.
     if let Err(error) = complete_index(store, &committed_end) {
-        print(&format!("{name}: the index could not be completed: {error}"))?;
+        print(&format!("{name}: could not bring the index up to date: {error}"))?;
     }
     let report = verify::verify::<D>(store, PROBLEMS_PRINTED_MAX)?;
     for problem in &report.first_problems {

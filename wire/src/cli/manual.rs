@@ -48,12 +48,15 @@ fn page() -> io::Result<Vec<u8>> {
     }
     heading(&mut page, "SH", "FILES")?;
     let files = [
-        "The settings of a server stand in rotabase.toml in its data directory, or in the file that --config names.",
-        "A new directory gets one that explains them all.",
+        "Server settings are read from rotabase.toml in the data directory, or from the file given with --config.",
+        "A new data directory contains a rotabase.toml that documents every setting.",
     ];
     text(&mut page, &files)?;
     heading(&mut page, "SH", "ENVIRONMENT")?;
-    text(&mut page, &["ROTABASE_<NAME> is the setting <NAME>, and overrides the file's."])?;
+    text(
+        &mut page,
+        &["ROTABASE_<NAME> sets the setting <NAME> and overrides the configuration file."],
+    )?;
     Ok(with_one_preamble(&page))
 }
 

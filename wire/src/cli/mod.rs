@@ -42,45 +42,45 @@ use crate::{address, descriptors};
     after_help = "Start with `rotabase demo`, or `rotabase start` and the psql command that it prints."
 )]
 pub struct Arguments {
-    /// What to do.
+    /// The subcommand to run.
     #[command(subcommand)]
     command: Command,
 }
 
-/// What the program can do.
+/// The subcommands of `rotabase`.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Make a new, empty database in a directory.
+    /// Create an empty database in a directory.
     Init(InitArguments),
-    /// Start the server; a directory that is not there is made.
+    /// Start the server, creating the data directory if it does not exist.
     Start(StartArguments),
-    /// Start a throw-away server with a schedule to look at; it leaves nothing behind.
+    /// Start a temporary server with a sample schedule. Its data is deleted on exit.
     Demo(demo::DemoArguments),
-    /// Compute everything that is derived from the log again: index, snapshots, projections.
+    /// Rebuild the index, snapshots and projections from the log.
     ///
-    /// The server must not be running. The log itself is only read.
+    /// The server must not be running. The log is not modified.
     Rebuild(DataArguments),
-    /// Check every stored record: checksums, versions, index; report what is wrong and change nothing.
+    /// Check the checksums, versions and index of all stored records, and report problems without repairing them.
     ///
-    /// The server must not be running. The exit status is 1 if anything is wrong.
+    /// The server must not be running. The exit status is 1 if a problem is found.
     Verify(DataArguments),
-    /// Copy a running database into a directory or an object storage; what is there already is not copied again.
+    /// Back up a running database incrementally to a directory or an object store.
     Backup(backup::BackupArguments),
-    /// Make a database of a backup, as it was at its end or at any instant before.
+    /// Restore a database from a backup, up to its end or to an earlier point in time.
     Restore(backup::RestoreArguments),
-    /// Make a database of a read replica, when the database that it follows is lost.
+    /// Convert a read replica into a writable database after its upstream is lost.
     ///
     /// The replica must not be running.
     Promote(survive::PromoteArguments),
-    /// Make a lone database of one member of a cluster whose majority is lost for good.
+    /// Convert a surviving node into a single-node database after permanent quorum loss.
     ///
     /// The node must not be running.
     Recover(survive::RecoverArguments),
-    /// Look at a cluster, or change who is in it.
+    /// Show the status of a cluster or change its membership.
     Cluster(cluster::ClusterArguments),
-    /// Print what a shell needs to complete command lines: `source <(rotabase completions bash)`.
+    /// Print a shell completion script: `source <(rotabase completions bash)`.
     Completions {
-        /// Which shell.
+        /// The shell to generate completions for.
         shell: Shell,
     },
     /// Print the manual page: `rotabase manual | man -l -`.
@@ -89,7 +89,7 @@ enum Command {
     Version,
 }
 
-/// Where the data is.
+/// The location of the data directory.
 #[derive(Args, Clone, Debug)]
 struct DataArguments {
     /// The data directory.
@@ -106,7 +106,7 @@ struct DataArguments {
 struct InitArguments {
     #[command(flatten)]
     data: DataArguments,
-    /// The number of shards; fixed for the life of the database. For a cluster of several nodes, 16.
+    /// The number of shards, which cannot be changed later. Use 16 for a multi-node cluster.
     #[arg(long, value_name = "N", default_value_t = crate::database::SHARDS_OF_ONE_NODE,
           value_parser = clap::value_parser!(u16).range(1..=i64::from(rotabase_engine::position::SHARDS_MAX)))]
     shards: u16,
@@ -115,34 +115,34 @@ struct InitArguments {
     password_file: Option<PathBuf>,
 }
 
-/// How a server is started.
+/// The arguments of `rotabase start`.
 #[derive(Args, Debug)]
 struct StartArguments {
     #[command(flatten)]
     data: DataArguments,
     #[command(flatten)]
     server: ServerArguments,
-    /// Where other nodes connect; with it, the node is one of a cluster.
+    /// Address on which this node listens for other nodes. Enables cluster mode.
     #[arg(long, value_name = "HOST:PORT")]
     peer: Option<String>,
-    /// A node of the cluster to join, with an empty data directory: where other nodes connect to it.
+    /// Peer address of a member of the cluster to join. Joining requires an empty data directory.
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
     #[command(flatten)]
     replica: ReplicaArguments,
 }
 
-/// What a read replica is told.
+/// The arguments that configure a read replica.
 #[derive(Args, Debug, Default)]
 struct ReplicaArguments {
-    /// Follow one of these nodes as a read replica: their PostgreSQL ports.
+    /// Run as a read replica of one of these nodes, given as comma-separated PostgreSQL addresses.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     replica_of: Vec<String>,
     /// The role that a replica connects as. It needs REPLICATION on the nodes that it follows.
     #[arg(long, env = "ROTABASE_REPLICA_USER", value_name = "ROLE",
           default_value = crate::roles::BOOTSTRAP_ROLE)]
     replica_user: String,
-    /// Its password. Best given in the environment.
+    /// The password of --replica-user. Prefer the environment variable to this flag.
     #[arg(
         long,
         env = "ROTABASE_REPLICA_PASSWORD",
@@ -178,25 +178,25 @@ impl ReplicaArguments {
     }
 }
 
-/// Settings that have a flag of their own, and the way to the others.
+/// The flags that override server settings.
 #[derive(Args, Debug, Default)]
 struct ServerArguments {
     /// The configuration file [default: rotabase.toml in the data directory].
     #[arg(long, env = "ROTABASE_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Where PostgreSQL clients connect; port 0 picks a free one [default: 127.0.0.1:7432].
+    /// Address for PostgreSQL clients; port 0 picks a free one [default: 127.0.0.1:7432].
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
     /// Address of the console, metrics and health checks; port 0 picks a free one [default: 127.0.0.1:7480].
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
-    /// How much is logged: error, warn, info, debug, trace, or a filter [default: info].
+    /// Log level: error, warn, info, debug, trace, or a filter [default: info].
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
-    /// How log lines look: text or json [default: text].
+    /// Log format: text or json [default: text].
     #[arg(long, value_name = "FORMAT")]
     log_format: Option<String>,
-    /// Any setting of rotabase.toml; may be given several times.
+    /// Override a setting of rotabase.toml. May be repeated.
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = parse_assignment)]
     settings: Vec<(String, String)>,
 }
@@ -217,7 +217,7 @@ impl ServerArguments {
 }
 
 fn parse_assignment(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("it has to be NAME=VALUE")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 

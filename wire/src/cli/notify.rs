@@ -34,7 +34,7 @@ pub(super) fn repairing() {
 fn tell(state: &str) {
     let Some(socket) = std::env::var_os(VARIABLE).filter(|it| !it.is_empty()) else { return };
     if let Err(error) = send(&socket, state) {
-        tracing::warn!(socket = %socket.display(), %error, "could not tell the service manager");
+        tracing::warn!(socket = %socket.display(), %error, "could not notify the service manager");
     }
 }
 

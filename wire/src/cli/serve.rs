@@ -171,7 +171,7 @@ impl Serving {
             notify::repairing();
         } else {
             if let Some(reason) = &failure {
-                tracing::error!(reason, "stopping: the database cannot go on");
+                tracing::error!(reason, "shutting down after an unrecoverable database error");
             }
             notify::stopping(self.reloader.grace());
         }
@@ -203,7 +203,7 @@ async fn listen(config: &Config) -> Result<Listeners, CliError> {
     // The socket's name contains the actual port, which the OS may have just assigned.
     let port = tcp.local_addr().map_err(failed)?.port();
     let local = LocalListener::bind(directory, port).await.map_err(failed)?;
-    tracing::info!(path = %local.path().display(), "listening for clients on this machine");
+    tracing::info!(path = %local.path().display(), "listening on the Unix socket");
     Ok(Listeners { tcp, local: Some(local) })
 }
 

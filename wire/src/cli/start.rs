@@ -96,12 +96,12 @@ fn start_again((clients, http): (SocketAddr, SocketAddr)) -> CliError {
             *value = address.to_string().into();
         }
     }
-    tracing::warn!("starting again");
+    tracing::warn!("restarting the server");
     let error = match std::env::current_exe() {
         Ok(program) => Command::new(program).args(arguments).exec(),
         Err(error) => error,
     };
-    CliError::io("start again", error)
+    CliError::io("restart the server", error)
 }
 
 /// Returns the cluster options, or `None` for a single node.
@@ -112,13 +112,13 @@ fn peer_options(
 ) -> Result<Option<PeerOptions>, CliError> {
     let Some(address) = config.peer.clone() else {
         if join.is_some() {
-            let message = "--join needs --peer, where other nodes reach this one";
+            let message =
+                "--join requires --peer, the address at which other nodes reach this node";
             return Err(CliError::Cluster(message.to_owned()));
         }
         if needs_peer(data, config) {
             let data = data.display();
-            let message =
-                format!("\"{data}\" is that of a node of a cluster: start it with --peer");
+            let message = format!("\"{data}\" belongs to a cluster node: start it with --peer");
             return Err(CliError::Cluster(message));
         }
         return Ok(None);

@@ -20,9 +20,9 @@ pub(super) struct PromoteArguments {
     #[command(flatten)]
     data: DataArguments,
     /// Backup or log archive with the log entries that the replica lacks. Defaults to `log_archive`.
-    #[arg(long, value_name = "PLACE")]
+    #[arg(long, value_name = "LOCATION")]
     backup: Option<String>,
-    /// Do it; without this, only say what would be done.
+    /// Perform the conversion. Without this flag, only report its consequences.
     #[arg(long)]
     yes: bool,
 }
@@ -31,7 +31,7 @@ pub(super) struct PromoteArguments {
 pub(super) struct RecoverArguments {
     #[command(flatten)]
     data: DataArguments,
-    /// Do it; without this, only say what would be done.
+    /// Perform the conversion. Without this flag, only report its consequences.
     #[arg(long)]
     yes: bool,
 }
@@ -43,21 +43,19 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
     match survivor.kind {
         SurvivorKind::Replica => {}
         SurvivorKind::Member => {
-            let message = format!(
-                "\"{}\" is that of a member of a cluster: see rotabase recover",
-                data.display()
-            );
+            let message =
+                format!("\"{}\" belongs to a cluster member: use rotabase recover", data.display());
             return Err(CliError::Directory(message));
         }
         SurvivorKind::Alone => return Err(already_a_database(&data)),
     }
     let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
-    tell(&survivor, "the node that it followed")?;
+    tell(&survivor, "the upstream node")?;
     carry_out(
         &data,
         archive.as_ref(),
         arguments.yes,
-        "the old database and its replicas are refused from then on",
+        "the old database and its replicas can no longer connect to it",
     )
 }
 
@@ -69,7 +67,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         SurvivorKind::Member => {}
         SurvivorKind::Replica => {
             let message =
-                format!("\"{}\" is that of a read replica: see rotabase promote", data.display());
+                format!("\"{}\" belongs to a read replica: use rotabase promote", data.display());
             return Err(CliError::Directory(message));
         }
         SurvivorKind::Alone => return Err(already_a_database(&data)),
@@ -80,14 +78,14 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         &data,
         archive.as_ref(),
         arguments.yes,
-        "the other members are refused from then on; never start them again",
+        "the other members can no longer connect to it; never start them again",
     )
 }
 
 fn already_a_database(data: &Path) -> CliError {
     let data = data.display();
     CliError::Directory(format!(
-        "\"{data}\" is a database of its own already: rotabase start --data {data}"
+        "\"{data}\" is already a single-node database: start it with rotabase start --data {data}"
     ))
 }
 
@@ -114,11 +112,11 @@ fn tell(survivor: &Survivor, others: &str) -> Result<(), CliError> {
     match &survivor.complete {
         Some(complete) => {
             let at = moment::show(complete.at);
-            print(&format!("whole up to {at}; the newest event is of {newest}"))?;
-            print(&format!("what {others} acknowledged after {at} may be missing"))
+            print(&format!("data is complete up to {at}; newest event: {newest}"))?;
+            print(&format!("writes that {others} acknowledged after {at} may be missing"))
         }
         None => print(&format!(
-            "the newest event is of {newest}; what {others} acknowledged may be missing"
+            "newest event: {newest}; writes that {others} acknowledged may be missing"
         )),
     }
 }
@@ -131,10 +129,10 @@ fn carry_out(
 ) -> Result<(), CliError> {
     if !yes {
         print(&format!(
-            "nothing was changed. With --yes \"{}\" becomes a database of its own; {consequence}",
+            "nothing was changed. With --yes, \"{}\" becomes a single-node database; {consequence}",
             data.display()
         ))?;
-        return Err(CliError::Directory("add --yes to go on".to_owned()));
+        return Err(CliError::Directory("add --yes to continue".to_owned()));
     }
     let random = SystemRandom::new();
     runtime::new()?.block_on(make_database_with_archive(
@@ -143,6 +141,6 @@ fn carry_out(
         Arc::new(SystemClock),
         &random,
     ))?;
-    print(&format!("\"{}\" is a database of its own now; {consequence}", data.display()))?;
+    print(&format!("\"{}\" is now a single-node database; {consequence}", data.display()))?;
     print(&format!("start it with: rotabase start --data {}", data.display()))
 }

@@ -79,10 +79,10 @@ pub(crate) async fn authenticate(
 ) -> Outcome<bool> {
     let Claim { user, login, is_local, is_private, bound } = claim;
     if policy.tls_required && !is_private {
-        let message = "this server takes only encrypted connections";
+        let message = "this server accepts only encrypted connections";
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
         return Err(Failure::fatal(
-            error.with_hint("Connect with sslmode=require, or verify-full."),
+            error.with_hint("Connect with sslmode=require or sslmode=verify-full."),
         ));
     }
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
@@ -138,10 +138,11 @@ async fn scram(
             ));
         }
     };
-    let length = usize::try_from(length).map_err(|_| malformed("the first message is empty"))?;
+    let length =
+        usize::try_from(length).map_err(|_| malformed("the initial SASL message is empty"))?;
     let client_first = body.take(length).map_err(Failure::fatal)?;
     if binds != client_first.starts_with(b"p=") {
-        return Err(malformed("the channel binding does not fit the mechanism"));
+        return Err(malformed("the channel binding does not match the SASL mechanism"));
     }
     let unbound = ScramServerAuth::new();
     let server = bound.unwrap_or(&unbound);

@@ -172,7 +172,11 @@ impl<S: SessionApi> Connection<S> {
                 self.link.flush().await?;
             }
             b'Q' => self.query(&frame).await?,
-            b'F' => return Err(SqlError::unsupported("function calls are not offered").into()),
+            b'F' => {
+                return Err(
+                    SqlError::unsupported("fast-path function calls are not supported").into()
+                );
+            }
             b'X' => return Ok(Flow::Stop),
             // The client has not yet seen that its COPY failed. The protocol requires ignoring these messages.
             b'd' | b'c' | b'f' => {}

@@ -211,8 +211,8 @@ fn check_letter(letter: u8) -> Result<()> {
 fn too_long(letter: u8, length: usize) -> SqlError {
     let letter = char::from(letter);
     SqlError::new(SqlState::PROTOCOL_VIOLATION, "invalid message length")
-        .with_detail(format!("A message of type \"{letter}\" announces {length} bytes."))
-        .with_hint("Raise message_bytes_max if a statement of this length is meant.")
+        .with_detail(format!("A message of type \"{letter}\" declares a length of {length} bytes."))
+        .with_hint("Increase message_bytes_max to allow statements of this length.")
 }
 
 /// A cursor that reads the fields of a message body in order.
@@ -246,22 +246,24 @@ impl<'a> Body<'a> {
 
     /// Reads a signed 16-bit integer.
     pub(crate) fn int16(&mut self) -> Result<i16> {
-        Ok(i16::from_be_bytes(self.take(2)?.try_into().expect("two bytes")))
+        Ok(i16::from_be_bytes(self.take(2)?.try_into().expect("the slice has two bytes")))
     }
 
     /// Reads an unsigned 16-bit count.
     pub(crate) fn count(&mut self) -> Result<usize> {
-        Ok(usize::from(u16::from_be_bytes(self.take(2)?.try_into().expect("two bytes"))))
+        Ok(usize::from(u16::from_be_bytes(
+            self.take(2)?.try_into().expect("the slice has two bytes"),
+        )))
     }
 
     /// Reads a signed 32-bit integer.
     pub(crate) fn int32(&mut self) -> Result<i32> {
-        Ok(i32::from_be_bytes(self.take(4)?.try_into().expect("four bytes")))
+        Ok(i32::from_be_bytes(self.take(4)?.try_into().expect("the slice has four bytes")))
     }
 
     /// Reads an OID.
     pub(crate) fn oid(&mut self) -> Result<u32> {
-        Ok(u32::from_be_bytes(self.take(4)?.try_into().expect("four bytes")))
+        Ok(u32::from_be_bytes(self.take(4)?.try_into().expect("the slice has four bytes")))
     }
 
     /// Reads a zero-terminated UTF-8 string.

@@ -170,7 +170,7 @@ impl Link {
             () = self.slot.wakeup.notified() => Err(Failure::terminated()),
             () = session.notified() => Ok(Wake::Session),
             () = sleep(limit) => {
-                let limit = limit.expect("without a limit it sleeps for ever");
+                let limit = limit.expect("without a timeout, the sleep never ends");
                 Err(Failure::fatal(SqlError::new(limit.state, limit.message)))
             }
         }

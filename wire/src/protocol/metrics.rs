@@ -48,23 +48,26 @@ impl ProtocolMetrics {
             connections: counter("rotabase_connections_total", "Connections accepted."),
             connections_refused: counter(
                 "rotabase_connections_refused_total",
-                "Connections that got no session.",
+                "Connections rejected before a session started.",
             ),
             bytes_received: counter(
                 "rotabase_received_bytes_total",
                 "Bytes received from clients.",
             ),
             bytes_sent: counter("rotabase_sent_bytes_total", "Bytes sent to clients."),
-            rows_sent: counter("rotabase_rows_sent_total", "Rows sent to clients, COPY left out."),
+            rows_sent: counter("rotabase_rows_sent_total", "Rows sent to clients, excluding COPY."),
             copy_bytes_received: counter(
                 "rotabase_copy_received_bytes_total",
-                "Bytes of COPY FROM STDIN.",
+                "Bytes received by COPY FROM STDIN.",
             ),
             copy_rows_received: counter(
                 "rotabase_copy_received_rows_total",
-                "Rows of COPY FROM STDIN carried out.",
+                "Rows processed by COPY FROM STDIN.",
             ),
-            copy_rows_sent: counter("rotabase_copy_sent_rows_total", "Rows of COPY TO STDOUT."),
+            copy_rows_sent: counter(
+                "rotabase_copy_sent_rows_total",
+                "Rows sent by COPY TO STDOUT.",
+            ),
             statements: COMMANDS.map(|command| (command, statement(command))).to_vec(),
             statements_other: statement("other"),
             errors: Mutex::new(BTreeMap::new()),

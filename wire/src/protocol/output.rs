@@ -92,8 +92,8 @@ impl Output {
     }
 
     fn patch_length(&mut self, start: usize) {
-        let length =
-            i32::try_from(self.bytes.len() - start).expect("rows are checked, all else is small");
+        let length = i32::try_from(self.bytes.len() - start)
+            .expect("row lengths are checked, and other messages are small");
         self.bytes[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
@@ -310,7 +310,8 @@ fn put_field(out: &mut Vec<u8>, field: u8, text: &str) {
 
 /// Writes a number of columns or parameters, of which the protocol allows 65,535.
 pub(crate) fn put_count(out: &mut Vec<u8>, count: usize) {
-    let count = u16::try_from(count).expect("the binder allows fewer columns and parameters");
+    let count =
+        u16::try_from(count).expect("the binder limits the number of columns and parameters");
     out.extend_from_slice(&count.to_be_bytes());
 }
 
@@ -320,7 +321,7 @@ fn put_decimal(out: &mut Vec<u8>, mut number: u64) {
     let mut start = digits.len();
     loop {
         start -= 1;
-        digits[start] = b'0' + u8::try_from(number % 10).expect("one digit");
+        digits[start] = b'0' + u8::try_from(number % 10).expect("the value is a single digit");
         number /= 10;
         if number == 0 {
             break;

@@ -125,7 +125,9 @@ impl<S: SessionApi> Connection<S> {
                 }
                 match result {
                     Ok(Execution::Done(tag)) => self.complete(&tag),
-                    Ok(_) => return Err(SqlError::internal("a run that gives rows").into()),
+                    Ok(_) => {
+                        return Err(SqlError::internal("a pipelined write returned rows").into());
+                    }
                     Err(error) if number == last => return Err(error.into()),
                     Err(error) => self.report(&error),
                 }

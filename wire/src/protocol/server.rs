@@ -120,7 +120,7 @@ impl Server {
         let address = listeners.tcp.local_addr()?;
         let registry = Registry::new(config.connections_max, config.connections_reserved, random);
         let counted = Arc::clone(&registry);
-        metrics.gauge("rotabase_sessions", "Sessions now.", move || gauge(counted.sessions()));
+        metrics.gauge("rotabase_sessions", "Open sessions.", move || gauge(counted.sessions()));
         let counters = ProtocolMetrics::new(Arc::clone(metrics));
         let config = Arc::new(RwLock::new(Arc::new(config)));
         let shared = Arc::new(Shared {

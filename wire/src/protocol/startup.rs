@@ -211,7 +211,7 @@ fn parse(version: u32, mut body: Body<'_>) -> Result<StartupPacket, SqlError> {
 fn check_replication(value: &str) -> Result<(), SqlError> {
     match value.to_ascii_lowercase().as_str() {
         "false" | "off" | "no" | "0" | "f" | "n" => Ok(()),
-        _ => Err(SqlError::unsupported("replication connections are not offered")
+        _ => Err(SqlError::unsupported("replication connections are not supported")
             .with_hint("Use COPY (SUBSCRIBE TO events) TO STDOUT.")),
     }
 }
@@ -254,8 +254,8 @@ fn split_options(options: &str) -> Vec<String> {
 pub(crate) fn put_negotiation(output: &mut Output, packet: &StartupPacket) {
     output.message(b'v', |body| {
         body.extend_from_slice(&(PROTOCOL_MAJOR << 16 | packet.minor).to_be_bytes());
-        let count =
-            u32::try_from(packet.unknown_options.len()).expect("a start-up packet is short");
+        let count = u32::try_from(packet.unknown_options.len())
+            .expect("the startup packet has a bounded length");
         body.extend_from_slice(&count.to_be_bytes());
         for option in &packet.unknown_options {
             put_text(body, option);

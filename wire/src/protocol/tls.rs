@@ -43,7 +43,7 @@ impl Tls {
             .collect::<Result<_, _>>()
             .map_err(|error| unreadable(certificate, error.to_string()))?;
         if chain.is_empty() {
-            return Err(unreadable(certificate, "it holds no certificate".to_owned()));
+            return Err(unreadable(certificate, "the file contains no certificate".to_owned()));
         }
         let private = PrivateKeyDer::from_pem_file(key)
             .map_err(|error| unreadable(key, error.to_string()))?;
@@ -83,7 +83,7 @@ pub(crate) async fn accept_at_once(
         said.alpn().is_some_and(|mut names| names.any(|name| name == NODE_PROTOCOL))
     };
     let nodes = nodes.filter(|_| says_so);
-    let none = || std::io::Error::other("there is no certificate for such a connection");
+    let none = || std::io::Error::other("no certificate is configured for this type of connection");
     let config = nodes.or(tls.map(|tls| &tls.config)).ok_or_else(none)?;
     let stream = hello.into_stream(Arc::clone(config)).await;
     if nodes.is_some()

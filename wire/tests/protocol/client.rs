@@ -52,8 +52,9 @@ impl Client {
     pub(crate) async fn message(&mut self) -> Option<Message> {
         loop {
             if self.received.len() >= 5 {
-                let length =
-                    i32::from_be_bytes(self.received[1..5].try_into().expect("four bytes"));
+                let length = i32::from_be_bytes(
+                    self.received[1..5].try_into().expect("the slice has four bytes"),
+                );
                 let end = 1 + usize::try_from(length).expect("a length");
                 if self.received.len() >= end {
                     let rest = self.received.split_off(end);

@@ -58,7 +58,7 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
 }
 
 pub(super) fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Event, DecodeError> {
-    let mut from = Reader::new("an event of the cluster", payload);
+    let mut from = Reader::new("a cluster event", payload);
     let event = match (kind.event_type, kind.schema_version) {
         (1, 1) => Event::MemberAdmitted(Codec::get(&mut from)?, Codec::get(&mut from)?),
         (2, 1) => Event::MemberMoved(Codec::get(&mut from)?, Codec::get(&mut from)?),
@@ -123,7 +123,7 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
 }
 
 pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
-    let mut from = Reader::new("a command to the cluster", bytes);
+    let mut from = Reader::new("a cluster command", bytes);
     let command = match from.byte()? {
         1 => Command::Admit(Codec::get(&mut from)?),
         2 => Command::Move(Codec::get(&mut from)?, Codec::get(&mut from)?),
@@ -142,7 +142,7 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
             from: Codec::get(&mut from)?,
             to: Codec::get(&mut from)?,
         },
-        tag => return Err(from.error(format!("{tag} is no command"))),
+        tag => return Err(from.error(format!("unknown command type {tag}"))),
     };
     from.finish()?;
     Ok(command)
@@ -184,7 +184,7 @@ pub(super) fn encode_refusal(refusal: &Refusal, out: &mut Vec<u8>) {
 }
 
 pub(super) fn decode_refusal(bytes: &[u8]) -> Result<Refusal, DecodeError> {
-    let mut from = Reader::new("a refusal of the cluster", bytes);
+    let mut from = Reader::new("a cluster refusal", bytes);
     let refusal = match from.byte()? {
         1 => Refusal::NoMember(Codec::get(&mut from)?),
         2 => Refusal::LastMember,
@@ -196,7 +196,7 @@ pub(super) fn decode_refusal(bytes: &[u8]) -> Result<Refusal, DecodeError> {
         8 => Refusal::NoShard(Codec::get(&mut from)?),
         9 => Refusal::NoVote(Codec::get(&mut from)?, Codec::get(&mut from)?),
         10 => Refusal::Votes(Codec::get(&mut from)?, Codec::get(&mut from)?),
-        tag => return Err(from.error(format!("{tag} is no refusal"))),
+        tag => return Err(from.error(format!("unknown refusal type {tag}"))),
     };
     from.finish()?;
     Ok(refusal)
@@ -216,7 +216,7 @@ pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {
 }
 
 pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
-    let mut from = Reader::new("the state of the cluster", bytes);
+    let mut from = Reader::new("the cluster state", bytes);
     let members = Vec::<(MachineId, Member)>::get(&mut from)?.into_iter().collect();
     let (last, voters) = (Codec::get(&mut from)?, from.byte()?);
     let (catalog_revision, there) = (Codec::get(&mut from)?, bool::get(&mut from)?);

@@ -155,36 +155,36 @@ pub enum Event {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// There is no such member.
-    #[error("node {0} is no member of the cluster")]
+    #[error("node {0} is not a member of the cluster")]
     NoMember(MachineId),
     /// The last member cannot be removed.
     #[error("the last node of a cluster cannot be removed")]
     LastMember,
     /// The cluster has the maximum number of members.
-    #[error("a cluster has at most {MEMBERS_MAX} nodes")]
+    #[error("a cluster can have at most {MEMBERS_MAX} nodes")]
     Full,
     /// The requested number of voters is not 1, 3 or 5.
-    #[error("a shard has 1, 3 or 5 voters, not {0}")]
+    #[error("a shard must have 1, 3 or 5 voters, not {0}")]
     Voters(u8),
     /// The catalog was changed concurrently.
-    #[error("the catalog was changed meanwhile")]
+    #[error("the catalog was changed concurrently")]
     CatalogChanged,
     /// Draining the node would leave too few members for the current number of voters.
     #[error(
-        "without node {0} there are too few nodes for the voters of a shard: add a node, or ask for fewer voters"
+        "removing or draining node {0} would leave too few nodes for the configured voters: add a node or reduce the number of voters"
     )]
     TooFew(MachineId),
     /// The target node is being drained.
     #[error("node {0} is being drained")]
     Draining(MachineId),
     /// There is no such shard.
-    #[error("there is no shard {0}")]
+    #[error("shard {0} does not exist")]
     NoShard(ShardId),
     /// The node to replace is not a voter of the shard.
-    #[error("node {1} has no vote in shard {0}")]
+    #[error("node {1} is not a voter in shard {0}")]
     NoVote(ShardId, MachineId),
     /// The target node is already a voter of the shard.
-    #[error("node {1} votes in shard {0} already")]
+    #[error("node {1} is already a voter in shard {0}")]
     Votes(ShardId, MachineId),
 }
 

@@ -130,7 +130,7 @@ impl<D: Domain> Speculation<D> {
         if let Some(drafted) = draft.states.get(&request.id) {
             return Ok(drafted.base == expected);
         }
-        let source = self.source.as_mut().expect("it is here between loads");
+        let source = self.source.as_mut().expect("the aggregate cache is present between loads");
         Ok(current(&self.ahead, &mut **source, &request.id)?.1 == expected)
     }
 
@@ -147,7 +147,7 @@ impl<D: Domain> Speculation<D> {
             draft.bytes = drafted.count_bytes::<D>(draft.bytes);
             return Ok(answer);
         }
-        let source = self.source.as_mut().expect("it is here between loads");
+        let source = self.source.as_mut().expect("the aggregate cache is present between loads");
         let (state, version) = current(&self.ahead, &mut **source, id)?;
         let Some(command) = &request.command else { return Ok((version, 0)) };
         let events =
@@ -166,7 +166,7 @@ impl<D: Domain> Speculation<D> {
 
     /// Returns the initial draft state of an aggregate that the statement has not yet changed.
     pub(super) fn drafted(&mut self, id: &D::Id) -> Result<Drafted<D::State>, StoreError> {
-        let source = self.source.as_mut().expect("it is here between loads");
+        let source = self.source.as_mut().expect("the aggregate cache is present between loads");
         let version = current(&self.ahead, &mut **source, id)?.1;
         Ok(Drafted::new(self.state_to_change(id)?, version))
     }
@@ -192,7 +192,7 @@ impl<D: Domain> Speculation<D> {
                 draft.states.insert(id.clone(), self.drafted(&id)?);
                 draft.order.push(id.clone());
             }
-            let drafted = draft.states.get_mut(&id).expect("it was put there");
+            let drafted = draft.states.get_mut(&id).expect("the draft was inserted earlier");
             if event.version != drafted.version.next() {
                 return Err(StoreError::Corrupted(format!(
                     "version {} of {id:?} was prepared on version {}",
@@ -210,13 +210,13 @@ impl<D: Domain> Speculation<D> {
         let Draft { mut states, order, .. } = draft;
         for id in order {
             let Drafted { state, version, base, .. } =
-                states.remove(&id).expect("the order names states");
+                states.remove(&id).expect("every id in the order list has a state");
             assert!(version > base, "a drafted aggregate has changed");
             let ahead = Ahead { state, version, sequence };
             let before = self.ahead.insert(id.clone(), ahead);
             assert!(
                 before.as_ref().is_none_or(|before| before.version == base),
-                "nobody else changes a drafted aggregate"
+                "only its owner changes a drafted aggregate"
             );
             if before.is_none_or(|before| before.sequence != sequence) {
                 self.changed.push_back((sequence, id));

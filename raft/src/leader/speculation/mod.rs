@@ -148,7 +148,7 @@ impl<D: Domain> Speculation<D> {
 
     /// Loads aggregates on a blocking thread.
     pub(crate) async fn load(&mut self, ids: Vec<D::Id>) -> Result<(), StoreError> {
-        let mut source = self.source.take().expect("it is here between loads");
+        let mut source = self.source.take().expect("the aggregate cache is present between loads");
         let loading = crate::runtime::spawn_blocking(move || {
             let loaded = ids.iter().try_for_each(|id| source.load(id).map(|_| ()));
             (source, loaded)
@@ -159,7 +159,7 @@ impl<D: Domain> Speculation<D> {
     }
 
     fn source_mut(&mut self) -> &mut dyn AggregateSource<D> {
-        &mut **self.source.as_mut().expect("it is here between loads")
+        &mut **self.source.as_mut().expect("the aggregate cache is present between loads")
     }
 
     /// Decides one request and adds its events to `entry`. This is the common path, and it copies no state.
@@ -169,7 +169,7 @@ impl<D: Domain> Speculation<D> {
         metadata: &Metadata,
         entry: &mut EntryBuilder,
     ) -> Result<(Version, u32), Undecided<D>> {
-        let source = self.source.as_mut().expect("it is here between loads");
+        let source = self.source.as_mut().expect("the aggregate cache is present between loads");
         let known = self.ahead.entry(request.id.clone());
         let (state, version) = match &known {
             Entry::Occupied(ahead) => (&ahead.get().state, ahead.get().version),

@@ -173,7 +173,7 @@ impl<D: Domain> Speculation<D> {
     fn take_back(&mut self, draft: &mut Draft<D>, partition: Partition<'_, D>) {
         let Partition { mut states, order, .. } = partition;
         for (id, was_drafted) in order {
-            let mut drafted = states.remove(&id).expect("the order names states");
+            let mut drafted = states.remove(&id).expect("every id in the order list has a state");
             if !was_drafted && drafted.version == drafted.base {
                 if !self.ahead.contains_key(&id) {
                     self.source_mut().put(&id, drafted.state, drafted.version);
@@ -203,7 +203,8 @@ impl<D: Domain> Partition<'_, D> {
         let mut encoded = Vec::new();
         for number in &self.numbers {
             let request = &requests[*number];
-            let drafted = self.states.get_mut(&request.id).expect("it was given all states");
+            let drafted =
+                self.states.get_mut(&request.id).expect("the partition received all its states");
             if request.expected_version.is_some_and(|expected| expected != drafted.base) {
                 ran.mismatches.push(*number);
             }
@@ -224,7 +225,7 @@ impl<D: Domain> Partition<'_, D> {
 fn partition_of<D: Domain>(id: &D::Id) -> usize {
     // The upper bits of the product depend on all bits of the hash.
     let mixed = FxBuildHasher.hash_one(id).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-    usize::try_from(mixed).expect("32 bits") % PARTITIONS
+    usize::try_from(mixed).expect("the value fits 32 bits") % PARTITIONS
 }
 
 #[cfg(test)]

@@ -141,7 +141,7 @@ impl SimulatedNetwork {
         question: &Admin,
     ) -> Result<AdminAnswer, String> {
         let guests = self.with(machine, |attached| attached.guests.clone()).flatten();
-        let guests = guests.ok_or_else(|| "nobody answers".to_owned())?;
+        let guests = guests.ok_or_else(|| "no response".to_owned())?;
         let answer = guests.answer(pack(question)).await;
         unpack::<Result<AdminAnswer, String>>(&answer).map_err(|error| error.to_string())?
     }
@@ -299,7 +299,7 @@ impl ClusterNetwork for Attachment {
 
     fn removal_notice(&self) -> watch::Receiver<bool> {
         let subscribe = |attached: &mut Attached| attached.removal_notice.subscribe();
-        self.network.with(self.machine, subscribe).expect("who asks lives")
+        self.network.with(self.machine, subscribe).expect("the requesting node is running")
     }
 
     fn claim(&self) -> watch::Receiver<Option<Claim>> {
@@ -308,7 +308,9 @@ impl ClusterNetwork for Attachment {
     }
 
     fn identity(&self) -> (Uuid, u16) {
-        self.network.with(self.machine, |attached| attached.identity).expect("who asks lives")
+        self.network
+            .with(self.machine, |attached| attached.identity)
+            .expect("the requesting node is running")
     }
 
     fn reaches(&self, machine: MachineId) -> bool {

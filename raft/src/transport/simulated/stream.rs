@@ -18,7 +18,7 @@ const STREAM_WINDOW: usize = 64;
 
 impl Attachment {
     /// Opens a stream of append requests to a replica.
-    #[expect(clippy::unused_async, reason = "whoever calls it awaits a connection elsewhere")]
+    #[expect(clippy::unused_async, reason = "the signature matches the network transport's")]
     pub(super) async fn stream(
         self,
         route: Route,

@@ -50,7 +50,7 @@ fn pruning_spares_the_archive_of_another_database() {
     assert!(site.s3.manifests().keys().all(|database| ambiguous.err.contains(database)));
     assert_eq!(site.restored_rotations(&["--database", &original]), 4);
     let verified = site.run(&["backup", "--verify", "--to", LOCATION]).expect_success();
-    assert_eq!(verified.matches("all as they were written").count(), 2, "{verified}");
+    assert_eq!(verified.matches("all intact").count(), 2, "{verified}");
 }
 
 #[test]

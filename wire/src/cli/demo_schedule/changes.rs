@@ -40,7 +40,7 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<Step> {
     });
     let works: Vec<usize> = works.map(|(place, _)| place).take(3).collect();
     let works = format!("UPDATE legs SET arrival_airport = 'BER' WHERE id IN ({})", ids(&works));
-    change("anna", "works on the runway at HAM", works);
+    change("anna", "runway works at HAM", works);
     let charters = schedule.rotations.iter().enumerate().filter(|(_, it)| it.airplane.is_none());
     let rows = charters.skip(7).take(2).zip(["D-RBBC", "D-RBBF"]);
     let row = |((place, _), airplane)| format!("('{airplane}', '{}')", rotation_id(place));
