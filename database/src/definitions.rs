@@ -111,7 +111,7 @@ impl ObjectStore {
             prepared = Some(pending);
             Ok(())
         })?;
-        prepared.ok_or_else(|| SqlError::internal("what was written down is known"))
+        prepared.ok_or_else(|| SqlError::internal("pending catalog change was not recorded"))
     }
 
     /// Applies a pending change if its transaction committed (`is_stored`), and discards it otherwise. Does nothing if
@@ -130,9 +130,8 @@ impl ObjectStore {
 
 fn refuse_clash(change: &Pending, objects: &Objects) -> Result<()> {
     if objects.pending.iter().any(|pending| pending.clashes_with(change)) {
-        return Err(sqlstate::conflict().with_detail(
-            "Another transaction changes the same role or view, and is being stored.",
-        ));
+        return Err(sqlstate::conflict()
+            .with_detail("Another transaction is committing a change to the same role or view."));
     }
     Ok(())
 }

@@ -79,13 +79,14 @@ impl Random for SystemRandom {
             return word;
         }
         let mut bytes = [0; STOCK_WORDS * 8];
-        getrandom::fill(&mut bytes).expect("the system has randomness; without it no key is safe");
+        getrandom::fill(&mut bytes)
+            .expect("the operating system provides randomness, which secure keys require");
         stock.extend(
-            bytes
-                .chunks_exact(8)
-                .map(|word| u64::from_be_bytes(word.try_into().expect("eight bytes"))),
+            bytes.chunks_exact(8).map(|word| {
+                u64::from_be_bytes(word.try_into().expect("the slice has eight bytes"))
+            }),
         );
-        stock.pop().expect("just filled")
+        stock.pop().expect("the buffer was just filled")
     }
 }
 

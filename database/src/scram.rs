@@ -17,7 +17,7 @@ const MECHANISM: &str = "SCRAM-SHA-256";
 const KEY_BYTES: usize = 32;
 
 /// The PBKDF2 iteration count, as in PostgreSQL.
-const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("not zero");
+const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("the iteration count is not zero");
 
 /// Standard Base64 that ignores the unused trailing bits when decoding.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -101,7 +101,7 @@ impl ScramVerifier {
 }
 
 fn iterations() -> usize {
-    usize::try_from(ITERATIONS.get()).expect("a few thousand")
+    usize::try_from(ITERATIONS.get()).expect("the iteration count is a few thousand")
 }
 
 /// Computes `Hi(Normalize(password), salt, iterations)` of RFC 5802. As in PostgreSQL, a password that cannot be

@@ -22,27 +22,27 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
             format!("shard {shard} is led by another node"),
         )
         .with_detail("Nothing was stored.")
-        .with_hint(format!("Node {} leads it.", leader.address)),
+        .with_hint(format!("The leader is node {}.", leader.address)),
         WriteError::Unavailable { shard } => {
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, format!("shard {shard} has no leader now"))
+            SqlError::new(SqlState::CANNOT_CONNECT_NOW, format!("shard {shard} currently has no leader"))
                 .with_detail("Nothing was stored.")
                 .with_hint("Try again in a moment.")
         }
         WriteError::Removed => {
             SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node was removed from the cluster")
                 .with_detail(
-                    "Nothing was stored, and what the node shows is of before it was removed.",
+                    "Nothing was stored. The node's data has not been updated since its removal.",
                 )
-                .with_hint("Connect to a node that is a member.")
+                .with_hint("Connect to a current member of the cluster.")
         }
         WriteError::Conflict => conflict(),
         WriteError::OutcomeUnknown => SqlError::new(
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
-            "the outcome of the statement is unknown: it was handed to the log, and no leader has confirmed it",
+            "the outcome of the statement is unknown: it was submitted to the log, but no leader confirmed it",
         )
-        .with_hint("Read before you repeat it."),
+        .with_hint("Check whether the change was stored before you retry."),
         WriteError::Deadline => {
-            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "the write path did not answer in time")
+            SqlError::new(SqlState::CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
                 .with_detail("Nothing was stored.")
         }
         WriteError::Overloaded => {
@@ -51,13 +51,13 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
         }
         WriteError::DiskFull => disk_full(),
         WriteError::TooLarge => {
-            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the statement writes too much at once")
+            SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the statement writes too much data")
                 .with_detail(format!(
-                    "What a transaction writes, and all of the rotations, flights and airplanes that it changes, may \
-                     take {} MiB of memory.",
+                    "A transaction's writes, together with all of the rotations, flights and airplanes that it \
+                     changes, may use at most {} MiB of memory.",
                     STATEMENT_BYTES_MAX >> 20
                 ))
-                .with_hint("Write it in several transactions, each of which changes fewer rotations or flights.")
+                .with_hint("Split it into several transactions, each of which changes fewer rotations or flights.")
         }
         WriteError::Store(error) => error.into(),
     }
@@ -67,25 +67,29 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
 pub(crate) fn wrong_clock(seconds: i64) -> SqlError {
     let by = seconds.unsigned_abs();
     let side = if seconds > 0 { "ahead of" } else { "behind" };
-    let message = format!("the clock of this node is {by} seconds {side} those of the others");
+    let message = format!("this node's clock is {by} seconds {side} the clocks of the other nodes");
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
-        .with_detail("It cannot say what has happened up to a moment ago.")
-        .with_hint("Set the clock, or connect to another node.")
+        .with_detail(
+            "The node cannot reliably determine which changes precede a recent point in time.",
+        )
+        .with_hint("Synchronize the clock, or connect to another node.")
 }
 
 /// Returns the error for a write that is rejected because only the disk reserve is free.
 pub(crate) fn disk_full() -> SqlError {
     SqlError::new(SqlState::DISK_FULL, "the disk is full: writes are refused")
-        .with_detail("Nothing was stored. What is left of the disk is kept free (disk_reserve).")
-        .with_hint("Free some space on it: writes are then taken again. Reading goes on meanwhile.")
+        .with_detail("Nothing was stored. The remaining disk space is reserved (disk_reserve).")
+        .with_hint(
+            "Free some disk space. Writes then resume automatically, and reads are not affected.",
+        )
 }
 
 /// Returns the error for a node that runs at a cluster member's address without that member's data.
 pub(crate) fn misplaced(claim: &Claim) -> SqlError {
-    let message = "this node takes no statements: its data is not that of the cluster's member";
+    let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
-        "It was started on an empty directory and without --join. Mount its disk; or, if that is lost, remove the node \
-         from the cluster, empty the directory, and start it with --join.",
+        "The node was started on an empty directory and without --join. Mount its disk. If the disk is lost, \
+         remove the node from the cluster, empty the directory, and start it with --join.",
     )
 }
 
@@ -103,7 +107,7 @@ pub(crate) fn conflict() -> SqlError {
         SqlState::SERIALIZATION_FAILURE,
         "could not serialize access due to concurrent update",
     )
-    .with_hint("The statement can be repeated.")
+    .with_hint("Retry the statement.")
 }
 
 /// Returns the client error for a command that a domain rule rejected.
@@ -123,14 +127,16 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
         | Refusal::RotationHasLegs(_)
         | Refusal::FilingChanged(_) => conflict().with_detail(sentence(&refusal.to_string())),
         Refusal::DesignatorChanged(_) => {
-            SqlError::unsupported("the flight designator of a leg cannot be updated")
-                .with_hint("Delete the leg and insert another.")
+            SqlError::unsupported("a reschedule command cannot move an open leg to another flight")
+                .with_hint("Change the carrier, flight number or suffix with UPDATE legs.")
         }
         Refusal::SeveralRotations(id) => SqlError::new(
             SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
             format!("{} {id} flies several rotations", noun(id)),
         )
-        .with_detail("Column \"rotation_id\" shows one of them, and cannot say which ones stay.")
+        .with_detail(
+            "Column \"rotation_id\" shows only one of them, so assigning it would be ambiguous.",
+        )
         .with_hint("Insert into airplane_rotations, or delete from it."),
         Refusal::WrongAggregate(_) => SqlError::internal(refusal.to_string()),
     }
@@ -160,7 +166,7 @@ pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
 
 /// Returns the unique violation for assigning a rotation to an airplane that already has it.
 pub(crate) fn flown_already(registration: Registration, rotation: RotationId) -> SqlError {
-    let message = format!("airplane {registration} flies rotation {rotation} already");
+    let message = format!("airplane {registration} already flies rotation {rotation}");
     let detail =
         format!("Key (registration, rotation_id)=({registration}, {rotation}) already exists.");
     let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message).with_detail(detail);
@@ -171,7 +177,7 @@ pub(crate) fn flown_already(registration: Registration, rotation: RotationId) ->
 pub(crate) fn shared_name(name: &str) -> SqlError {
     let message = format!("rotation name \"{name}\" is shared by several rotations");
     SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
-        .with_hint("Name the rotation by its id.")
+        .with_hint("Specify the rotation by its id.")
 }
 
 /// Returns the exclusion violation for two overlapping legs of a rotation, with both legs in its detail.
@@ -182,7 +188,7 @@ fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     let detail = format!("Leg {} and leg {} overlap in time.", describe(added), describe(existing));
     let error = SqlError::new(SqlState::EXCLUSION_VIOLATION, message)
         .with_detail(detail)
-        .with_hint("Reschedule one of them, or take the other leg out of the rotation first.");
+        .with_hint("Reschedule one of the legs, or remove the other leg from the rotation first.");
     with_names(error, "legs", "legs_rotation_id_block_time_excl")
 }
 

@@ -50,7 +50,7 @@ impl Database {
 
 /// Formats the creation time that is embedded in a cluster ID, which is a version 7 UUID.
 fn founded(cluster: Uuid) -> String {
-    let Some(timestamp) = cluster.get_timestamp() else { return "some time".to_owned() };
+    let Some(timestamp) = cluster.get_timestamp() else { return "an unknown time".to_owned() };
     let (seconds, _) = timestamp.to_unix();
     let microseconds = signed(seconds).saturating_sub(SECONDS_TO_2000) * 1_000_000;
     text::to_string(&Datum::TimestampTz(microseconds), PgType::TimestampTz, &Settings::default())

@@ -106,7 +106,10 @@ impl RunningSystem {
 
     /// Attaches the opened database. Panics if called twice.
     pub(crate) fn attach(&self, shared: &Arc<Shared>) {
-        assert!(self.shared.set(Arc::downgrade(shared)).is_ok(), "a system has one database");
+        assert!(
+            self.shared.set(Arc::downgrade(shared)).is_ok(),
+            "system state is already attached to a database"
+        );
     }
 
     /// Registers the address that clients connect to, and the callback that terminates a session.

@@ -29,10 +29,10 @@ impl Instant {
             Datum::TimestampTz(microseconds) => Ok(last_timestamp(microseconds)),
             Datum::Null => Err(SqlError::new(
                 SqlState::NULL_VALUE_NOT_ALLOWED,
-                "the instant of FOR SYSTEM_TIME AS OF must not be null",
+                "argument of FOR SYSTEM_TIME AS OF must not be null",
             )
             .at(self.position)),
-            other => Err(SqlError::internal(format!("{other:?} is no instant"))),
+            other => Err(SqlError::internal(format!("{other:?} is not a timestamp"))),
         }
     }
 }

@@ -68,7 +68,7 @@ impl PlanningBudget {
     #[inline]
     pub(crate) fn check_interrupt(&self) -> Result<()> {
         if self.outgrown.get() {
-            return Err(too_large("The statement needs more than a brief planning budget."));
+            return Err(too_large("The statement exceeds the budget for inline planning."));
         }
         self.cancel.as_ref().map_or(Ok(()), Cancel::check)
     }

@@ -102,7 +102,7 @@ pub const NO_ROW: u32 = u32::MAX;
 /// Converts a row number to an index. `u32` fits into `usize` on all supported platforms.
 #[inline]
 pub(crate) fn index(row: u32) -> usize {
-    usize::try_from(row).expect("32 bits fit")
+    usize::try_from(row).expect("u32 fits in usize")
 }
 
 /// Packs a short text into an integer. Returns `None` if the text is too long or contains a zero byte.
@@ -212,7 +212,7 @@ impl Column {
             (Values::Placed(own, values), Values::Placed(other, others)) => {
                 append_placed(own, values, other, others);
             }
-            _ => unreachable!("columns of one kind have values of one kind"),
+            _ => unreachable!("a column's values match its kind"),
         }
         match (&mut self.nulls, &other.nulls) {
             (None, None) => {}
@@ -304,7 +304,7 @@ impl Column {
             (Values::Uuid(l), Values::Uuid(r)) => Values::Uuid(of(l, r, rows)),
             (Values::Code(l), Values::Code(r)) => Values::Code(of(l, r, rows)),
             // Tables never cache `Placed` columns.
-            _ => unreachable!("columns of one kind have values of one kind"),
+            _ => unreachable!("a column's values match its kind"),
         };
         let nulls = (left.nulls.is_some() || right.nulls.is_some()).then(|| {
             let null = |place: &GatheredRow| match *place {
@@ -345,7 +345,7 @@ fn append_placed(
         return;
     }
     // Memory runs out long before the count overflows 32 bits.
-    let before = u32::try_from(values.len()).expect("fewer than 2^32 values are held");
+    let before = u32::try_from(values.len()).expect("a column holds fewer than 2^32 values");
     Arc::make_mut(values).extend_from_slice(others);
     own.extend(other.iter().map(|place| place + before));
 }

@@ -28,8 +28,8 @@ impl PastSnapshots {
     /// Returns the snapshot for a clause.
     pub(crate) fn find(&self, instant: &Arc<Instant>) -> Result<&Snapshot> {
         let found = self.0.iter().find(|(of, _)| Arc::ptr_eq(of, instant));
-        found.map(|(_, snapshot)| snapshot).ok_or_else(|| {
-            SqlError::internal("a past instant was not looked up before the statement ran")
-        })
+        found
+            .map(|(_, snapshot)| snapshot)
+            .ok_or_else(|| SqlError::internal("AS OF timestamp was not resolved before execution"))
     }
 }

@@ -33,7 +33,7 @@ pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option
         if log.has_archived() {
             let message = "the oldest part of the log is in an archive";
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-                .with_hint("Set log_archive to the place where it is."));
+                .with_hint("Set log_archive to the location of the archive."));
         }
         return Ok(None);
     };

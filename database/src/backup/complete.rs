@@ -58,7 +58,7 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
             continue;
         }
         if let Err(error) = complete.write(&database.shared().config.path) {
-            tracing::debug!(%error, "could not note how complete the log is");
+            tracing::debug!(%error, "could not record the log's completeness marker");
         }
         noted = Some(complete);
     }

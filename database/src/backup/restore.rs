@@ -58,7 +58,7 @@ pub async fn restore(copy: &Copy, options: &RestoreOptions) -> Result<RestoredDa
     if unfinished.exists() {
         std::fs::remove_dir_all(&unfinished).map_err(failed("remove an unfinished restore"))?;
     }
-    std::fs::create_dir_all(&unfinished).map_err(failed("make the directory"))?;
+    std::fs::create_dir_all(&unfinished).map_err(failed("create the directory"))?;
     let log = unfinished.join(LOG_DIRECTORY);
     let restored = write_log(copy, options, &log).await?;
     let report = verify_log(&log)?;
@@ -67,14 +67,14 @@ pub async fn restore(copy: &Copy, options: &RestoreOptions) -> Result<RestoredDa
             .map_err(failed("write roles and views"))?;
     }
     std::fs::rename(&log, data.join(LOG_DIRECTORY)).map_err(failed("move the log into place"))?;
-    std::fs::remove_dir(&unfinished).map_err(failed("remove the directory of the restore"))?;
+    std::fs::remove_dir(&unfinished).map_err(failed("remove the restore's working directory"))?;
     sync_directory(data).map_err(failed("sync the directory"))?;
     Ok(RestoredDatabase { restored, report })
 }
 
 async fn write_log(copy: &Copy, options: &RestoreOptions, log: &Path) -> Result<Restored> {
     let cluster = copy.database().parse().map_err(|_| {
-        let message = format!("\"{}\" is no name of a database", copy.database());
+        let message = format!("invalid cluster ID in backup: \"{}\"", copy.database());
         SqlError::new(SqlState::DATA_CORRUPTED, message)
     })?;
     let db = DbOptions {
@@ -114,7 +114,7 @@ fn verify_log(log: &Path) -> Result<verify::VerifyReport> {
         return Ok(report);
     }
     let problems = report.problems;
-    let message = format!("what was restored is not sound: {problems} problems");
+    let message = format!("restored database failed verification: {problems} problems");
     let first = report.first_problems.first().cloned().unwrap_or_default();
     Err(SqlError::new(SqlState::DATA_CORRUPTED, message).with_detail(first))
 }

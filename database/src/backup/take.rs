@@ -67,11 +67,11 @@ impl From<Ended> for SqlError {
     fn from(ended: Ended) -> Self {
         match ended {
             Ended::Source(error) => {
-                let message = format!("could not follow the node: {error}");
+                let message = format!("could not stream the log from the node: {error}");
                 Self::new(SqlState::CANNOT_CONNECT_NOW, message)
             }
             Ended::Backup(error @ CopyError::Foreign { .. }) => {
-                copy_error(error).with_hint("Give each database a place of its own.")
+                copy_error(error).with_hint("Use a separate backup location for each database.")
             }
             Ended::Backup(error) => copy_error(error),
             Ended::Other(error) => error,
@@ -135,7 +135,7 @@ fn is_misconfigured(error: &UpstreamError) -> bool {
 }
 
 fn database_changed() -> Ended {
-    let message = "the node belongs to another database now";
+    let message = "the node now belongs to another database";
     let error = SqlError::new(SqlState::CANNOT_CONNECT_NOW, message);
     Ended::Other(error.with_hint("Start the backup again to back up the new database."))
 }

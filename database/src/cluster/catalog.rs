@@ -56,7 +56,7 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
                     }
                 }
                 Ok(false) => {}
-                Err(error) => tracing::error!(%error, "roles and views cannot be taken over"),
+                Err(error) => tracing::error!(%error, "could not apply replicated roles and views"),
             }
         }
         tokio::select! {

@@ -54,7 +54,7 @@ pub(crate) async fn open(
     peer: &PeerOptions,
 ) -> Result<(Arc<DirectoryStore>, Cluster)> {
     if config.replica.is_some() {
-        let message = "a read replica is no member of a cluster";
+        let message = "a read replica cannot be a cluster member";
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }
     let listener = TcpListener::bind(&peer.address).await.map_err(|error| {
@@ -118,9 +118,9 @@ async fn open_data(
     let machine = store.machine().map_err(SqlError::from)?.unwrap_or(FOUNDER);
     if exists && peer.join.is_some() && machine == FOUNDER && !is_member(&config.path) {
         let data = config.path.display();
-        let message = format!("\"{data}\" holds a database of its own");
+        let message = format!("data directory \"{data}\" already contains a database");
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-            .with_hint("A node joins a cluster with an empty directory."));
+            .with_hint("Use an empty data directory to join a cluster."));
     }
     if store.is_new().map_err(SqlError::from)? {
         store.note_founded().await.map_err(SqlError::from)?;
@@ -142,7 +142,7 @@ async fn ask_to_join(
         match ask_time(seed, &*peer.security).await {
             Ok(there) => check_clock(config, seed, there)?,
             // The join request below reports the connection error.
-            Err(error) => tracing::debug!(seed, %error, "could not ask for the time"),
+            Err(error) => tracing::debug!(seed, %error, "could not read the seed node's clock"),
         }
         let asked = async {
             if !may_join {
@@ -158,10 +158,10 @@ async fn ask_to_join(
                 return Ok(admission);
             }
             Err(error) if error.kind() == ErrorKind::Other => {
-                let message = format!("{seed} does not admit this node: {error}");
+                let message = format!("{seed} rejected this node's join request: {error}");
                 return Err(SqlError::new(SqlState::CANNOT_CONNECT_NOW, message));
             }
-            Err(error) => tracing::info!(seed, %error, "could not ask to be admitted"),
+            Err(error) => tracing::info!(seed, %error, "could not send the join request"),
         }
         tokio::time::sleep(JOIN_PAUSE).await;
     }
@@ -178,9 +178,9 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
     let seconds = config.clock_offset_max.as_secs();
     Err(SqlError::new(
         SqlState::CANNOT_CONNECT_NOW,
-        format!("the clock of this node says {here}, and that of {seed} {there}: it cannot join"),
+        format!("cannot join the cluster: this node's clock reads {here}, but the clock of {seed} reads {there}"),
     )
-    .with_hint(format!("Set the clocks: they may differ by {seconds} seconds (clock_offset_max).")))
+    .with_hint(format!("Synchronize the clocks. They may differ by at most {seconds} seconds (clock_offset_max).")))
 }
 
 /// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.

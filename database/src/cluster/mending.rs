@@ -90,7 +90,7 @@ pub(crate) async fn mend_log(config: &DatabaseConfig) -> Result<()> {
     }
     end()?;
     let MendReport { copied, fetched } = report.unwrap_or_default();
-    tracing::warn!(copied, fetched, "the log is mended: damaged rows were taken from other nodes");
+    tracing::warn!(copied, fetched, "log repaired: corrupt entries were fetched from other nodes");
     Ok(())
 }
 
@@ -118,10 +118,10 @@ async fn copy(
     let copied = copied.map_err(|error| SqlError::internal(error.to_string()))?;
     copied.map_err(|error| {
         let error = SqlError::from(error);
-        let message = format!("the log cannot be mended: {}", error.message);
+        let message = format!("could not repair the log: {}", error.message);
         SqlError::new(error.state, message).with_detail(
-            "Remove the node from its cluster with `rotabase cluster remove`, empty its directory, and start it with \
-             --join: it gets a copy of everything.",
+            "Remove the node from its cluster with `rotabase cluster remove`, empty its directory, and start it \
+             with --join. It then receives all data from the other nodes.",
         )
     })
 }

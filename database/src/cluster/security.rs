@@ -57,7 +57,7 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
         .collect::<Result<_, _>>()
         .map_err(|error| unreadable(path, error))?;
     if chain.is_empty() {
-        return Err(unreadable(path, "it holds no certificate"));
+        return Err(unreadable(path, "the file contains no certificate"));
     }
     Ok(chain)
 }

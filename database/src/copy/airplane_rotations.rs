@@ -73,7 +73,7 @@ impl AirplaneRotations {
             return Ok(false);
         }
         if self.rows.len() >= ROWS_MAX {
-            let message = format!("a file of airplane_rotations has at most {ROWS_MAX} rows");
+            let message = format!("COPY airplane_rotations accepts at most {ROWS_MAX} rows");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         self.rows.push(AssignmentRow { line, registration, rotation: found? });
@@ -92,9 +92,9 @@ impl AirplaneRotations {
                 _ => continue,
             };
             if let Some(other) = found.filter(|other| *other != rotation) {
-                let message = format!("rotation {other} has another name");
+                let message = format!("rotation {other} has a different name");
                 return Err(SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
-                    .with_hint("Give the id or the name alone."));
+                    .with_hint("Specify either the id or the name."));
             }
             found = Some(rotation);
         }
@@ -120,7 +120,7 @@ impl AirplaneRotations {
         self.names.find(text, &converter.snapshot)?.ok_or_else(|| {
             let message = format!("rotation \"{text}\" does not exist");
             SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
-                .with_hint("Load leg_rotations first.")
+                .with_hint("Import leg_rotations first.")
         })
     }
 
@@ -213,21 +213,24 @@ fn notice(
     };
     let told = |(registration, new, old): &(Registration, RotationId, RotationId)| {
         let (new, old) = (name(*new)?, name(*old)?);
-        Ok(format!("rotation {new} takes the place of {old} on airplane {registration}"))
+        Ok(format!("rotation {new} replaces {old} on airplane {registration}"))
     };
     let mut lines = replaced.iter().take(NAMED_MAX).map(told).collect::<Result<Vec<String>>>()?;
     let mut error = match lines.as_slice() {
         [] => return Ok(None),
         [only] => SqlError::new(SqlState("00000"), only.clone()),
         _ => {
-            let message = format!("{} rotations take the places of older ones", replaced.len());
+            let message = format!("{} rotations replace existing rotations", replaced.len());
             if replaced.len() > lines.len() {
                 lines.push(format!("and {} more", replaced.len() - lines.len()));
             }
             SqlError::new(SqlState("00000"), message).with_detail(lines.join("\n"))
         }
     };
-    error.hint = Some("They cover at least half of the older ones' time.".to_owned());
+    error.hint = Some(
+        "A rotation replaces an existing one if it covers at least half of that rotation's time."
+            .to_owned(),
+    );
     Ok(Some(Notice { severity: Severity::Notice, error }))
 }
 

@@ -190,7 +190,7 @@ impl CommandStream {
     pub(super) async fn ended(self) -> Result<ReadRows> {
         drop(self.waiting);
         let ended = self.reading.await;
-        ended.map_err(|error| SqlError::internal(format!("COPY's thread ended: {error}")))?
+        ended.map_err(|error| SqlError::internal(format!("COPY worker thread failed: {error}")))?
     }
 }
 
@@ -235,7 +235,7 @@ pub(super) fn with_line(error: WriteError<Schedule>, table: &str, lines: &[u64])
     error.context = line.map(|line| format!("COPY, line {line}"));
     if error.state == SqlState::UNIQUE_VIOLATION && matches!(table, "airports" | "airplanes") {
         return error.with_hint(
-            "Add WITH (ON_CONFLICT update) to change what is there already, or ON_CONFLICT ignore to leave it.",
+            "Add WITH (ON_CONFLICT update) to update existing rows, or ON_CONFLICT ignore to skip them.",
         );
     }
     error

@@ -105,15 +105,15 @@ impl InputShape {
     ) -> SqlError {
         let unknown: Vec<String> = unknown.map(|heading| format!("\"{heading}\"")).collect();
         let message = match unknown.as_slice() {
-            [] => format!("the heading names no column of \"{table}\""),
-            [one] => format!("heading {one} matches no column of \"{table}\""),
+            [] => format!("the header line names no column of \"{table}\""),
+            [one] => format!("header field {one} matches no column of \"{table}\""),
             several => {
-                format!("headings {} match no column of \"{table}\"", several.join(", "))
+                format!("header fields {} match no column of \"{table}\"", several.join(", "))
             }
         };
         SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)
-            .with_detail(format!("Its columns are {}.", self.names.join(", ")))
-            .with_hint("If the statement lists the columns, the heading is passed over.")
+            .with_detail(format!("The table's columns are {}.", self.names.join(", ")))
+            .with_hint("List the columns in the statement to ignore the header line.")
     }
 
     /// Selects the layout for the first record: the one that its header matches, or else the first with the same number
@@ -183,7 +183,8 @@ impl InputShape {
         let first = self.beginning.record.as_ref();
         let is_heading = !self.heading && first.is_some_and(|it| self.named_by(it) == it.len());
         if is_heading && error.hint.is_none() {
-            return error.with_hint("The first line looks like a heading: add HEADER.");
+            return error
+                .with_hint("The first line looks like a header line. Add the HEADER option.");
         }
         error
     }
@@ -234,7 +235,7 @@ fn first_record(head: &[u8], options: &CopyOptions) -> Option<Record> {
     let mut take = |record: &Record| {
         first.get_or_insert_with(|| record.clone());
         // This error only stops the parser, and is discarded.
-        Err(SqlError::internal("one record is enough"))
+        Err(SqlError::internal("the loop reads only the first record"))
     };
     // Errors in the input are reported when it is read in full.
     let _ = records.feed(head, &mut take).and_then(|()| records.finish(&mut take));
@@ -307,8 +308,8 @@ mod tests {
         for (line, said) in [
             ("code,minimum", "heading \"minimum\" matches no column of \"airports\""),
             ("a,b", "headings \"a\", \"b\" match no column of \"airports\""),
-            ("code,,minimum_ground_time", "heading \"\" matches no column of \"airports\""),
-            (",", "the heading names no column of \"airports\""),
+            ("code,,minimum_ground_time", "header field \"\" matches no column of \"airports\""),
+            (",", "the header line names no column of \"airports\""),
             ("code,CODE", "column \"code\" specified more than once"),
         ] {
             let error = shape(line, false, options(CopyHeader::Present)).err().unwrap();

@@ -243,7 +243,7 @@ impl CopyConverter {
             CopyTarget::Table { table, columns } => {
                 let name = table.schema().name;
                 let target = Target::of_table(name)
-                    .ok_or_else(|| SqlError::internal("a table that takes commands"))?;
+                    .ok_or_else(|| SqlError::internal("COPY target is not a writable table"))?;
                 let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
                 let text = self.begin(reader, (name, target.columns()), layouts)?;
                 let mut rows = TableRows::new(&table, target, &columns, &text.shape, &mut self)?;
@@ -270,7 +270,7 @@ impl CopyConverter {
         entry.rows(rows);
         let dates = self.dates.take().notice(
             "date",
-            "Write 2026-11-02, or SET DateStyle = 'ISO, DMY' to have the day read first.",
+            "Write dates as 2026-11-02, or SET DateStyle = 'ISO, DMY' to read the day first.",
         );
         if let Some(notice) = dates {
             self.notice(notice);

@@ -231,7 +231,7 @@ impl LegRotations {
         };
         let number = number.ok_or_else(|| {
             SqlError::new(SqlState::CHECK_VIOLATION, "flight number is out of range")
-                .with_detail("Flight numbers are 1 to 9999.")
+                .with_detail("Flight numbers must be between 1 and 9999.")
         })?;
         let suffix: Suffix = match self.indexes[3].map(|at| record.text(at)).transpose()?.flatten()
         {
@@ -258,7 +258,7 @@ impl LegRotations {
             return Ok(*day);
         }
         let Datum::Date(day) = typed(converter, record, index, column, PgType::Date)? else {
-            return Err(SqlError::internal("a date was read"));
+            return Err(SqlError::internal("the field was parsed as a date"));
         };
         self.last_day = Some((bytes.to_vec(), DayOfOrigin(day)));
         Ok(DayOfOrigin(day))
@@ -326,7 +326,7 @@ fn assign(waiting: &PendingRecord, legs: DesignatorLegs) -> Result<Option<[Reque
                 SqlState::FOREIGN_KEY_VIOLATION,
                 format!("leg {designator} of {} does not exist", day()),
             )
-            .with_hint("Load the schedule's SSIM file first."));
+            .with_hint("Import the schedule's SSIM file first."));
         }
         DesignatorLegs::One(row) => row,
         DesignatorLegs::Many(legs) => {

@@ -47,14 +47,15 @@ impl ExistingRows {
         let text = match &key {
             Datum::Text(text) => text.to_string(),
             Datum::Uuid(id) => id.to_string(),
-            _ => return Err(SqlError::internal("a key is a text or an id")),
+            _ => return Err(SqlError::internal("primary key is neither text nor uuid")),
         };
         if let Some(before) = self.lines.get(&text) {
             if self.action == CopyConflict::Ignore {
                 return Ok(None);
             }
             let (table, column) = (self.target.table(), self.target.columns()[0]);
-            let message = format!("{column} \"{text}\" of \"{table}\" is in line {before} already");
+            let message =
+                format!("{column} \"{text}\" of \"{table}\" already appears in line {before}");
             return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
                 .with_hint("Keep one of these rows."));
         }
@@ -97,19 +98,19 @@ impl ExistingRows {
             return Ok(());
         }
         let table = self.target.table();
-        let message = format!("a row of \"{table}\" has changed since it was copied out");
-        let detail = format!("Its revision is {stored}, and that of the input {read}.");
-        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message).with_detail(detail).with_hint(
-            "Copy the row out again, or leave out the column \"revision\" to overwrite it.",
-        ))
+        let message = format!("a row of \"{table}\" has changed since it was exported");
+        let detail = format!("The stored revision is {stored}, but the input has revision {read}.");
+        Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message)
+            .with_detail(detail)
+            .with_hint("Export the row again, or omit the column \"revision\" to overwrite it."))
     }
 
     /// Returns a notice with the number of ignored rows, if there are any.
     pub(super) fn notice(&self) -> Option<Notice> {
         let rows = match self.kept {
             0 => return None,
-            1 => "1 row was there already and stays as it is".to_owned(),
-            kept => format!("{kept} rows were there already and stay as they are"),
+            1 => "1 existing row was skipped".to_owned(),
+            kept => format!("{kept} existing rows were skipped"),
         };
         let error = SqlError::new(SqlState("00000"), rows);
         Some(Notice { severity: Severity::Notice, error })

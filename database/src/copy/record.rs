@@ -303,7 +303,9 @@ impl Records {
                 }
                 None => self.after_escape(byte, take),
             },
-            RecordState::Quoted | RecordState::QuotedEscape => unreachable!("only csv has quotes"),
+            RecordState::Quoted | RecordState::QuotedEscape => {
+                unreachable!("only the CSV format has quotes")
+            }
         }
     }
 
@@ -406,7 +408,7 @@ impl Records {
             RecordState::Escape
             | RecordState::Hex(..)
             | RecordState::Octal(..)
-            | RecordState::Marker => unreachable!("only text has backslashes"),
+            | RecordState::Marker => unreachable!("only the text format has backslash escapes"),
         }
     }
 

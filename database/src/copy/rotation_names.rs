@@ -49,10 +49,11 @@ impl RotationNames {
             None => Ok(None),
             Some(NameMatch::One(id, _)) => Ok(Some(*id)),
             Some(NameMatch::Several(one, other)) => {
-                let message = format!("rotation \"{name}\" may be \"{one}\" or \"{other}\"");
-                Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).with_hint(
-                    "Write the name as the rotation has it, or name the rotation by its id.",
-                ))
+                let message = format!(
+                    "rotation name \"{name}\" is ambiguous: it matches \"{one}\" and \"{other}\""
+                );
+                Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
+                    .with_hint("Use the rotation's exact name or its id."))
             }
         }
     }

@@ -43,7 +43,7 @@ impl Spool {
         if self.bytes > SPOOL_BYTES_MAX {
             return Err(SqlError::new(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("COPY takes at most {SPOOL_BYTES_MAX} bytes"),
+                format!("COPY input exceeds the limit of {SPOOL_BYTES_MAX} bytes"),
             ));
         }
         self.memory.extend_from_slice(data);

@@ -175,11 +175,11 @@ impl SsimExport {
             return Ok(CopyStep::Rows(CopyRows { bytes, ends }));
         }
         let Some(writing) = self.writing.take() else {
-            return Err(SqlError::internal("the file has ended"));
+            return Err(SqlError::internal("the SSIM export has already finished"));
         };
         let count = writing
             .await
-            .map_err(|error| SqlError::internal(format!("COPY's thread ended: {error}")))?;
+            .map_err(|error| SqlError::internal(format!("COPY worker thread failed: {error}")))?;
         let (count, notice) = count.map_err(|error| self.statement.explain(error))?;
         self.notices.extend(notice);
         Ok(CopyStep::Done(format!("COPY {count}")))

@@ -279,8 +279,9 @@ impl TableRows {
 
 fn not_a_version(found: &str) -> SqlError {
     let message = format!("invalid input syntax for type bigint: \"{found}\"");
-    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
-        .with_hint("To give other columns than these, name them in the statement or in a heading.")
+    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_hint(
+        "To import a different set of columns, list them in the statement or in a header line.",
+    )
 }
 
 fn value(converter: &CopyConverter, record: &Record, at: usize, field: &Field) -> Result<Datum> {

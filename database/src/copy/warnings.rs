@@ -79,7 +79,7 @@ fn read_as(what: &str, read: &str, rows: u64, hint: &str) -> Notice {
     let message = format!("{what} was read as {read}");
     let mut error = SqlError::new(SqlState("01000"), message).with_hint(hint);
     if rows > 1 {
-        error.detail = Some(format!("{rows} values are like that."));
+        error.detail = Some(format!("This applies to {rows} values."));
     }
     Notice { severity: Severity::Warning, error }
 }
@@ -131,7 +131,7 @@ impl Airports {
             named.join(", ")
         );
         let error = SqlError::new(SqlState("00000"), message)
-            .with_hint("See unregistered_airports for all that legs use.");
+            .with_hint("The view unregistered_airports lists all such airports.");
         Ok(Some(Notice { severity: Severity::Notice, error }))
     }
 }

@@ -28,12 +28,12 @@ fn changes(data: &Path, is_member: bool) -> Vec<String> {
         && let Some(version) = versions.last()
     {
         changes.push(format!(
-            "the projections are of version {version}: they are folded from the log as version {PROJECTION_VERSION}, \
-             and removed then"
+            "projections of version {version} will be rebuilt from the log as version {PROJECTION_VERSION} and \
+             then removed"
         ));
     }
     if is_member && !crate::cluster::is_member(data) {
-        let change = "the database becomes the first node of a cluster, and is started with a peer address ever after";
+        let change = "the database will become the first node of a cluster and will always need a peer address to start";
         changes.push(change.to_owned());
     }
     changes

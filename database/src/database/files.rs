@@ -46,7 +46,10 @@ pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<Reserve>> {
     let disk = config.disk.clone().unwrap_or_else(own);
     Reserve::new(disk, config.disk_reserve).map_err(|error| {
         let directory = config.path.display();
-        SqlError::of_file(&format!("could not ask how much is free under \"{directory}\""), &error)
+        SqlError::of_file(
+            &format!("could not determine the free disk space of \"{directory}\""),
+            &error,
+        )
     })
 }
 
@@ -93,10 +96,11 @@ pub(crate) fn on_fatal() -> OnFatal {
     Box::new(|error: &StoreError| {
         if error.is_disk_full() {
             tracing::error!(
-                "the disk is full beyond its reserve (disk_reserve): free some space, then start the node again; nothing that was acknowledged is lost"
+                "the disk is full and its reserve (disk_reserve) is used up; free some space and restart the \
+                 node; no acknowledged write is lost"
             );
         }
-        tracing::error!(%error, "storage failed: the process ends so that nothing is acknowledged that may be lost");
+        tracing::error!(%error, "storage failed; exiting to avoid acknowledging writes that may be lost");
         std::process::abort();
     })
 }

@@ -342,7 +342,7 @@ fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
         tracing::warn!(
             clock = %utc(now),
             newest = %utc(newest),
-            "the log holds changes with times that are still to come: the clock was wrong then, or is wrong now"
+            "the log contains changes with future timestamps: the system clock is wrong or was wrong earlier"
         );
     }
 }
@@ -360,7 +360,10 @@ fn open_projections(
 ) -> Result<Arc<Projections>> {
     match Projections::open(path, Arc::clone(&feed), options()) {
         Err(StoreError::Corrupted(what)) => {
-            tracing::warn!(what, "the projections are damaged, and are folded anew");
+            tracing::warn!(
+                what,
+                "could not open the corrupt projections; rebuilding them from the log"
+            );
             delete_projections(path)?;
             Ok(Projections::open(path, feed, options())?)
         }
@@ -403,7 +406,7 @@ async fn open_store(
             let hello = crate::replica::introduce(options).await;
             crate::replica::seeding::begin(&config.path)?;
             let cluster = hello.cluster.parse().map_err(|_| {
-                let message = format!("\"{}\" is no name of a cluster", hello.cluster);
+                let message = format!("invalid cluster ID \"{}\"", hello.cluster);
                 SqlError::new(SqlState::DATA_CORRUPTED, message)
             })?;
             Some(Identity { cluster, shards: hello.shards })

@@ -29,7 +29,7 @@ pub(crate) async fn settle(database: &Database, at_once: bool) -> Result<()> {
         tracing::warn!(
             transaction = pending.transaction,
             is_stored,
-            "ended a change of roles and views"
+            "resolved a pending change of roles and views"
         );
         shared.objects.conclude(pending, is_stored)?;
         database.refresh_catalog();
@@ -41,7 +41,7 @@ pub(crate) async fn settle(database: &Database, at_once: bool) -> Result<()> {
 async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
     let barrier = database.node().read_barrier(COMMAND_DEADLINE).await;
     let barrier = barrier.map_err(sqlstate::write_error)?;
-    let unreadable = |_| SqlError::internal("the position of a transaction cannot be read");
+    let unreadable = |_| SqlError::internal("could not parse the position of a transaction");
     let after: Positions = pending.after.parse().map_err(unreadable)?;
     let transaction = Uuid::parse_str(&pending.transaction).ok();
     let mut subscription = database.subscribe(&after);
@@ -72,7 +72,7 @@ pub(crate) fn settle_later(database: &Database) {
         while !database.shared().objects.current().pending.is_empty() {
             tokio::time::sleep(SETTLED_AFTER).await;
             if let Err(error) = settle(&database, false).await {
-                tracing::warn!(%error, "could not end a change of roles and views yet");
+                tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
             }
         }
         database.shared().settling.store(false, Ordering::Release);

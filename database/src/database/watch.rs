@@ -79,7 +79,7 @@ impl Seen {
         let reserve = &self.reserve;
         if let Err(error) = reserve.measure() {
             if !std::mem::replace(&mut self.has_failed, true) {
-                tracing::warn!(%error, "could not ask how much of the disk is free");
+                tracing::warn!(%error, "could not determine the free disk space");
             }
             return;
         }
@@ -93,10 +93,14 @@ impl Seen {
             tracing::error!(
                 free_bytes,
                 reserve_bytes,
-                "the disk is full: writes are refused until there is more room, reading goes on"
+                "the disk is full: writes are rejected until space is freed; reads continue"
             );
         } else {
-            tracing::info!(free_bytes, reserve_bytes, "the disk has room again: writes are taken");
+            tracing::info!(
+                free_bytes,
+                reserve_bytes,
+                "disk space is available again; accepting writes"
+            );
         }
     }
 
@@ -109,7 +113,7 @@ impl Seen {
         let jumped = now.saturating_sub(before).saturating_sub(passed);
         if u128::from(jumped.unsigned_abs()) > self.clock_offset_max.as_micros() {
             let seconds = jumped / 1_000_000;
-            tracing::warn!(seconds, "the clock has jumped: is its time service at work?");
+            tracing::warn!(seconds, "the system clock jumped; check time synchronization");
         }
     }
 }

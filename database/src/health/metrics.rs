@@ -16,34 +16,44 @@ use crate::metrics::{Metrics, Observed};
 type NodeCounter = (&'static str, &'static str, fn(&NodeMetrics) -> &AtomicU64);
 
 const NODE_COUNTERS: [NodeCounter; 12] = [
-    ("rotabase_commands_total", "Commands decided, refused ones included.", |node| &node.commands),
-    ("rotabase_refusals_total", "Statements refused by a rule or an expected version.", |node| {
-        &node.refusals
+    ("rotabase_commands_total", "Commands processed, including refused commands.", |node| {
+        &node.commands
     }),
+    (
+        "rotabase_refusals_total",
+        "Statements refused by a domain rule or a version check.",
+        |node| &node.refusals,
+    ),
     ("rotabase_events_total", "Events committed.", |node| &node.events),
     ("rotabase_log_entries_total", "Log entries proposed.", |node| &node.entries),
     ("rotabase_log_bytes_total", "Bytes of the log entries proposed.", |node| &node.entry_bytes),
-    ("rotabase_log_entries_lost_total", "Log entries refused or lost on the way.", |node| {
-        &node.lost_entries
+    (
+        "rotabase_log_entries_lost_total",
+        "Proposed log entries that were rejected or lost before commit.",
+        |node| &node.lost_entries,
+    ),
+    ("rotabase_overloads_total", "Commands rejected because the queue was full.", |node| {
+        &node.overloads
     }),
-    ("rotabase_overloads_total", "Commands turned away by a full queue.", |node| &node.overloads),
     (
         "rotabase_transactions_total",
-        "Transactions over several log entries that were begun here.",
+        "Transactions spanning several log entries that this node started.",
         |node| &node.transactions,
     ),
     (
         "rotabase_transactions_given_up_total",
-        "Those of them of which nothing was stored.",
+        "Transactions spanning several log entries that this node started and that were aborted.",
         |node| &node.transactions_given_up,
     ),
     (
         "rotabase_transactions_resolved_total",
-        "Transactions prepared under an earlier leader that were ended here.",
+        "Transactions prepared under an earlier leader that this node resolved.",
         |node| &node.transactions_resolved,
     ),
-    ("rotabase_prepares_total", "Log entries that prepare.", |node| &node.prepares),
-    ("rotabase_leaderships_total", "How often this node began to lead a shard.", |node| {
+    ("rotabase_prepares_total", "Log entries that prepare a two-phase commit.", |node| {
+        &node.prepares
+    }),
+    ("rotabase_leaderships_total", "Times this node became the leader of a shard.", |node| {
         &node.leaderships
     }),
 ];
@@ -59,7 +69,7 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     let backed_up = weak.clone();
     metrics.gauges(
         "rotabase_backup_age_seconds",
-        "How long ago a backup was saved that this node was asked for; missing if none was since it was started.",
+        "Seconds since the last completed backup from this node. Absent if there was none since startup.",
         move || {
             let age = backed_up.upgrade().and_then(|watched| watched.database.backup_age());
             age.map(|age| (String::new(), age.as_secs_f64())).into_iter().collect()
@@ -67,17 +77,18 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_clock_offset_seconds",
-        "By how much the clock is ahead of the other members', or of times in the log that are still to come.",
+        "Seconds by which this node's clock is ahead of the other members' clocks or of future timestamps in the \
+         log. Negative if it is behind.",
         read(|watched| seconds(watched.database.clock_offset())),
     );
     metrics.gauge(
         "rotabase_open_prepares",
-        "Transactions of which a shard holds a part without knowing what came of them.",
+        "Prepared transactions whose outcome is not yet known to a shard.",
         read(|watched| float(count(watched.database.node().open_prepares()))),
     );
     metrics.gauge(
         "rotabase_leaderless_shards",
-        "Shards that take no statements from this node: they have no leader that it reaches.",
+        "Shards that have no leader reachable from this node.",
         read(|watched| float(count(watched.database.node().leaderless().count()))),
     );
     register_commits(&weak, metrics);
@@ -85,7 +96,7 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     if watched.database.traffic().is_some() {
         metrics.gauge(
             "rotabase_protocol_version",
-            "The version of the protocol between nodes that all of them speak.",
+            "Highest version of the peer protocol that all nodes support.",
             read(|watched| f64::from(watched.database.node().protocol_level())),
         );
     }
@@ -106,7 +117,7 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let read = |value: fn(&DatabaseHealth) -> f64| reading(watched, value);
     metrics.gauge(
         "rotabase_projection_lag_entries",
-        "Log entries that are committed and not yet folded into the projections.",
+        "Committed log entries that are not yet applied to the projections.",
         read(|watched| float(watched.database.projections().status().lag_entries())),
     );
     metrics.gauge(
@@ -120,12 +131,12 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_projection_lag_seconds",
-        "How long ago the projections had last caught up, on a read replica with the node that takes writes.",
+        "Seconds since the projections last caught up with the log or, on a read replica, with the node that accepts writes.",
         read(|watched| watched.lag().as_secs_f64()),
     );
     metrics.gauge(
         "rotabase_projection_open_transactions",
-        "Transactions that the projections wait for entries of: they are shown once they are complete.",
+        "Transactions that are not yet visible because the projections are waiting for their remaining log entries.",
         read(|watched| {
             let open = watched.database.projections().status().open_transactions;
             float(u64::try_from(open).unwrap_or(u64::MAX))
@@ -133,7 +144,7 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_projection_bytes",
-        "The bytes that the projections take on disk.",
+        "Disk space used by the projections, in bytes.",
         read(|watched| float(watched.database.projections().status().bytes)),
     );
 }
@@ -143,7 +154,7 @@ fn register_storage(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let stored = Weak::clone(watched);
     metrics.gauges(
         "rotabase_storage_bytes",
-        "The bytes that the parts of the database take on disk.",
+        "Disk space used by each part of the database, in bytes.",
         move || {
             let parts = stored.upgrade().map(|watched| watched.database.storage());
             let sample = |part: StorageRow| {
@@ -155,7 +166,7 @@ fn register_storage(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_disk_free_bytes",
-        "The bytes that are free on the disk of the data; writes end while a reserve is.",
+        "Free space on the data directory's disk, in bytes. Writes are rejected when only disk_reserve remains.",
         reading(watched, |watched| float(watched.database.shared().reserve.free_bytes())),
     );
 }
@@ -193,7 +204,7 @@ fn register_traffic(watched: &DatabaseHealth, metrics: &Metrics) {
         ("rotabase_peer_messages_sent_total", "Messages sent to other nodes.", |it| &it.messages),
         (
             "rotabase_peer_frames_sent_total",
-            "Frames sent to other nodes, in which messages travel together.",
+            "Frames sent to other nodes. A frame carries one or more messages.",
             |it| &it.frames,
         ),
         ("rotabase_peer_sent_bytes_total", "Bytes sent to other nodes.", |it| &it.bytes),
@@ -209,7 +220,7 @@ fn register_commits(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let latency = Weak::clone(watched);
     metrics.histogram_read(
         "rotabase_commit_seconds",
-        "Time from the proposal of a log entry to its commit.",
+        "Time from the proposal of a log entry to its commit, in seconds.",
         move || {
             let watched = latency.upgrade()?;
             let metrics = watched.database.node().metrics();
@@ -228,9 +239,13 @@ fn register_caches(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     type Number = fn(AggregateStats) -> u64;
     type Gauge = (&'static str, &'static str, fn(&DatabaseHealth) -> u64);
     let counters: [(&'static str, &'static str, Number); 3] = [
-        ("rotabase_aggregate_cache_hits_total", "Aggregates found in memory.", |it| it.hits),
-        ("rotabase_aggregate_cache_misses_total", "Aggregates read from disk.", |it| it.misses),
-        ("rotabase_aggregate_passivations_total", "Aggregates that had to leave memory.", |it| {
+        ("rotabase_aggregate_cache_hits_total", "Aggregate lookups served from the cache.", |it| {
+            it.hits
+        }),
+        ("rotabase_aggregate_cache_misses_total", "Aggregate lookups that read from disk.", |it| {
+            it.misses
+        }),
+        ("rotabase_aggregate_passivations_total", "Aggregates evicted from the cache.", |it| {
             it.passivations
         }),
     ];
@@ -244,28 +259,30 @@ fn register_caches(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let gauges: [Gauge; 6] = [
         (
             "rotabase_projection_cache_bytes",
-            "The bytes of the projections that are in memory because they were read.",
+            "Memory used by the block cache of the projections, in bytes.",
             |it| it.database.projections().status().cache_bytes,
         ),
         (
             "rotabase_projection_columns_bytes",
-            "The bytes that columns of the legs take in memory.",
+            "Memory used by the column cache of legs, in bytes.",
             |it| it.database.projections().status().columns_bytes,
         ),
-        ("rotabase_aggregate_cache_aggregates", "Aggregates in memory.", |it| {
+        ("rotabase_aggregate_cache_aggregates", "Aggregates in the cache.", |it| {
             it.database.node().aggregate_stats().aggregates
         }),
-        ("rotabase_aggregate_cache_bytes", "The bytes that aggregates take in memory.", |it| {
+        ("rotabase_aggregate_cache_bytes", "Memory used by cached aggregates, in bytes.", |it| {
             it.database.node().aggregate_stats().bytes
         }),
         (
             "rotabase_log_cache_bytes",
-            "The bytes of the log that are in memory because they were read.",
+            "Memory used by the block cache of the log, in bytes.",
             |it| it.database.node().block_cache_bytes().0,
         ),
-        ("rotabase_log_cache_bytes_max", "The bytes of the log that may be.", |it| {
-            it.database.node().block_cache_bytes().1
-        }),
+        (
+            "rotabase_log_cache_bytes_max",
+            "Capacity of the block cache of the log, in bytes.",
+            |it| it.database.node().block_cache_bytes().1,
+        ),
     ];
     for (name, help, number) in gauges {
         let weak = Weak::clone(watched);

@@ -78,7 +78,7 @@ impl HeldBack {
             tracing::warn!(
                 transactions,
                 ?shards,
-                "transactions are not shown: they wait for their entries in these shards"
+                "transactions are not yet visible: waiting for their log entries in these shards"
             );
         }
     }
@@ -300,10 +300,12 @@ impl Health for DatabaseHealth {
                     return Err(crate::sqlstate::wrong_clock(seconds).message);
                 }
                 if let Some(claim) = self.database.claimed() {
-                    return Err(format!("{claim}, and its data is not here"));
+                    return Err(format!(
+                        "{claim}, but this data directory does not contain that node's data"
+                    ));
                 }
                 if let Some(shard) = self.leaders.lock().missed() {
-                    return Err(format!("shard {shard} has no leader that this node reaches"));
+                    return Err(format!("shard {shard} has no leader reachable from this node"));
                 }
             }
         }

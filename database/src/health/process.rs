@@ -15,27 +15,29 @@ use crate::metrics::Metrics;
 pub(super) fn register(metrics: &Metrics, data: &Path) {
     metrics.gauge(
         "process_resident_memory_bytes",
-        "The bytes of memory that the process takes.",
+        "Resident memory of the process, in bytes.",
         || float(resident_bytes().unwrap_or(0)),
     );
-    metrics.gauge("process_open_fds", "The files and sockets that the process has open.", || {
+    metrics.gauge("process_open_fds", "Open file descriptors of the process.", || {
         let open = std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count);
         // Exclude the descriptor that was opened to list the directory.
         float(u64::try_from(open).unwrap_or(u64::MAX).saturating_sub(1))
     });
-    metrics.gauge("process_max_fds", "The files and sockets that it may have open.", || {
-        getrlimit(Resource::Nofile).current.map_or(f64::INFINITY, float)
-    });
+    metrics.gauge(
+        "process_max_fds",
+        "Maximum number of open file descriptors of the process.",
+        || getrlimit(Resource::Nofile).current.map_or(f64::INFINITY, float),
+    );
     let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     metrics.gauge(
         "process_start_time_seconds",
-        "When the server was started, in seconds since 1970.",
+        "Start time of the server, in seconds since the Unix epoch.",
         move || float(started),
     );
     let data: PathBuf = data.to_owned();
     metrics.gauge(
         "rotabase_disk_size_bytes",
-        "The bytes of the disk of the data directory.",
+        "Total size of the data directory's disk, in bytes.",
         move || {
             statvfs(&data).map_or(0.0, |disk| float(disk.f_blocks.saturating_mul(disk.f_frsize)))
         },

@@ -73,7 +73,7 @@ impl Locks {
         }
         if self.count >= LOCKS_MAX {
             return Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory").with_hint(
-                format!("All sessions together hold at most {LOCKS_MAX} advisory locks."),
+                format!("At most {LOCKS_MAX} advisory locks can be held across all sessions."),
             ));
         }
         let AdvisoryLock { shared, transaction, .. } = lock;

@@ -177,7 +177,7 @@ impl SessionChannels {
     /// Queues a LISTEN until the transaction commits.
     pub(crate) fn listen(&mut self, channel: &str) -> Result<()> {
         if self.listening.len() >= CHANNELS_MAX && !self.listening.contains(channel) {
-            let message = format!("a session can listen on {CHANNELS_MAX} channels at most");
+            let message = format!("a session can listen on at most {CHANNELS_MAX} channels");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         self.change(PendingAction::Listen(channel.to_owned()))

@@ -19,7 +19,7 @@ pub(super) async fn assign_open_rotations(
     statement: &running::Statement,
 ) -> Result<()> {
     check_privileges(access, &[(Select, "legs"), (Insert, "airplane_rotations")])?;
-    access.require_planning("an airplane with several rotations")?;
+    access.require_planning("assigning several rotations to an airplane")?;
     let plan = |snapshot: &Snapshot, output: &mut CommandSink| {
         let assigned = assign(snapshot)?;
         let requests = assigned.commands().map(|it| Request::new(it.id, it.command));
@@ -28,7 +28,7 @@ pub(super) async fn assign_open_rotations(
         let rotations = counted(assigned.airplanes.len(), "rotation");
         let mut message = format!("{rotations} assigned to airplanes");
         if left > 0 {
-            message = format!("{message}; {} left without one", counted(left, "rotation"));
+            message = format!("{message}; {} left unassigned", counted(left, "rotation"));
         }
         let lines = assigned.left.iter().map(|(name, why)| format!("{name}: {}", reason(*why)));
         add_notice(output, message, &first_lines(left, lines));
@@ -41,9 +41,11 @@ fn reason(why: LeftBecause) -> String {
     match why {
         LeftBecause::NoType => "its legs have no aircraft type in common".to_owned(),
         LeftBecause::NoAirplane(ty) => format!("there is no airplane of type {ty}"),
-        LeftBecause::NoneFree(ty) => format!("no airplane of type {ty} is free then"),
+        LeftBecause::NoneFree(ty) => format!("no airplane of type {ty} is available at that time"),
         LeftBecause::NoneThere(ty, airport) => {
-            format!("no airplane of type {ty} that is free then can begin in {airport} and go on")
+            format!(
+                "no airplane of type {ty} is available at {airport} without breaking continuity"
+            )
         }
     }
 }

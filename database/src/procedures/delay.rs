@@ -28,7 +28,7 @@ pub(super) async fn delay_leg(
 ) -> Result<()> {
     check_privileges(access, &[(Select, "legs"), (Update, "legs")])?;
     let [Datum::Uuid(leg), Datum::Interval(by)] = arguments else {
-        let message = "delay_leg needs a leg and an interval";
+        let message = "delay_leg requires a leg id and an interval";
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
     };
     // A day always has 24 hours here, because schedules are stored in UTC.
@@ -53,7 +53,7 @@ pub(super) async fn delay_leg(
         let mut message = format!("{} departs {by} {direction}", name(leg));
         if asked.by > 0 {
             let legs = counted(pushed.len(), "leg");
-            message = format!("{message}; {legs} behind it pushed");
+            message = format!("{message}; delay propagated to {legs}");
         }
         let lines = pushed.iter().map(|(before, after)| {
             let by = after.block.departure().0 - before.block.departure().0;

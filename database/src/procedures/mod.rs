@@ -44,7 +44,7 @@ pub(crate) async fn call(
         "delay_leg" => delay::delay_leg(access, &arguments, statement).await?,
         "chain_open_legs" => chain::chain_open_legs(access, &arguments, statement).await?,
         "assign_open_rotations" => assign::assign_open_rotations(access, statement).await?,
-        name => return Err(SqlError::internal(format!("nothing is known of procedure {name}"))),
+        name => return Err(SqlError::internal(format!("procedure {name} has no implementation"))),
     }
     Ok(Execution::Done("CALL".to_owned()))
 }

@@ -111,7 +111,7 @@ impl UndoPrivileges {
 fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
     for id in ids {
         if snapshot.change(*id)?.is_some_and(|change| is_repair(&change.metadata)) {
-            return Err(refused(id, "It gave new ids to legs whose ids were duplicates.")
+            return Err(refused(id, "The change assigned new ids to legs with duplicate ids.")
                 .with_hint("Delete the legs if they are not needed."));
         }
     }
@@ -120,7 +120,7 @@ fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
 
 /// Returns the change ids in the arguments, sorted and without duplicates.
 fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
-    let null = || SqlError::new(SqlState("22004"), "the id of a change must not be null");
+    let null = || SqlError::new(SqlState("22004"), "change id must not be null");
     let Some(Datum::Array(ids)) = arguments.first() else { return Err(null()) };
     let id = |id: &Datum| if let Datum::Uuid(id) = id { Ok(*id) } else { Err(null()) };
     let mut ids = ids.elements.iter().map(id).collect::<Result<Vec<Uuid>>>()?;
@@ -137,11 +137,12 @@ fn refused(change: &Uuid, detail: &str) -> SqlError {
 /// Converts the obstacle to an undo into the error for the client.
 fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
     match obstacle {
-        Obstacle::Unknown(id) => SqlError::new(NO_DATA_FOUND, format!("there is no change {id}"))
-            .with_hint("The ids of changes are in the relation changes, and as transaction_id in histories."),
+        Obstacle::Unknown(id) => SqlError::new(NO_DATA_FOUND, format!("change {id} does not exist"))
+            .with_hint("Change ids are listed in the relation changes, and in the column transaction_id of the history \
+             functions."),
         Obstacle::Undone { change, by } => {
             refused(change, &format!("It was undone by change {by}."))
-                .with_hint(format!("CALL undo('{by}') brings it back."))
+                .with_hint(format!("Use CALL undo('{by}') to redo it."))
         }
         Obstacle::Changed(changed) => {
             let error = match ids {
@@ -158,7 +159,7 @@ fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
                     let all: Vec<String> =
                         ids.iter().chain([&later]).map(|id| format!("'{id}'")).collect();
                     error.with_hint(format!(
-                        "To undo that as well: CALL undo({}).",
+                        "To undo the conflicting change as well, use CALL undo({}).",
                         all.join(", ")
                     ))
                 }

@@ -15,7 +15,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
         Err(error) if error.is_panic() => Err(panic_error()),
-        Err(error) => Err(SqlError::internal(format!("a statement's thread ended: {error}"))),
+        Err(error) => Err(SqlError::internal(format!("statement worker thread failed: {error}"))),
     }
 }
 

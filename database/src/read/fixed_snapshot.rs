@@ -85,7 +85,10 @@ async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement
             return Ok(());
         }
     }
-    Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, "no instant to begin with was found")
-        .with_detail("More is being stored than can be taken back.")
-        .with_hint("The transaction might succeed if retried."))
+    Err(SqlError::new(
+        SqlState::SERIALIZATION_FAILURE,
+        "could not obtain a consistent snapshot for the transaction",
+    )
+    .with_detail("Too many concurrent changes are being committed.")
+    .with_hint("The transaction might succeed if retried."))
 }

@@ -47,7 +47,8 @@ async fn snapshots_at(
         let snapshot = match known.iter().find(|(of, _)| *of == at) {
             Some((_, snapshot)) => snapshot.clone(),
             None if known.len() == INSTANTS_MAX => {
-                let message = format!("a statement reads as of at most {INSTANTS_MAX} instants");
+                let message =
+                    format!("a statement can read as of at most {INSTANTS_MAX} points in time");
                 return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
             }
             None => {
@@ -98,8 +99,8 @@ pub(crate) fn check_present(access: &Access, command: &str) -> Result<()> {
     }
     let message = format!("cannot execute {command} while rotabase.as_of is set");
     Err(SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message)
-        .with_detail("The session reads the schedule as it was at a past instant.")
-        .with_hint("RESET rotabase.as_of."))
+        .with_detail("The session is reading the schedule as of a past point in time.")
+        .with_hint("Run RESET rotabase.as_of first."))
 }
 
 pub(super) fn past_error(error: PastError) -> SqlError {
@@ -109,7 +110,7 @@ pub(super) fn past_error(error: PastError) -> SqlError {
         }
         PastError::TooLarge { .. } => {
             SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, error.to_string())
-                .with_hint("The setting past_bytes_max of the server limits it.")
+                .with_hint("The server setting past_bytes_max sets this limit.")
         }
         PastError::DiskFull => SqlError::disk_full(error.to_string()),
         PastError::Store(error) => error.into(),

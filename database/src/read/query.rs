@@ -130,7 +130,7 @@ fn gather(mut cursor: Cursor) -> Result<Vec<Vec<Datum>>> {
         if rows.len() > COMMAND_ROWS_MAX {
             return Err(SqlError::new(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("a statement changes at most {COMMAND_ROWS_MAX} rows"),
+                format!("a statement can change at most {COMMAND_ROWS_MAX} rows"),
             )
             .with_hint("Use COPY, or several statements."));
         }

@@ -310,10 +310,12 @@ fn lock_timed_out() -> SqlError {
 fn refused(error: LockError<Schedule>) -> SqlError {
     match error {
         LockError::Deadlock => SqlError::new(SqlState("40P01"), "deadlock detected")
-            .with_detail("Transactions wait for rows that the others have locked.")
+            .with_detail("The transactions wait for each other's row locks.")
             .with_hint("The transaction might succeed if retried."),
         LockError::Full => SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory")
-            .with_hint("Too many rows are locked, or too many transactions wait for some."),
+            .with_hint(
+                "Too many rows are locked, or too many transactions are waiting for row locks.",
+            ),
         LockError::Busy(_) => sqlstate::conflict(),
         LockError::Unreachable(error) => sqlstate::write_error(error),
     }

@@ -26,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 const _: () = assert!(
     HEARTBEAT_INTERVAL.as_millis() * 10 < PATIENCE.as_millis(),
-    "a heartbeat or two may be late"
+    "the read timeout must tolerate late heartbeats"
 );
 
 /// The reason why replication from an upstream ended.
@@ -36,12 +36,13 @@ enum FollowError {
     Upstream(#[from] UpstreamError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("it belongs to another cluster")]
+    #[error("upstream belongs to another cluster")]
     OtherCluster,
-    #[error("its roles and views cannot be taken over: {0}")]
+    #[error("could not apply the upstream's roles and views: {0}")]
     Catalog(String),
     #[error(
-        "it is not what this replica has followed ({0}): perhaps it was restored from a backup. If it is the right one, start the replica anew, with an empty directory"
+        "upstream's log has diverged from this replica's ({0}), possibly after a restore from a backup; if the \
+         upstream is correct, restart the replica with an empty data directory"
     )]
     OtherHistory(String),
 }
@@ -73,12 +74,12 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
         let Err(error) = follow_node(database, replica, node, &mut heard).await;
         let was_connected = replica.upstreams.lock().connected.take().is_some();
         if matches!(error, FollowError::OtherHistory(_)) {
-            tracing::error!(node, %error, "could not follow");
+            tracing::error!(node, %error, "could not replicate from upstream");
             replica.upstreams.lock().refused = Some(format!("{node}: {error}"));
         } else if was_connected {
-            tracing::warn!(node, %error, "the upstream is lost");
+            tracing::warn!(node, %error, "lost the connection to the upstream");
         } else {
-            tracing::info!(node, %error, "could not follow");
+            tracing::info!(node, %error, "could not replicate from upstream");
         }
         if failed_before + 1 >= replica.options.nodes.len() {
             serve_stored_data(database, replica);
@@ -140,7 +141,9 @@ async fn follow_node(
                     if !positions.covers(&had) {
                         // This upstream may lag slightly behind the previous one, so give it time to catch up.
                         if begun.elapsed() > PATIENCE {
-                            return Err(FollowError::OtherHistory("it has less".to_owned()));
+                            return Err(FollowError::OtherHistory(
+                                "the upstream's log is shorter".to_owned(),
+                            ));
                         }
                         continue;
                     }
@@ -232,7 +235,7 @@ pub(crate) async fn introduce(options: &ReplicaOptions) -> Hello {
         for node in &options.nodes {
             match introduce_by(node, options).await {
                 Ok(hello) => return hello,
-                Err(error) => tracing::info!(node, %error, "could not follow"),
+                Err(error) => tracing::info!(node, %error, "could not replicate from upstream"),
             }
         }
         tokio::time::sleep(pause).await;

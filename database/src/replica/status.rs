@@ -122,9 +122,9 @@ impl Replica {
         let message = format!("cannot execute {command} in a read-only transaction");
         let error = SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message);
         error.with_hint(match self.writer() {
-            Some(writer) => format!("This node is a read replica. {writer} takes writes."),
+            Some(writer) => format!("This node is a read replica. Send writes to {writer}."),
             None => format!(
-                "This node is a read replica of {}. Connect to a node that takes writes.",
+                "This node is a read replica of {}. Connect to a node that accepts writes.",
                 self.options.nodes.join(", ")
             ),
         })
@@ -146,7 +146,7 @@ impl Replica {
         asked.ok().flatten().ok_or_else(|| {
             SqlError::new(
                 SqlState::CANNOT_CONNECT_NOW,
-                "no upstream of this read replica answers, so it is not known what is newest",
+                "read replica cannot determine the latest position: no upstream is reachable",
             )
             .with_hint("Read with rotabase.consistency = session, or from another node.")
         })

@@ -115,15 +115,15 @@ pub(crate) enum Message {
 pub(crate) enum UpstreamError {
     #[error("could not connect: {0}")]
     Connect(#[from] io::Error),
-    #[error("could not agree on TLS: {0}")]
+    #[error("TLS handshake failed: {0}")]
     Secure(io::Error),
     #[error("{}", reason_of(.0))]
     Protocol(#[from] tokio_postgres::Error),
-    #[error("it did not answer in time")]
+    #[error("upstream did not respond in time")]
     Late,
-    #[error("it sent what is no {0}")]
+    #[error("upstream sent an invalid {0} message")]
     Malformed(&'static str),
-    #[error("it has ended the subscription")]
+    #[error("upstream closed the subscription")]
     Ended,
 }
 
@@ -216,7 +216,7 @@ pub(crate) struct Entries(Pin<Box<ReadyChunks<BinaryCopyOutStream>>>);
 impl Entries {
     /// Returns the next batch of messages. Fails if none arrives within the timeout `patience`.
     pub(crate) async fn next(&mut self, patience: Duration) -> Result<Vec<Message>, UpstreamError> {
-        debug_assert!(self.0.size_hint().1.is_none(), "a subscription has no end");
+        debug_assert!(self.0.size_hint().1.is_none(), "the subscription stream ended unexpectedly");
         let rows = tokio::time::timeout(patience, self.0.next()).await;
         let rows = rows.map_err(|_| UpstreamError::Late)?.ok_or(UpstreamError::Ended)?;
         rows.into_iter().map(|row| message(&row?)).collect()

@@ -139,7 +139,7 @@ impl Objects {
     /// Fails with 54000 if there are more than [`OBJECTS_MAX`] roles and views.
     pub(crate) fn check_count(&self) -> Result<()> {
         if self.roles.len() + self.views.len() > OBJECTS_MAX {
-            let message = format!("a database holds at most {OBJECTS_MAX} roles and views");
+            let message = format!("a database can have at most {OBJECTS_MAX} roles and views");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         Ok(())
@@ -271,7 +271,7 @@ impl ObjectStore {
 
 fn parse(catalog: &[u8]) -> Result<Objects> {
     serde_json::from_slice(catalog).map_err(|error| {
-        let message = format!("roles and views cannot be read: {error}");
+        let message = format!("could not read roles and views: {error}");
         SqlError::new(SqlState::DATA_CORRUPTED, message)
     })
 }

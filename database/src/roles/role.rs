@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A privilege on a table or view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum Privilege {
     Select,
     Insert,
@@ -18,7 +18,7 @@ pub enum Privilege {
 /// A role attribute other than LOGIN and SUPERUSER.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum Attribute {
     CreateRole,
     CreateDb,

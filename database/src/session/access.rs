@@ -115,9 +115,9 @@ impl Access {
         if self.cluster_supports_planning() {
             return Ok(());
         }
-        let message = format!("{what} needs a newer version on all nodes of the cluster");
+        let message = format!("{what} requires a newer version on all nodes of the cluster");
         Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-            .with_hint("Go on with the upgrade, and repeat it once all nodes are connected."))
+            .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."))
     }
 
     /// Handles commands that change airport time zones. Every node must support time zones, and later leg inserts must
@@ -125,7 +125,7 @@ impl Access {
     pub(crate) fn check_time_zone_changes(&mut self, requests: &[Request<Schedule>]) -> Result<()> {
         let commands = || requests.iter().filter_map(|request| request.command.as_ref());
         if commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
-            self.require_planning("a time zone")?;
+            self.require_planning("setting an airport's time zone")?;
             super::time_zone_names::warn_if_ambiguous(commands(), &mut self.notices);
             self.visibility.note_time_zones();
         } else if commands().any(|it| matches!(it, Command::RemoveAirport)) {

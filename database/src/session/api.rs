@@ -236,7 +236,10 @@ impl ResultRows {
 
     /// Puts a batch back, so that the next read returns it first.
     pub(crate) fn unread(&mut self, batch: Batch) {
-        debug_assert!(self.ready.is_none(), "rows are put back once they have been taken");
+        debug_assert!(
+            self.ready.is_none(),
+            "a batch is put back only after the previous one was taken"
+        );
         self.ready = Some(batch);
     }
 
@@ -406,8 +409,9 @@ impl<S> Statements<S> {
     pub fn insert(&mut self, name: &str, prepared: Arc<Prepared<S>>) -> Result<()> {
         self.check_free(name)?;
         if self.by_name.len() >= STATEMENTS_MAX {
-            let message =
-                format!("too many prepared statements: a session holds at most {STATEMENTS_MAX}");
+            let message = format!(
+                "too many prepared statements: a session can have at most {STATEMENTS_MAX}"
+            );
             return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
         }
         self.by_name.insert(name.to_owned(), prepared);

@@ -164,7 +164,7 @@ impl BoundStatement {
 
     /// Returns the statement's plan. Calling this for a kind of statement without a plan is an internal error.
     pub(crate) fn rows(&self) -> Result<&Planned> {
-        self.rows.as_ref().ok_or_else(|| SqlError::internal("the statement works on no rows"))
+        self.rows.as_ref().ok_or_else(|| SqlError::internal("statement has no query plan"))
     }
 
     /// Plans another statement that was bound with the same catalog and settings, such as a part of this one.

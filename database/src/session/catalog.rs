@@ -235,7 +235,7 @@ impl SessionCatalog {
         let mut changes = self.changed.as_ref().map(|own| own.changes.clone()).unwrap_or_default();
         if changes.len() >= CHANGES_MAX {
             let message =
-                format!("a transaction changes roles and views at most {CHANGES_MAX} times");
+                format!("a transaction can change roles and views at most {CHANGES_MAX} times");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let mut objects = Objects::clone(&self.objects());

@@ -119,7 +119,7 @@ impl Session {
     /// Dispatches a bound statement. `in_sequence` specifies that more statements follow in the same query string or
     /// pipeline. The futures of uncommon statements are boxed to keep this future small, because it is moved for every
     /// statement.
-    #[expect(clippy::too_many_lines, reason = "a line or two for each kind of statement")]
+    #[expect(clippy::too_many_lines, reason = "one short match arm per kind of statement")]
     pub(crate) async fn run(
         &mut self,
         bound: &Arc<BoundStatement>,
@@ -173,10 +173,8 @@ impl Session {
                 Ok(Execution::CopyIn(format))
             }
             Bound::CopyTo(copy) => Box::pin(copy_to(access, copy, bound, statement)).await,
-            Bound::Subscribe(_) => {
-                Err(SqlError::unsupported("SUBSCRIBE gives rows through COPY only")
-                    .with_hint("Use COPY (SUBSCRIBE TO events) TO STDOUT."))
-            }
+            Bound::Subscribe(_) => Err(SqlError::unsupported("SUBSCRIBE can only be used in COPY")
+                .with_hint("Use COPY (SUBSCRIBE TO events) TO STDOUT.")),
             Bound::Explain(asked) => {
                 drop(statement);
                 Box::pin(self.explain(asked, bound, parameters, in_sequence)).await
@@ -598,9 +596,8 @@ impl SessionApi for Session {
     fn take_notifications(&mut self) -> Vec<Notification> {
         let (notifications, lost) = self.listening.take();
         if lost > 0 {
-            let message = format!(
-                "{lost} notifications were lost, because too many were waiting for this session"
-            );
+            let message =
+                format!("{lost} notifications were dropped because this session's queue was full");
             self.access.notices.warn(SqlState("01000"), &message);
         }
         notifications
@@ -633,7 +630,7 @@ impl SessionApi for Session {
             limit => limit.to_string(),
         };
         let fetch = sql::parse(&format!("FETCH {rows} FROM {}", quote(cursor)))?.pop();
-        let fetch = fetch.ok_or_else(|| SqlError::internal("a text has a statement"))?;
+        let fetch = fetch.ok_or_else(|| SqlError::internal("query text contains no statement"))?;
         self.executing(&unbound(fetch), Vec::new(), options).await
     }
 

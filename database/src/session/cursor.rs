@@ -357,7 +357,8 @@ impl RowCursor {
 }
 
 fn too_many() -> SqlError {
-    let message = format!("a cursor that scrolls or is held has at most {CURSOR_ROWS_MAX} rows");
+    let message =
+        format!("a scrollable or holdable cursor can have at most {CURSOR_ROWS_MAX} rows");
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
-        .with_detail("So has a FETCH of a number of rows.")
+        .with_detail("The same limit applies to a FETCH with a row count.")
 }

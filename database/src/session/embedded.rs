@@ -74,7 +74,7 @@ impl Session {
         let options = ExecuteOptions { row_limit: 0, ends_transaction: true };
         let statement = self.prepare(sql, &[]).await?;
         let Execution::CopyIn(_) = self.execute(&statement, Vec::new(), options).await? else {
-            return Err(SqlError::unsupported("copy_in takes COPY … FROM STDIN only"));
+            return Err(SqlError::unsupported("copy_in accepts only COPY … FROM STDIN"));
         };
         self.copy_data(input)?;
         self.copy_done(options).await

@@ -105,7 +105,10 @@ impl fmt::Debug for RowCursor {
 
 /// The object stored under a portal name.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "portals are many, and cursors few")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most values are portals, so boxing would not save memory"
+)]
 enum PortalOrCursor<S> {
     Portal(Portal<S>),
     Cursor(Box<Cursor>),
@@ -136,7 +139,7 @@ impl<S> Default for Portals<S> {
 
 /// The object that an Execute message finds under a portal name.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
+#[expect(clippy::large_enum_variant, reason = "the value is destructured immediately")]
 pub enum Taken<S> {
     /// A portal. Its slot is [`PortalState::Spent`] until [`Portals::put_back`] returns it.
     Portal(Portal<S>),
@@ -153,7 +156,7 @@ impl<S> Portals<S> {
             return Err(SqlError::new(SqlState::DUPLICATE_CURSOR, message));
         }
         if self.by_name.len() >= PORTALS_MAX {
-            let message = format!("too many portals: a session holds at most {PORTALS_MAX}");
+            let message = format!("too many portals: a session can have at most {PORTALS_MAX}");
             return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
         }
         Ok(())
@@ -221,7 +224,7 @@ impl<S> Portals<S> {
         let cursors =
             self.by_name.values().filter(|it| matches!(it.held, PortalOrCursor::Cursor(_)));
         if cursors.count() >= CURSORS_MAX {
-            let message = format!("a session has at most {CURSORS_MAX} cursors");
+            let message = format!("a session can have at most {CURSORS_MAX} cursors");
             return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
         }
         Ok(())

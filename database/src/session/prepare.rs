@@ -43,9 +43,9 @@ impl Session {
                 "cannot insert multiple commands into a prepared statement",
             ));
         }
-        let statement = statements
-            .pop()
-            .ok_or_else(|| SqlError::internal("a text has a statement, be it an empty one"))?;
+        let statement = statements.pop().ok_or_else(|| {
+            SqlError::internal("parsing returned no statement, not even an empty one")
+        })?;
         self.check_not_failed(&statement)?;
         let declared: Vec<PgType> =
             parameter_oids.iter().map(|oid| declared_type(*oid)).collect::<Result<_>>()?;

@@ -59,7 +59,8 @@ impl Session {
     fn values(&self, types: &[PgType], parameters: &[Option<String>]) -> Result<Vec<Datum>> {
         if types.len() != parameters.len() {
             let (needs, given) = (types.len(), parameters.len());
-            let message = format!("{given} parameters were given, but the statement needs {needs}");
+            let message =
+                format!("{given} parameters were supplied, but the statement requires {needs}");
             return Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, message));
         }
         let settings = SessionApi::settings(self);
@@ -78,7 +79,7 @@ impl Session {
             let statement = self.prepare(sql, &[]).await?;
             match self.execute(&statement, Vec::new(), LAST).await? {
                 Execution::CopyIn(_) => Ok(()),
-                _ => Err(SqlError::unsupported("this takes COPY … FROM STDIN only")),
+                _ => Err(SqlError::unsupported("statement must be COPY … FROM STDIN")),
             }
         })
     }
@@ -104,7 +105,7 @@ impl Session {
             let statement = self.prepare(sql, &[]).await?;
             match self.execute(&statement, Vec::new(), LAST).await? {
                 Execution::CopyOut(output) => Ok(output),
-                _ => Err(SqlError::unsupported("this takes COPY … TO STDOUT only")),
+                _ => Err(SqlError::unsupported("statement must be COPY … TO STDOUT")),
             }
         })
     }

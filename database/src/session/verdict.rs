@@ -21,7 +21,7 @@ impl Session {
     pub(crate) async fn report_verdict(&mut self) {
         let Some(change) = self.access.take_stored() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {
-            let message = format!("what the change did to violations is not known: {error}");
+            let message = format!("could not determine the change's effect on violations: {error}");
             self.access.notices.warn(SqlState("01000"), &message);
         }
     }

@@ -211,10 +211,10 @@ impl Visibility {
         }
         SqlError::new(
             SqlState::CANNOT_CONNECT_NOW,
-            "this node is cut off from what the statement has to see",
+            "node cannot reach the data that the requested read consistency requires",
         )
         .with_hint(
-            "Read from another node, or with rotabase.consistency = eventual what this one has.",
+            "Read from another node, or set rotabase.consistency = eventual to read this node's possibly stale data.",
         )
     }
 }

@@ -94,7 +94,7 @@ impl ImportCounts {
 
     /// Counts the violations that are only in `after` as added, and those only in `before` as resolved.
     pub(super) fn count_violations<T: Ord>(&mut self, before: &BTreeSet<T>, after: &BTreeSet<T>) {
-        let number = |number: usize| u64::try_from(number).expect("a usize fits 64 bits");
+        let number = |number: usize| u64::try_from(number).expect("usize fits in u64");
         self.appeared += number(after.difference(before).count());
         self.ended += number(before.difference(after).count());
     }
@@ -126,9 +126,9 @@ impl ImportCounts {
             count(legs, if legs == 1 { "leg" } else { "legs" }),
             count(self.scheduled, "new"),
             count(self.retimed, "re-timed"),
-            optional(self.changed, "changed otherwise"),
+            optional(self.changed, "with other changes"),
             count(self.cancelled, "cancelled"),
-            count(self.same, "as they were"),
+            count(self.same, "unchanged"),
             count(
                 self.appeared,
                 if self.appeared == 1 { "violation appeared" } else { "violations appeared" }
@@ -136,10 +136,10 @@ impl ImportCounts {
             grouped(self.ended),
         );
         for (number, what) in [
-            (self.kept, "kept as planners changed them"),
-            (self.unknown, "changed without knowing what an earlier file said of them"),
-            (self.absent, "of earlier loads are not in the file and stay"),
-            (self.released_count, "left their rotations, where they overlap others"),
+            (self.kept, "with planners' edits kept"),
+            (self.unknown, "changed with no earlier filing to compare against"),
+            (self.absent, "from earlier imports kept although not in the file"),
+            (self.released_count, "removed from their rotations because of overlaps"),
         ] {
             if number > 0 {
                 message.push_str("; ");
@@ -151,11 +151,11 @@ impl ImportCounts {
             return notice;
         }
         let mut lines: Vec<String> = self.released.iter().map(describe).collect();
-        let named = u64::try_from(lines.len()).expect("a usize fits 64 bits");
+        let named = u64::try_from(lines.len()).expect("usize fits in u64");
         if self.released_count > named {
             lines.push(format!("and {} more", self.released_count - named));
         }
-        notice.with_detail(format!("Open now:\n{}", lines.join("\n")))
+        notice.with_detail(format!("Legs that are now open:\n{}", lines.join("\n")))
     }
 }
 

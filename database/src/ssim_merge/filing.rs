@@ -10,7 +10,7 @@ use super::flight::FileLeg;
 
 /// Expands a filing into dated legs, ordered by day.
 pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
-    let malformed = |reason: &str| SqlError::internal(format!("a filing is malformed: {reason}"));
+    let malformed = |reason: &str| SqlError::internal(format!("malformed filing: {reason}"));
     let mut legs = Vec::new();
     for run in filing.legs().map_err(|error| malformed(&error.to_string()))? {
         let leg = |leg| FileLeg { leg, attributes: Arc::clone(&run.attributes), record: 0 };

@@ -101,7 +101,7 @@ struct KnownLeg<'a> {
 impl KnownLeg<'_> {
     fn id(&self) -> LegId {
         let now = self.now.map(|row| row.leg.id);
-        self.filed.map(|filed| filed.leg.id).or(now).expect("one of both is there")
+        self.filed.map(|filed| filed.leg.id).or(now).expect("a known leg is filed, stored or both")
     }
 
     /// Whether the leg has left the flight and cannot return under its id. `taken` is sorted.
@@ -116,7 +116,7 @@ impl KnownLeg<'_> {
     /// Returns the filed leg, or the stored one if it was never filed.
     fn leg(&self) -> &Leg {
         let now = self.now.map(|row| &row.leg);
-        self.filed.map(|filed| &filed.leg).or(now).expect("one of both is there")
+        self.filed.map(|filed| &filed.leg).or(now).expect("a known leg is filed, stored or both")
     }
 }
 

@@ -134,7 +134,7 @@ fn refusal(refused: &SsimRefused) -> SqlError {
     let mut error = SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, refused.to_string());
     if refused.errors.iter().any(|error| error.code == "E326") {
         error = error.with_hint(
-            "COPY ssim FROM STDIN WITH (HORIZON '2027-03-27') gives the last day of operation.",
+            "Specify the last day of operation, as in COPY ssim FROM STDIN WITH (HORIZON '2027-03-27').",
         );
     }
     if refused.errors.len() < 2 {
@@ -153,16 +153,14 @@ fn refusal(refused: &SsimRefused) -> SqlError {
 /// For REPLACE, rejects a file that may not be the complete schedule of its carriers.
 fn check_whole(summary: &SsimSummary) -> Result<()> {
     let refuse = |message: &str| {
-        let hint = "Without REPLACE it loads, and legs that it does not have stay.";
+        let hint = "Omit REPLACE to import the file and keep the legs that it does not contain.";
         Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message).with_hint(hint))
     };
     if !summary.complete {
-        return refuse(
-            "the file may be cut off: it has no trailer, so it cannot replace a schedule",
-        );
+        return refuse("cannot replace the schedule: the file has no trailer and may be truncated");
     }
     if summary.carriers.iter().any(|carrier| carrier.period.is_none()) {
-        return refuse("a carrier record does not say for which period it is the schedule");
+        return refuse("cannot replace the schedule: a carrier record has no period of validity");
     }
     Ok(())
 }
@@ -283,7 +281,7 @@ impl Import<'_> {
             let mut compared = some(first)?;
             for other in others {
                 let other = other.join();
-                let ended = |_| SqlError::internal("a thread of COPY has ended");
+                let ended = |_| SqlError::internal("a COPY worker thread exited unexpectedly");
                 compared.append(&mut other.map_err(ended)??);
             }
             Ok(compared)

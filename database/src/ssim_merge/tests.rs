@@ -190,7 +190,7 @@ fn summary_notice_lists_the_counts() {
     };
     assert_eq!(
         tally.notice(1204).message,
-        "1,204 legs: 3 new, 18 re-timed, 0 cancelled, 1,183 as they were; 2 violations appeared, 5 ended; 4 kept as planners changed them"
+        "1,204 legs: 3 new, 18 re-timed, 0 cancelled, 1,183 unchanged; 2 violations appeared, 5 ended; 4 with planners' edits kept"
     );
 }
 

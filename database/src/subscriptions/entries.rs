@@ -44,10 +44,12 @@ pub(crate) fn copy_entries(
             SqlState::INSUFFICIENT_PRIVILEGE,
             "permission denied for rotabase.entries",
         )
-        .with_hint("A superuser may follow it, and a role with REPLICATION."));
+        .with_hint(
+            "Only superusers and roles with the REPLICATION attribute can subscribe to it.",
+        ));
     }
     if !access.names.may_follow() {
-        let message = "rotabase.entries is for nodes that show a certificate";
+        let message = "rotabase.entries requires a client certificate";
         return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
             .with_hint("Set peer_certificate, peer_key and peer_ca on the read replica."));
     }
@@ -200,7 +202,7 @@ fn encoded(value: &impl serde::Serialize) -> Result<Vec<u8>> {
 
 fn failed(error: StoreError) -> SqlError {
     match error {
-        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the feed has ended"),
+        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the log feed was closed"),
         error => error.into(),
     }
 }

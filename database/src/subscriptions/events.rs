@@ -90,13 +90,14 @@ pub(crate) fn subscribed_after(access: &Access, text: Option<&str>) -> Result<Po
     let refused = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let positions: Positions = text.parse().map_err(|error| {
         refused(format!("{error}"))
-            .with_hint("A position is what a heartbeat or SHOW rotabase.position gives.")
+            .with_hint("Use a position from a heartbeat or from SHOW rotabase.position.")
     })?;
     let shards = access.database.shards_count();
     let unknown = positions.iter().find(|(shard, _)| shard.0 >= shards);
     if let Some((ShardId(shard), _)) = unknown {
-        return Err(refused(format!("invalid position: \"{text}\""))
-            .with_detail(format!("There is no shard {shard}: the database has {shards}.")));
+        return Err(refused(format!("invalid position: \"{text}\"")).with_detail(format!(
+            "Shard {shard} does not exist. The number of shards is {shards}."
+        )));
     }
     Ok(positions)
 }
@@ -234,13 +235,13 @@ impl EventStream {
 /// Converts a feed error, which means that the log is corrupt or the node has shut down.
 fn failed(error: StoreError) -> SqlError {
     match error {
-        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the feed has ended"),
+        StoreError::Io(_) => SqlError::new(SqlState::ADMIN_SHUTDOWN, "the log feed was closed"),
         error => error.into(),
     }
 }
 
 fn lost() -> SqlError {
-    SqlError::internal("the subscription's rows were given up")
+    SqlError::internal("the subscription's row stream was dropped")
 }
 
 impl CopySource for EventStream {

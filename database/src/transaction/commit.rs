@@ -364,7 +364,7 @@ impl CommitRequest {
 fn serial_aggregate(shard: ShardId, shard_of: &impl Fn(&AggregateId) -> ShardId) -> AggregateId {
     let mut ids = (SERIAL_ROTATIONS..)
         .map(|number| AggregateId::Rotation(RotationId(Uuid::from_u128(number))));
-    ids.find(|id| shard_of(id) == shard).expect("a hash meets every shard")
+    ids.find(|id| shard_of(id) == shard).expect("some id hashes to every shard")
 }
 
 fn same_shard(requests: &[Request<Schedule>], shard_of: &impl Fn(&AggregateId) -> ShardId) -> bool {
@@ -392,7 +392,7 @@ fn refused(refusal: &Refusal) -> SqlError {
 fn describe(found: Conflict, newest: &Snapshot) -> SqlError {
     let what = match found {
         Conflict::Anything => {
-            let detail = "More has changed since the transaction began than can be told apart.";
+            let detail = "Too much has changed since the transaction began to check for conflicts individually.";
             return conflict().with_detail(detail);
         }
         Conflict::Leg(leg) => match newest.leg(leg) {

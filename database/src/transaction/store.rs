@@ -81,7 +81,7 @@ async fn conclude(database: &Database, pending: &Pending, is_stored: bool) -> Re
             Ok(()) => break,
             Err(_) if Instant::now() < until => tokio::time::sleep(RETRY).await,
             Err(error) => {
-                tracing::warn!(%error, "could not end a change of roles and views yet");
+                tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
                 settle_later(database);
                 return Err(sqlstate::write_error(WriteError::OutcomeUnknown));
             }

@@ -131,7 +131,7 @@ fn define(access: &mut Access, utility: &Utility) -> Result<()> {
         Utility::DropView { views, if_exists, .. } => {
             roles::drop_views(access, views, *if_exists)?;
         }
-        _ => return Err(SqlError::internal("a statement that defines nothing")),
+        _ => return Err(SqlError::internal("utility statement is not a definition")),
     }
     Ok(())
 }

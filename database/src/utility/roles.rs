@@ -203,7 +203,7 @@ fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
 fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
     let for_administrators = [options.superuser, options.replication, options.bypassrls];
     if for_administrators.contains(&Some(true)) {
-        access.names.require_superuser("make a role an administrator")?;
+        access.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
     }
     let verifier = |password: &String| {
         // As in PostgreSQL, a SCRAM verifier is stored as given, so that the client need not send the password.
@@ -240,7 +240,7 @@ fn instant(access: &Access, text: &str) -> Result<i64> {
     let context = text::ReadContext { settings: &settings, now: access.now() };
     match text::read(PgType::TimestampTz, text, &context)? {
         Datum::TimestampTz(at) => Ok(at),
-        other => Err(SqlError::internal(format!("{other:?} is no instant"))),
+        other => Err(SqlError::internal(format!("{other:?} is not a timestamp"))),
     }
 }
 
@@ -319,7 +319,7 @@ pub(super) fn role_name(access: &Access, name: &RoleName) -> String {
 }
 
 /// The validated options of CREATE ROLE or ALTER ROLE. `None` leaves an attribute unchanged.
-#[expect(clippy::option_option, reason = "a limit may stay, change, or end")]
+#[expect(clippy::option_option, reason = "the limit can be unchanged, set or cleared")]
 struct GivenOptions {
     login: Option<bool>,
     superuser: Option<bool>,

@@ -111,7 +111,7 @@ fn shown(column: impl Into<String>, value: String) -> Execution {
 /// Records that a backup has completed, for monitoring the age of the last backup. Returns the recorded time.
 pub(super) fn note_backup(access: &Access) -> Result<Execution> {
     if !access.names.may_replicate() {
-        let message = "permission denied to note a backup";
+        let message = "permission denied to record a backup";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
     let shared = access.database.shared();

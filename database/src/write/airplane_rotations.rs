@@ -18,7 +18,7 @@ use crate::sqlstate;
 use crate::transaction::block::OpenTransaction;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
-pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "an airplane with several rotations";
+pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
 
 /// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
 /// an error otherwise.

@@ -113,7 +113,7 @@ async fn upsert(
     if target == Target::AirplaneRotations {
         let message = "ON CONFLICT DO UPDATE is not supported for \"airplane_rotations\"";
         return Err(SqlError::unsupported(message)
-            .with_detail("All that can be written of its rows is their key.")
+            .with_detail("The only writable columns of this table are its key.")
             .with_hint("Use ON CONFLICT DO NOTHING."));
     }
     refuse_repeated_keys(target, &rows)?;
@@ -145,7 +145,7 @@ fn upserted_rows(
     context: &ExecContext,
 ) -> Result<StatementCommands> {
     let ConflictAction::Update { assignments, defaulted, condition } = action else {
-        return Err(SqlError::internal("DO UPDATE has assignments"));
+        return Err(SqlError::internal("ON CONFLICT DO UPDATE has no assignments"));
     };
     let time_zones = context.snapshot.time_zones()?;
     let decided_legs = access.parts.decided_legs();

@@ -115,7 +115,7 @@ pub(crate) async fn update_or_delete(
     let work = match &bound.bound {
         Bound::Update(update) => UpdateOrDelete::Update(update),
         Bound::Delete(delete) => UpdateOrDelete::Delete(delete),
-        _ => return Err(SqlError::internal("the statement changes no rows")),
+        _ => return Err(SqlError::internal("statement is neither UPDATE nor DELETE")),
     };
     let target = target_of(access, work.table(), work.privilege())?;
     let planned = bound.rows()?;
@@ -152,8 +152,8 @@ fn report_open_legs(access: &mut Access, changes: &StatementCommands) {
     let opened = commands.filter(|it| matches!(it.command, Command::ScheduleOpenLeg(_))).count();
     let message = match opened {
         0 => return,
-        1 => "1 leg is open now".to_owned(),
-        legs => format!("{legs} legs are open now"),
+        1 => "1 leg is now open".to_owned(),
+        legs => format!("{legs} legs are now open"),
     };
     access.notices.add_all(&[SqlError::new(SqlState("00000"), message)]);
 }
@@ -188,7 +188,10 @@ fn changed_rows(
 
 /// Returns the version that a row's command expects of its aggregate: `Some(None)` for any version, or `None` if the
 /// row fails the statement's version condition.
-#[expect(clippy::option_option, reason = "a row may be wanted at any version")]
+#[expect(
+    clippy::option_option,
+    reason = "the outer option is the match, the inner one the expected version"
+)]
 fn expected_version(
     access: &Access,
     target: Target,

@@ -118,7 +118,7 @@ async fn run_part(
         Bound::Update(_) | Bound::Delete(_) => {
             update_or_delete(access, bound, statement, parameters).await
         }
-        _ => Err(SqlError::internal("a part of a WITH reads or changes data")),
+        _ => Err(SqlError::internal("data-modifying WITH query has an unexpected statement type")),
     }
 }
 

@@ -63,7 +63,7 @@ impl Airplane {
 
     #[expect(
         clippy::option_option,
-        reason = "an aircraft type or a rotation may stay, change, or change to none"
+        reason = "the aircraft type and the rotation can each be unchanged, set or cleared"
     )]
     pub(super) fn change(
         &self,
@@ -188,7 +188,7 @@ impl Airplane {
 
     pub(super) fn removed(&mut self) {
         let removed = self.registered.take().expect("only a registered airplane is removed");
-        assert!(removed.rotations.is_empty(), "an airplane is removed without its rotations");
+        assert!(removed.rotations.is_empty(), "a removed airplane has no rotations");
     }
 
     pub(super) fn revised(&mut self, revision: i64) {
@@ -201,10 +201,10 @@ impl Airplane {
             self.registered.as_mut().expect("only a registered airplane flies a rotation");
         assert!(
             beside || current.rotations.is_empty(),
-            "an airplane has no rotation when it gets its first one"
+            "an airplane has no rotation before its first assignment"
         );
         let place = current.rotations.binary_search(&rotation);
-        let place = place.expect_err("an airplane gets a rotation that it does not have");
+        let place = place.expect_err("an assigned rotation is new to the airplane");
         current.rotations.insert(place, rotation);
         current.revision = current.revision.wrapping_add(1);
     }

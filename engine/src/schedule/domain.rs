@@ -43,7 +43,7 @@ macro_rules! aggregate {
             if let Self::$variant(it) = self {
                 it
             } else {
-                panic!("an event of another type of aggregate")
+                panic!("event belongs to another aggregate type")
             }
         }
     };

@@ -118,7 +118,7 @@ impl Flight {
     ) -> Result<Decision, Refusal> {
         let current = self.leg(leg.id);
         let Some(changed) = leg.changing(current, expected)? else { return Ok(Decision::new()) };
-        let before = current.expect("only a leg that is here changes").designator;
+        let before = current.expect("a changed leg exists in the aggregate").designator;
         if before.flight != leg.designator.flight {
             return Err(Refusal::DesignatorChanged(leg.id));
         }
@@ -142,13 +142,14 @@ impl Flight {
     }
 
     pub(super) fn rescheduled(&mut self, leg: Leg) {
-        let ById(before) = self.legs.replace(ById(leg)).expect("only a leg that is here changes");
+        let ById(before) =
+            self.legs.replace(ById(leg)).expect("a changed leg exists in the aggregate");
         assert!(before.flight() == leg.flight(), "an open leg stays in its flight");
     }
 
     pub(super) fn cancelled(&mut self, id: LegId) {
         let was_here = self.legs.remove(&id);
-        assert!(was_here, "only a leg that is here is cancelled");
+        assert!(was_here, "a cancelled leg exists in the flight");
         if self.legs.is_empty() {
             // An emptied set keeps its root node, which would pin the allocator's page.
             self.legs = BTreeSet::new();

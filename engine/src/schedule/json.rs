@@ -39,7 +39,7 @@ pub fn payload_json(event: &Event, out: &mut String) {
         Event::Revised { revision } => object.number("revision", *revision),
         Event::LegRemoved { id } | Event::OpenLegCancelled { id } => object.text("id", id),
         Event::FlightFiled(filing) => {
-            let legs = filing.legs().expect("checked when it was read");
+            let legs = filing.legs().expect("validated during decoding");
             let legs: Vec<String> = legs.iter().map(filed_legs).collect();
             object.fields.push(("legs", format!("[{}]", legs.join(", "))));
         }
@@ -131,7 +131,8 @@ fn quoted(text: &str) -> String {
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
             control if control < ' ' => {
-                write!(out, "\\u{:04x}", u32::from(control)).expect("a String takes all");
+                write!(out, "\\u{:04x}", u32::from(control))
+                    .expect("writing to a String cannot fail");
             }
             other => out.push(other),
         }

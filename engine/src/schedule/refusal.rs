@@ -8,7 +8,7 @@ use super::value::LegId;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The aggregate exists already.
-    #[error("{} {} exists already", .0.type_name(), .0)]
+    #[error("{} {} already exists", .0.type_name(), .0)]
     AlreadyExists(AggregateId),
     /// The aggregate does not exist.
     #[error("{} {} does not exist", .0.type_name(), .0)]
@@ -22,19 +22,19 @@ pub enum Refusal {
         existing: Box<Leg>,
     },
     /// The aggregate has a leg with this id already.
-    #[error("leg {0} exists already")]
+    #[error("leg {0} already exists")]
     LegExists(LegId),
     /// The aggregate has no leg with this id.
-    #[error("leg {0} is not here")]
+    #[error("leg {0} is no longer in the expected rotation or flight")]
     LegMissing(LegId),
     /// The leg differs from the expected one, because another command changed it after it was read.
-    #[error("leg {0} has changed meanwhile")]
+    #[error("leg {0} was changed concurrently")]
     LegChanged(LegId),
     /// Another import replaced the flight's filing after it was read.
-    #[error("flight {0} has been loaded meanwhile")]
+    #[error("flight {0} was imported concurrently")]
     FilingChanged(AggregateId),
     /// The rotation still has legs, because another command added one after it was read.
-    #[error("rotation {0} has legs")]
+    #[error("rotation {0} still has legs")]
     RotationHasLegs(AggregateId),
     /// The command would replace the airplane's rotation, but the airplane has several.
     #[error("{} {} flies several rotations", .0.type_name(), .0)]
@@ -43,6 +43,6 @@ pub enum Refusal {
     #[error("leg {0} would belong to another flight")]
     DesignatorChanged(LegId),
     /// The command is for another type of aggregate.
-    #[error("{} {} does not take this command", .0.type_name(), .0)]
+    #[error("{} {} does not accept this command", .0.type_name(), .0)]
     WrongAggregate(AggregateId),
 }

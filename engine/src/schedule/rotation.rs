@@ -181,7 +181,7 @@ impl Rotation {
 
     pub(super) fn removed(&mut self) {
         assert!(self.exists, "only an existing rotation is removed");
-        assert!(self.legs.is_empty(), "a rotation is removed without legs");
+        assert!(self.legs.is_empty(), "a removed rotation has no legs");
         *self = Self::default();
     }
 
@@ -201,9 +201,9 @@ impl Rotation {
     }
 
     pub(super) fn leg_removed(&mut self, id: LegId) -> Leg {
-        let departure = self.departures.remove(&id).expect("only a leg that is here leaves");
-        let leg = self.legs.remove(&departure).expect("each id has its leg");
-        assert!(leg.id == id, "each leg stands at its departure");
+        let departure = self.departures.remove(&id).expect("a removed leg exists in the rotation");
+        let leg = self.legs.remove(&departure).expect("every indexed id has a leg");
+        assert!(leg.id == id, "every leg is keyed by its departure time");
         leg
     }
 

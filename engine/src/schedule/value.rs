@@ -32,7 +32,7 @@ macro_rules! code {
             /// Returns the code as text.
             pub fn as_str(&self) -> &str {
                 let length = self.bytes.iter().position(|byte| *byte == 0).unwrap_or($max);
-                std::str::from_utf8(&self.bytes[..length]).expect("only ASCII gets in")
+                std::str::from_utf8(&self.bytes[..length]).expect("the constructor accepts only ASCII")
             }
 
             /// Decodes a stored code, which must be upper case and may be padded with zero bytes.
@@ -156,7 +156,7 @@ impl TimeZoneName {
     /// Returns the name as text.
     pub fn as_str(&self) -> &str {
         let length = self.bytes.iter().position(|byte| *byte == 0).unwrap_or(Self::BYTES_MAX);
-        std::str::from_utf8(&self.bytes[..length]).expect("only ASCII gets in")
+        std::str::from_utf8(&self.bytes[..length]).expect("the constructor accepts only ASCII")
     }
 
     /// Decodes a stored name. Returns `None` if it is empty, too long or not printable ASCII.
@@ -369,7 +369,7 @@ impl MinimumGroundTime {
     /// Returns the total microseconds, counting 24 hours per day and 30 days per month, as PostgreSQL does to compare
     /// intervals.
     pub fn microseconds(self) -> i64 {
-        i64::try_from(self.total()).expect("checked when it was made")
+        i64::try_from(self.total()).expect("validated by the constructor")
     }
 
     fn total(self) -> i128 {

@@ -54,7 +54,7 @@ pub struct SsimAttributes(Arc<[u8]>);
 
 /// The error for bytes that [`SsimAttributes::stored`] cannot have produced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("these are no SSIM attributes of version {VERSION}")]
+#[error("invalid SSIM attributes: expected format version {VERSION}")]
 pub struct NoSsimAttributes;
 
 impl SsimAttributes {
@@ -75,7 +75,7 @@ impl SsimAttributes {
     }
 
     fn parts(&self) -> StoredParts<'_> {
-        StoredParts::read(&self.0).expect("checked when they were made")
+        StoredParts::read(&self.0).expect("validated by the constructor")
     }
 
     /// Whether an arrival at midnight is written as `0000` instead of `2400`.
@@ -97,7 +97,9 @@ impl SsimAttributes {
         for (first, blank, minutes, midnight) in times {
             let minutes = minutes.rem_euclid(1440);
             let minutes = if minutes == 0 { midnight } else { minutes };
-            let text = value::time_text(u32::try_from(minutes).expect("a day's minutes"));
+            let text = value::time_text(
+                u32::try_from(minutes).expect("minutes of a day are not negative"),
+            );
             line.put(first, if blank == 0 { &text } else { b"    " });
         }
         for (position, bytes) in parts.runs() {
@@ -129,7 +131,7 @@ impl SsimAttributes {
     pub(super) fn segments(&self) -> impl Iterator<Item = Segment<'_>> {
         self.parts()
             .segments()
-            .map(|text| Segment::read(text).expect("checked when they were made"))
+            .map(|text| Segment::read(text).expect("validated by the constructor"))
     }
 }
 
@@ -172,7 +174,7 @@ pub(super) fn begin(record: Record<'_>, spelling: Spelling, stored: &mut Vec<u8>
             Some(0) => {}
             Some(minutes) => {
                 marks |= differs;
-                let minutes = i16::try_from(minutes).expect("half a day");
+                let minutes = i16::try_from(minutes).expect("the difference is at most half a day");
                 stored.extend(minutes.to_be_bytes());
             }
         }
@@ -199,7 +201,7 @@ fn put_runs(bytes: &[u8], first: usize, stored: &mut Vec<u8>) {
                 break;
             }
         }
-        let small = |number: usize| u8::try_from(number).expect("at most 200");
+        let small = |number: usize| u8::try_from(number).expect("a record has at most 200 bytes");
         stored.extend([small(first + start), small(end - start)]);
         stored.extend_from_slice(&bytes[start..end]);
         at = end;

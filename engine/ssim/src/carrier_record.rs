@@ -57,12 +57,12 @@ pub(super) fn read(
     block.airline = Some((airline, carrier));
     block.validity = read_validity(record, findings)?;
     if value::date(record.array(29)).is_none() {
-        let fault = fault(29, 35, "E205", "creation date: no date");
+        let fault = fault(29, 35, "E205", "creation date: not a valid date");
         findings.allow(fault, "carrier records without a creation date")?;
     }
     if !record.is_blank(65, 71) && value::date(record.array(65)).is_none() {
         let fault = fault(65, 71, "E206", "release date: neither blank nor a date");
-        findings.allow(fault, "release dates that are no dates")?;
+        findings.allow(fault, "carrier records with an invalid release date")?;
     }
     if !matches!(record.byte(72), b'P' | b'C') {
         let fault = fault(72, 72, "E207", "schedule status: not P or C");
@@ -80,18 +80,18 @@ fn read_validity(
     record: Record<'_>,
     findings: &mut Findings,
 ) -> Result<Option<(i32, Limit)>, Fault> {
-    const PASSED_OVER: &str = "schedule validities that cannot be read are passed over";
+    const PASSED_OVER: &str = "invalid schedule validity periods are ignored";
     let fault = |first, last, code, text: &str| Fault::field(record, first, last, code, text);
     let Some(from) = value::date(record.array(15)) else {
-        let fault = fault(15, 21, "E202", "schedule validity from: no date");
+        let fault = fault(15, 21, "E202", "schedule validity from: not a valid date");
         return findings.allow(fault, PASSED_OVER).map(|()| None);
     };
     let Some(to) = value::limit(record.array(22)) else {
-        let fault = fault(22, 28, "E203", "schedule validity to: no date");
+        let fault = fault(22, 28, "E203", "schedule validity to: not a valid date");
         return findings.allow(fault, PASSED_OVER).map(|()| None);
     };
     if matches!(to, Limit::Day(to) if to < from) {
-        let fault = fault(15, 28, "E204", "schedule validity: to is before from");
+        let fault = fault(15, 28, "E204", "schedule validity: ends before it starts");
         return findings.allow(fault, PASSED_OVER).map(|()| None);
     }
     Ok(Some((from, to)))

@@ -121,7 +121,8 @@ impl Day {
                 || (0..self.chains.len()).any(|at| self.append(at, &shape))
                 || self.start_anywhere(&leg, &shape);
             if !placed {
-                let reason = "too many legs of its flight depart there on its day of origin";
+                let reason =
+                    "too many legs of its flight depart from that airport on its day of origin";
                 left_out.add(SsimExportError::new(&leg, reason));
             }
         }
@@ -200,7 +201,7 @@ fn shape(leg: &Leg, attributes: Option<&SsimAttributes>) -> Result<Shape, &'stat
         return Err("its times are not whole minutes");
     };
     if arrival - departure > DAY_MINUTES {
-        return Err("it takes more than 24 hours");
+        return Err("its block time exceeds 24 hours");
     }
     let variations = [leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes]
         .map(value::variation_text);
@@ -234,7 +235,7 @@ fn shape(leg: &Leg, attributes: Option<&SsimAttributes>) -> Result<Shape, &'stat
     };
     if shape.moments().is_none() {
         return Err(
-            "it departs or arrives more than a week after its day of origin, or before the day before it",
+            "it departs or arrives more than a week after its day of origin, or more than a day before it",
         );
     }
     Ok(shape)

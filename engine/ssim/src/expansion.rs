@@ -59,12 +59,12 @@ impl Period {
     /// Returns the number of departure dates.
     pub(super) fn count(&self) -> u64 {
         if self.fortnightly {
-            return u64::try_from(self.dates().count()).expect("at most ten years of days");
+            return u64::try_from(self.dates().count()).expect("a period spans at most ten years");
         }
         let days = self.to - self.from + 1;
         let rest = (self.to - days % 7 + 1..=self.to).filter(|day| self.operates(*day));
         let of_weeks = u64::from(self.days.count_ones()) * u64::try_from(days / 7).unwrap_or(0);
-        of_weeks + u64::try_from(rest.count()).expect("less than a week")
+        of_weeks + u64::try_from(rest.count()).expect("the offset is less than a week")
     }
 
     /// Returns the bit set of weekdays that occur between `from` and `to`.
@@ -115,5 +115,7 @@ pub(super) fn block(date: i32, departure_minutes: i64, arrival_minutes: i64) -> 
     let time = |minutes| UtcTime::at_minute(DayOfOrigin(date), minutes);
     let times = time(departure_minutes).zip(time(arrival_minutes));
     let block = times.and_then(|(departure, arrival)| BlockTime::new(departure, arrival));
-    block.expect("a record's dates are of two centuries, and its arrival is after its departure")
+    block.expect(
+        "a record's dates span at most two centuries, and its arrival is after its departure",
+    )
 }

@@ -110,12 +110,12 @@ impl Grammar {
             let Some(at) = record.bytes.iter().position(|byte| *byte != b'0') else {
                 return Ok(());
             };
-            let text = "a zero record holds something else than zeros";
+            let text = "a zero record contains characters other than zeros";
             let fault = Fault::new(at + 1, "E104", text);
             if record.bytes.iter().any(|byte| !matches!(byte, b'0' | b' ')) {
                 return Err(fault);
             }
-            return findings.allow(fault, "zero records with blanks are passed over");
+            return findings.allow(fault, "zero records with blanks are ignored");
         }
         if !(b'1'..=b'5').contains(&record_type) {
             return Err(Fault::field(record, 1, 1, "E103", "unknown record type"));
@@ -123,7 +123,7 @@ impl Grammar {
         if let Some((trailer, b'E')) = self.trailer.take() {
             let text = "the trailer ends the file, but another record follows";
             let fault = Fault::new(194, "E007", text);
-            findings.allow_at(trailer, fault, "several data sets follow one another");
+            findings.allow_at(trailer, fault, "the file contains several data sets");
         }
         let first = !std::mem::replace(&mut self.started, true);
         if record_type != b'4' {
@@ -163,11 +163,12 @@ impl Grammar {
             self.end_block(findings, sink);
             self.blocks.is_cut = true;
             let fault = Fault::new(1, "E006", "the file ends without a trailer (type 5)");
-            return findings.allow(fault, "the file ends without a trailer, so it may be cut off");
+            return findings
+                .allow(fault, "the file ends without a trailer, so it may be truncated");
         }
         if let Some((trailer, b'C')) = self.trailer {
             self.blocks.is_cut = true;
-            let text = "the last trailer says that another carrier follows";
+            let text = "the last trailer indicates that another carrier follows";
             findings.allow_at(trailer, Fault::new(194, "E008", text), text);
         }
         Ok(())
@@ -216,12 +217,12 @@ impl Grammar {
         self.serial = Some(1);
         if second {
             let fault = Fault::new(1, "E003", "a second header (type 1)");
-            findings.allow(fault, "several data sets follow one another")?;
+            findings.allow(fault, "the file contains several data sets")?;
         }
         if record.bytes(2, 35) != TITLE {
             let text = "the title is not AIRLINE STANDARD SCHEDULE DATA SET";
             let fault = Fault::field(record, 2, 35, "E110", text);
-            findings.allow(fault, "the header has another title")?;
+            findings.allow(fault, "the header has a nonstandard title")?;
         }
         if value::digits(record.bytes(192, 194)).is_none() {
             let text = "data set serial number: not three digits";
@@ -231,7 +232,7 @@ impl Grammar {
         let (code, text, kind) = match value::digits(record.bytes(195, 200)) {
             Some(1) => return Ok(()),
             None => ("E105", "record serial number: not six digits", SERIALS_MISSING),
-            Some(_) => ("E112", "record serial number: the header's is not 000001", SERIALS_OFF),
+            Some(_) => ("E112", "record serial number: not 000001 in the header", SERIALS_OFF),
         };
         findings.allow(Fault::field(record, 195, 200, code, text), kind)
     }
@@ -280,9 +281,11 @@ impl Grammar {
             if !is_outside {
                 self.blocks.is_cut = true;
                 self.block = Some(block);
-                let text = "a carrier record (type 2) before the trailer of the block before";
+                let text =
+                    "a carrier record (type 2) before the trailer of the previous carrier block";
                 let fault = Fault::new(1, "E005", text);
-                findings.allow(fault, "carrier blocks without a trailer, which may be cut off")?;
+                findings
+                    .allow(fault, "carrier blocks without a trailer, which may be truncated")?;
                 return serial.and(fields);
             }
         }
@@ -299,7 +302,7 @@ impl Grammar {
             self.blocks.is_cut = true;
             self.block = Some(Block::outside(mode));
         }
-        let block = self.block.as_mut().expect("there is one now");
+        let block = self.block.as_mut().expect("the block was just set");
         if !findings.is_strict()
             && (block.mode.is_none() || leg_record::needs_first_leg(record, block))
         {
@@ -344,7 +347,7 @@ impl Grammar {
             }
             _ => return serial.and(self.read_segment(record, findings)),
         };
-        findings.allow(fault, "segment data without a leg before it is passed over")
+        findings.allow(fault, "segment data without a preceding leg is ignored")
     }
 
     fn read_segment(&mut self, record: Record<'_>, findings: &mut Findings) -> Result<(), Fault> {
@@ -363,7 +366,7 @@ impl Grammar {
         let code = record.byte(194);
         let Some(block) = &self.block else {
             let fault = Fault::new(1, "E004", "a trailer (type 5) outside a carrier block");
-            return findings.allow(fault, "trailers without a carrier record are passed over");
+            return findings.allow(fault, "trailers without a carrier record are ignored");
         };
         let airline = block.airline;
         self.trailer = Some((findings.record(), code));
@@ -374,18 +377,19 @@ impl Grammar {
         }
         let before = before?;
         if airline.is_some_and(|(airline, _)| airline != record.array(3)) {
-            let text = "airline designator: not that of the carrier record";
+            let text = "airline designator: does not match the carrier record";
             let fault = Fault::field(record, 3, 5, "E500", text);
-            findings.allow(fault, "trailers name another airline than the carrier record")?;
+            findings.allow(fault, "trailers name a different airline than the carrier record")?;
         }
         if !record.is_blank(6, 12) && value::date(record.array(6)).is_none() {
             let text = "release date: neither blank nor a date";
             let fault = Fault::field(record, 6, 12, "E503", text);
-            findings.allow(fault, "release dates that are no dates")?;
+            findings.allow(fault, "carrier records with an invalid release date")?;
         }
         let reference = value::digits(record.bytes(188, 193));
         if reference.is_none() || before.is_some_and(|before| reference != Some(before)) {
-            let text = "serial number check reference: not the serial number of the record before";
+            let text =
+                "serial number check reference: not the serial number of the previous record";
             let fault = Fault::field(record, 188, 193, "E501", text);
             findings.allow(fault, SERIALS_OFF)?;
         }
@@ -398,7 +402,7 @@ impl Grammar {
 }
 
 const SERIALS_MISSING: &str = "record serial numbers are missing";
-const SERIALS_OFF: &str = "record serial numbers do not go on from record to record";
+const SERIALS_OFF: &str = "record serial numbers are not consecutive";
 
 impl Modes {
     /// Records the time mode of a carrier record.

@@ -92,10 +92,10 @@ fn read_number(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fault
     if let Some(number) = value::flight_number(record.array(6)) {
         return Ok(number);
     }
-    let text = "flight number: not 1 to 4 digits on the right, above 0";
+    let text = "flight number: not a right-justified number from 1 to 9999";
     let fault = Fault::field(record, 6, 9, "E302", text);
     let Some(number) = value::loose_number(record.bytes(6, 9)) else { return Err(fault) };
-    findings.allow(fault, "flight numbers that are not on the right are read as they are")?;
+    findings.allow(fault, "flight numbers that are not right-justified are accepted")?;
     Ok(number)
 }
 
@@ -113,8 +113,8 @@ fn read_carrier(
     let fault = |text| Fault::field(record, 3, 5, "E301", text);
     if airline.is_some() {
         findings.allow(
-            fault("airline designator: not that of the carrier record"),
-            "legs of other airlines than the carrier record's are read as theirs",
+            fault("airline designator: does not match the carrier record"),
+            "legs whose airline differs from the carrier record keep their own airline",
         )?;
     }
     let other = "airline designator: not 2 letters or digits, or 3 letters";
@@ -156,10 +156,10 @@ pub(super) fn fields(record: Record<'_>, findings: &mut Findings) -> Result<Fiel
         return fault(14, 14, "E305", "service type: not a letter");
     };
     let Some(from) = value::limit(record.array(15)) else {
-        return fault(15, 21, "E306", "period of operation from: no date");
+        return fault(15, 21, "E306", "period of operation from: not a valid date");
     };
     let Some(to) = value::limit(record.array(22)) else {
-        return fault(22, 28, "E307", "period of operation to: no date");
+        return fault(22, 28, "E307", "period of operation to: not a valid date");
     };
     let days = read_days(record, findings)?;
     let fortnightly = match record.byte(36) {
@@ -191,10 +191,10 @@ fn read_days(record: Record<'_>, findings: &mut Findings) -> Result<u8, Fault> {
     if let Some(days) = value::days(record.array(29)) {
         return Ok(days);
     }
-    let text = "days of operation: not digits in their places";
+    let text = "days of operation: not digits in their weekday positions";
     let fault = Fault::field(record, 29, 35, "E309", text);
     let Some(days) = value::loose_days(record.array(29)) else { return Err(fault) };
-    findings.allow(fault, "days of operation out of their places are read as the digits say")?;
+    findings.allow(fault, "days of operation in the wrong position are read by their digits")?;
     Ok(days)
 }
 
@@ -226,8 +226,9 @@ fn read_arrival(
         return fault(55, 57, "E313", "arrival station: not three letters");
     };
     if airport == departure && !returns(record.byte(14)) {
-        let fault = Fault::field(record, 55, 57, "E314", "arrival station: the departure station");
-        findings.allow(fault, "legs arrive where they depart")?;
+        let fault =
+            Fault::field(record, 55, 57, "E314", "arrival station: same as the departure station");
+        findings.allow(fault, "legs arrive at their departure station")?;
     }
     let Some(time) = value::arrival_time(record.array(58)) else {
         return fault(58, 61, "E315", "aircraft arrival time: not HHMM");
@@ -296,7 +297,7 @@ fn check_onward_flight(record: Record<'_>, findings: &mut Findings) -> Result<()
         return Ok(());
     };
     let fault = Fault::field(record, 138, 146, "E327", text);
-    findings.allow(fault, "onward flights that are incomplete are kept as they are")
+    findings.allow(fault, "incomplete onward flights are kept unchanged")
 }
 
 fn read_date_variations(
@@ -317,7 +318,7 @@ fn read_date_variations(
             b' ' => findings
                 .allow(
                     fault,
-                    "date variations of which one is blank: that date follows from the times",
+                    "a blank date variation is derived from the times when the other one is given",
                 )
                 .map(|()| None),
             b'J' => findings

@@ -194,13 +194,15 @@ fn check_sequence(
     if before.is_some_and(|before| before.has(key.sequence)) {
         let text = "flight, itinerary variation and leg sequence occur twice in the block";
         let fault = Fault::field(record, 10, 13, "E328", text);
-        return findings
-            .allow(fault, "several records for one leg and itinerary variation all count");
+        return findings.allow(
+            fault,
+            "duplicate records for one leg and itinerary variation are all imported",
+        );
     }
     if key.sequence != last + 1 && !has_unread {
         let text = format!("leg sequence number: {:02} expected", last + 1);
         let fault = Fault::field(record, 12, 13, "E304", text);
-        return findings.allow(fault, "legs of a flight are out of order or not all there");
+        return findings.allow(fault, "legs of a flight are out of order or missing");
     }
     Ok(())
 }
@@ -226,7 +228,7 @@ fn departure_days(
     if key.sequence == 1 && departure != 0 {
         let text = "date variation of departure: the first leg departs on the day of origin";
         let fault = Fault::field(record, 193, 193, "E322", text);
-        findings.allow(fault, "first legs depart on another day than their day of origin")?;
+        findings.allow(fault, "first legs do not depart on their day of origin")?;
     }
     Ok(departure)
 }
@@ -281,26 +283,29 @@ fn check_connection(
     findings: &mut Findings,
 ) -> Result<(), Fault> {
     if before.arrival_airport != fields.departure.airport.stored() {
-        let text = "departure station: not where the leg before arrives";
+        let text = "departure station: not the arrival station of the previous leg";
         let fault = Fault::field(record, 37, 39, "E323", text);
-        return findings
-            .allow(fault, "legs of a flight depart elsewhere than the leg before arrives");
+        return findings.allow(
+            fault,
+            "legs of a flight do not depart from the arrival station of the previous leg",
+        );
     }
     if departure >= before.arrival_minutes {
         return Ok(());
     }
-    let fault = Fault::field(record, 44, 47, "E324", "departure: before the leg before arrives");
+    let fault = Fault::field(record, 44, 47, "E324", "departure: before the previous leg arrives");
     if fields.departure.days.is_none() {
         // This is ambiguous: the leg may belong to the previous day's flight, or its period may be that of the first
         // leg.
         return Err(fault);
     }
-    findings.allow(fault, "legs of a flight depart before the leg before arrives")
+    findings.allow(fault, "legs of a flight depart before the previous leg arrives")
 }
 
 /// Builds the leg that holds the values common to all dates of the record.
 fn template(key: Key, fields: &Fields) -> Leg {
-    let number = FlightNumber::new(i64::from(key.number)).expect("1 to 4 digits, above 0");
+    let number =
+        FlightNumber::new(i64::from(key.number)).expect("the parser accepts only 1 to 9999");
     Leg {
         id: LegId(uuid::Uuid::nil()),
         designator: FlightDesignator {
@@ -313,7 +318,8 @@ fn template(key: Key, fields: &Fields) -> Leg {
         departure_utc_offset_minutes: fields.departure.offset,
         arrival_utc_offset_minutes: fields.arrival.offset,
         leg_sequence: i32::from(key.sequence),
-        itinerary_variation: i32::try_from(key.variation).expect("at most 999"),
+        itinerary_variation: i32::try_from(key.variation)
+            .expect("an itinerary variation is at most 999"),
         service_type: fields.service_type,
         aircraft_type: fields.aircraft_type,
         operating_carrier: None,

@@ -50,7 +50,7 @@ pub(super) fn record<'a>(
     if kept.is_empty() {
         // A line that held only marks has already produced a warning.
         if text.len() == line.len() {
-            findings.allow(fault, "blank lines are passed over")?;
+            findings.allow(fault, "blank lines are ignored")?;
         }
         return Ok(None);
     }
@@ -120,13 +120,13 @@ fn unmarked(mut line: &[u8], findings: &mut Findings) -> Result<String, Fault> {
     }
     while let Some(rest) = line.strip_prefix(BYTE_ORDER_MARK) {
         let fault = Fault::new(1, "E101", "a byte order mark");
-        findings.allow(fault, "byte order marks are passed over")?;
+        findings.allow(fault, "byte order marks are ignored")?;
         line = rest;
     }
     let trimmed = line.trim_ascii_end();
     if trimmed.first() == Some(&END_OF_FILE) || trimmed.last() == Some(&END_OF_FILE) {
         let fault = Fault::new(trimmed.len(), "E101", "an end-of-file mark");
-        findings.allow(fault, "end-of-file marks (Ctrl-Z) are passed over")?;
+        findings.allow(fault, "end-of-file marks (Ctrl-Z) are ignored")?;
         let start = trimmed.iter().take_while(|byte| **byte == END_OF_FILE).count();
         line = &trimmed[start..];
         while let Some(rest) = line.strip_suffix(&[END_OF_FILE]) {
@@ -155,8 +155,8 @@ fn check_length(
         return Err(Fault::new(RECORD_BYTES + 1, "E100", "the record has more than 200 bytes"));
     }
     if length > RECORD_BYTES {
-        let fault = Fault::new(RECORD_BYTES + 1, "E100", "blanks behind byte 200");
-        return findings.allow(fault, "blanks behind byte 200 are passed over");
+        let fault = Fault::new(RECORD_BYTES + 1, "E100", "blanks after byte 200");
+        return findings.allow(fault, "blanks after byte 200 are ignored");
     }
     if length == RECORD_BYTES {
         return Ok(());
@@ -173,11 +173,11 @@ fn check_length(
     }
     if has_displaced_serial(kept) {
         let text = format!(
-            "the record has {length} bytes instead of 200, and its serial number is not in its place"
+            "the record has {length} bytes instead of 200, and its serial number is misplaced"
         );
         return Err(Fault::new(length + 1, "E100", text));
     }
-    findings.allow(too_short(length), "blanks that are missing at the end of records are added")
+    findings.allow(too_short(length), "short records are padded with blanks")
 }
 
 /// Whether a short record ends with its serial number, which means that bytes are missing before it.
@@ -217,11 +217,11 @@ impl RepairedRecord {
         self.text.push_str(kept);
         if let Some(at) = accent {
             let fault = Fault::new(at, "E101", "a character that is not ASCII");
-            findings.allow(fault, "characters beyond ASCII are taken as free text")?;
+            findings.allow(fault, "non-ASCII characters are accepted as free text")?;
         }
         if let Some(at) = lower {
             let fault = Fault::new(at, "E102", "a lower case letter");
-            findings.allow(fault, "lower case letters in coded fields are read as capitals")?;
+            findings.allow(fault, "lower case letters in coded fields are read as upper case")?;
         }
         Ok(())
     }
@@ -229,7 +229,7 @@ impl RepairedRecord {
 
 fn misplaced(character: char) -> String {
     match character {
-        '\t' => "a tab: what follows is not in its place".to_owned(),
+        '\t' => "a tab, which shifts the following fields".to_owned(),
         _ => format!("the character {character:?} is not printable ASCII"),
     }
 }

@@ -32,11 +32,17 @@ pub(super) fn period(
         if fields.from == Limit::Open {
             return Err(fault);
         }
-        findings.allow(fault, "fortnightly legs have an open end")?;
+        findings.allow(fault, "fortnightly legs have an open-ended period")?;
     }
     let (from, to) = limits(record, fields, bounds)?;
     if to < from {
-        return Err(Fault::field(record, 15, 28, "E308", "period of operation: to is before from"));
+        return Err(Fault::field(
+            record,
+            15,
+            28,
+            "E308",
+            "period of operation: ends before it starts",
+        ));
     }
     if i64::from(to) - i64::from(from) >= i64::from(PERIOD_DAYS_MAX) {
         let text = format!("period of operation: longer than {PERIOD_DAYS_MAX} days");
@@ -57,14 +63,13 @@ pub(super) fn period(
                 .allow(fault, "records without a day of operation in their period have no legs")?;
             return Ok(None);
         }
-        findings
-            .allow(fault, "days of operation that do not occur in the period are passed over")?;
+        findings.allow(fault, "days of operation that do not occur in the period are ignored")?;
     }
     if fortnightly && !period.operates(from) {
         let text = "frequency rate: 2, but the first day is not a day of operation";
         let fault = Fault::field(record, 36, 36, "E312", text);
         findings
-            .allow(fault, "fortnights start with the period, though no leg operates on that day")?;
+            .allow(fault, "fortnights are counted from the start of the period, although no leg operates on that day")?;
     }
     Ok(Some(period))
 }
@@ -84,7 +89,7 @@ fn limits(record: Record<'_>, fields: &Fields, bounds: Bounds) -> Result<(i32, i
         (Limit::Open, Some((_, Limit::Day(to))), _) => to + bounds.departure_days,
         (Limit::Open, _, Some(DayOfOrigin(horizon))) => horizon,
         (Limit::Open, _, None) => {
-            let text = "period of operation to: open, and so is the schedule validity; a HORIZON ends both";
+            let text = "period of operation to: open, as is the schedule validity; specify HORIZON";
             return Err(Fault::field(record, 22, 28, "E326", text));
         }
     };
@@ -108,7 +113,7 @@ pub(super) fn check_validity(
 ) -> Result<(), Fault> {
     let Some((from, to)) = validity else { return Ok(()) };
     let mut dates = period.dates();
-    let first = dates.next().expect("each listed day occurs");
+    let first = dates.next().expect("the period contains a day of operation");
     let last = dates.next_back().unwrap_or(first);
     if first >= from && !matches!(to, Limit::Day(to) if to < last) {
         return Ok(());

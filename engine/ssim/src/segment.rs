@@ -86,12 +86,14 @@ pub(super) fn check(
     last_leg: Option<LastLeg>,
     findings: &mut Findings,
 ) -> Result<(), Fault> {
-    const KEPT: &str = "segment data with fields that are not as they should be is kept as it is";
+    const KEPT: &str = "segment data with invalid fields is kept unchanged";
     if matches!(last_leg, Some(LastLeg::Known(leg)) if leg != key(record)) {
-        let text = "the flight leg is not that of the record before";
+        let text = "the flight leg does not match the previous record";
         let fault = Fault::field(record, 2, 14, "E400", text);
-        findings
-            .allow(fault, "segment data that names another leg is taken for the leg before it")?;
+        findings.allow(
+            fault,
+            "segment data that names a different leg is attached to the preceding leg",
+        )?;
     }
     let mut allow = |first, last, code, text: &str| {
         findings.allow(Fault::field(record, first, last, code, text), KEPT)

@@ -73,7 +73,8 @@ pub(super) fn two_digits(number: u32) -> [u8; 2] {
 pub(super) fn time(bytes: [u8; 4]) -> Option<i32> {
     let [h1, h2, m1, m2] = bytes;
     let (hour, minute) = (digits(&[h1, h2])?, digits(&[m1, m2])?);
-    (hour < 24 && minute < 60).then(|| i32::try_from(hour * 60 + minute).expect("a day's minutes"))
+    (hour < 24 && minute < 60)
+        .then(|| i32::try_from(hour * 60 + minute).expect("minutes of a day are not negative"))
 }
 
 /// Like [`time`], but also accepts `2400`.

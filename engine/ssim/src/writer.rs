@@ -123,7 +123,7 @@ impl SsimWriter {
     pub fn leg_with(&mut self, leg: &Leg, attributes: Option<&SsimAttributes>, out: &mut Vec<u8>) {
         let flight = leg.designator.flight;
         if let Some(before) = self.flight.filter(|before| *before != flight) {
-            assert!(before < flight, "legs come in the order of their flights");
+            assert!(before < flight, "legs are sorted by flight");
             self.end_flight();
             if before.carrier != flight.carrier {
                 self.end_airline(before.carrier, out);
@@ -146,8 +146,9 @@ impl SsimWriter {
         }
         if self.records == 0 {
             let airline = self.flight.map(|flight| flight.carrier);
-            let airline =
-                airline.unwrap_or_else(|| NO_AIRLINE.parse().expect("an airline designator"));
+            let airline = airline.unwrap_or_else(|| {
+                NO_AIRLINE.parse().expect("the placeholder is a valid airline designator")
+            });
             self.write_block(airline, &[], out);
         }
         self.write_trailer(b'E', out);
@@ -223,7 +224,7 @@ impl SsimWriter {
     fn write_leg(&mut self, series: &Series, at: usize, shape: &Shape, out: &mut Vec<u8>) {
         let mut leg = leg_line(series, at, shape);
         let segments = || shape.attributes.iter().flat_map(SsimAttributes::segments);
-        let owner = leg.bytes(129, 131).try_into().expect("three bytes");
+        let owner = leg.bytes(129, 131).try_into().expect("the value has three bytes");
         let named = segments()
             .fold(operator::of_leg(leg.bytes(149, 149)[0], owner), |named, it| {
                 operator::of_segment(named, it.element(), it.data)
@@ -284,7 +285,7 @@ impl SsimWriter {
         // If the clock is outside the years that SSIM can represent, use 2000-01-01.
         (
             if value::date_text(day).is_some() { day } else { 0 },
-            u32::try_from(minutes.rem_euclid(1440)).expect("a day's minutes"),
+            u32::try_from(minutes.rem_euclid(1440)).expect("minutes of a day are not negative"),
         )
     }
 }
@@ -301,7 +302,7 @@ fn leg_line(series: &Series, at: usize, shape: &Shape) -> Line {
     if chain.variation > 99 {
         line.put(128, &value::two_digits(chain.variation / 100)[1..]);
     }
-    line.put(12, &value::two_digits(u32::try_from(at + 1).expect("at most 99 legs")));
+    line.put(12, &value::two_digits(u32::try_from(at + 1).expect("a flight has at most 99 legs")));
     line.put(14, shape.service_type.as_str().as_bytes());
     line.put(15, &date(period.from + departure.days));
     line.put(22, &date(period.to + departure.days));
@@ -328,7 +329,7 @@ fn leg_line(series: &Series, at: usize, shape: &Shape) -> Line {
 }
 
 fn clock(moment: Moment) -> [u8; 4] {
-    value::time_text(u32::try_from(moment.minutes).expect("a day's minutes"))
+    value::time_text(u32::try_from(moment.minutes).expect("minutes of a day are not negative"))
 }
 
 fn variation(minutes: i32) -> [u8; 5] {

@@ -21,7 +21,8 @@ pub(crate) struct Keyword {
 pub(crate) fn keywords() -> impl Iterator<Item = Keyword> {
     KEYWORDS_TEXT.lines().map(|line| {
         let mut fields = line.split(' ');
-        let mut field = || fields.next().expect("word, category and label");
+        let mut field =
+            || fields.next().expect("a keyword line has a word, a category and a label");
         Keyword { word: field(), category: field().as_bytes()[0], bare_label: field() == "b" }
     })
 }

@@ -204,7 +204,7 @@ fn namespace(name: &str) -> Namespace {
         PG_CATALOG => (11, "system catalog schema"),
         PUBLIC => (2200, "standard public schema"),
         "information_schema" => (13207, ""),
-        "rotabase" => (15999, "what operators look at"),
+        "rotabase" => (15999, "views for monitoring and administration"),
         other => (state::derived_oid("schema", other), ""),
     };
     Namespace { oid, name: name.to_owned(), comment }
@@ -358,7 +358,7 @@ impl Objects {
         let settings = Settings { objects: Arc::new(names), ..Settings::default() };
         let statements = sql::parse(&view.query)?;
         let [statement] = statements.as_slice() else {
-            return Err(SqlError::internal("a view is one query"));
+            return Err(SqlError::internal("a view definition is one query"));
         };
         let bound = sql::bind(&self.catalog, &settings, statement, &[])?;
         let columns = bound.columns().unwrap_or_default();

@@ -37,31 +37,31 @@ static VIEWS: [PlanningView; 5] = [
     PlanningView {
         oid: 16800,
         name: "airplane_legs",
-        comment: "The legs of each airplane, in local time too, and how long it has stood before each.",
+        comment: "Legs of each airplane, with local times and the ground time before each leg.",
         query: include_str!("planning_views/airplane_legs.sql"),
     },
     PlanningView {
         oid: 16810,
         name: "open_legs",
-        comment: "Legs that wait for a rotation: those that other carriers operate need none.",
+        comment: "Legs that are in no rotation, excluding those that another carrier operates.",
         query: include_str!("planning_views/open_legs.sql"),
     },
     PlanningView {
         oid: 16820,
         name: "block_hours",
-        comment: "How many legs an airplane departs with on a day, in UTC, and how long they take.",
+        comment: "Number of legs and total block time per airplane and UTC day of departure.",
         query: include_str!("planning_views/block_hours.sql"),
     },
     PlanningView {
         oid: 16830,
         name: "ground_times",
-        comment: "The time between each leg and the next one of its rotation or airplane, and how much of it is to spare.",
+        comment: "Ground time between each leg and the next leg of its rotation or airplane, and the margin over the minimum.",
         query: include_str!("planning_views/ground_times.sql"),
     },
     PlanningView {
         oid: 16840,
         name: "type_mismatches",
-        comment: "Legs that are planned for another aircraft type than that of their airplane.",
+        comment: "Legs whose planned aircraft type differs from the type of their airplane.",
         query: include_str!("planning_views/type_mismatches.sql"),
     },
 ];

@@ -12,7 +12,7 @@ pub(crate) static PROCEDURES: &[Procedure] = &[
         argument_names: &["changes"],
         optional: 0,
         variadic: true,
-        description: "Takes changes back: what each of them set is again as it was before.",
+        description: "Undoes changes by restoring the values that they replaced.",
     },
     Procedure {
         oid: 16951,
@@ -21,7 +21,7 @@ pub(crate) static PROCEDURES: &[Procedure] = &[
         argument_names: &["leg_id", "by"],
         optional: 0,
         variadic: false,
-        description: "Moves a leg, and those behind it as far as minimum ground times need.",
+        description: "Moves a leg in time and propagates a delay to following legs as minimum ground times require.",
     },
     Procedure {
         oid: 16952,
@@ -39,6 +39,6 @@ pub(crate) static PROCEDURES: &[Procedure] = &[
         argument_names: &[],
         optional: 0,
         variadic: false,
-        description: "Gives rotations without an airplane to airplanes that are free then.",
+        description: "Assigns rotations that have no airplane to available airplanes.",
     },
 ];

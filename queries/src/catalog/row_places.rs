@@ -131,10 +131,10 @@ pub(crate) fn key(table: u32, place: i64) -> Result<Option<Key>> {
     let places = PLACES.lock();
     let Some(places) = &*places else { return Ok(None) };
     let row = places.row(block * BLOCK_ROWS + offset).map_err(|Forgotten| {
-        let message = format!("ctid ({block},{}) is not known any more", offset + 1);
+        let message = format!("ctid ({block},{}) has expired", offset + 1);
         SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
-            .with_detail(format!("The last {ROWS_MAX} rows whose ctid was asked for are known."))
-            .with_hint("Read the row again, or name it by its primary key.")
+            .with_detail(format!("Only the {ROWS_MAX} most recently read ctid values are valid."))
+            .with_hint("Read the row again, or identify it by its primary key.")
     })?;
     Ok(row.filter(|row| row.table == table).map(|row| row.key))
 }

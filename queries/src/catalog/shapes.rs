@@ -46,7 +46,7 @@ fn read(schema: &'static str, text: &'static str) -> Vec<Shape> {
             shapes.push(head(schema, line));
             continue;
         };
-        let (_, relation) = shapes.last_mut().expect("a file begins with a relation");
+        let (_, relation) = shapes.last_mut().expect("a shape file begins with a relation");
         if let Some(index) = rest.strip_prefix("index ") {
             relation.indexes.extend(read_index(&relation.columns, index));
         } else if let Some(comment) = rest.strip_prefix("comment ") {
@@ -62,9 +62,9 @@ fn read(schema: &'static str, text: &'static str) -> Vec<Shape> {
 
 fn head(schema: &'static str, line: &'static str) -> (u8, RelationSchema) {
     let mut words = line.split(' ');
-    let mut word = || words.next().expect("kind, OID and name");
+    let mut word = || words.next().expect("a relation line has a kind, an OID and a name");
     let kind = word().as_bytes()[0];
-    let oid = word().parse().expect("an OID");
+    let oid = word().parse().expect("the field is an OID");
     let relation = RelationSchema {
         oid,
         schema,
@@ -80,17 +80,17 @@ fn head(schema: &'static str, line: &'static str) -> (u8, RelationSchema) {
 }
 
 fn column(text: &'static str) -> Column {
-    let (name, ty) = text.split_once(' ').expect("a name and a type");
+    let (name, ty) = text.split_once(' ').expect("a column has a name and a type");
     let not_null = ty.ends_with('!');
-    let ty = PgType::from_typname(ty.trim_end_matches('!')).expect("a type that we have");
+    let ty = PgType::from_typname(ty.trim_end_matches('!')).expect("the column type is supported");
     Column { not_null, ..Column::required(name, ty) }
 }
 
 /// Parses `OID name primary|unique|plain columns`. Returns `None` if a column is nullable or has no ordering.
 fn read_index(columns: &[Column], text: &'static str) -> Option<Index> {
     let mut words = text.splitn(4, ' ');
-    let mut word = || words.next().expect("OID, name, kind and columns");
-    let (oid, name, kind) = (word().parse().expect("an OID"), word(), word());
+    let mut word = || words.next().expect("a line has an OID, a name, a kind and columns");
+    let (oid, name, kind) = (word().parse().expect("the field is an OID"), word(), word());
     let place = |name: &str| columns.iter().position(|it| it.name == name).expect("a column");
     let places: Vec<usize> = word().split(", ").map(place).collect();
     let ordered = places.iter().all(|place| {

@@ -417,7 +417,7 @@ pub trait SystemState: Debug + Send + Sync {
 }
 
 fn no_locks() -> SqlError {
-    SqlError::unsupported("there are no advisory locks without a database")
+    SqlError::unsupported("advisory locks require a database")
 }
 
 /// The way in which `SystemState::stop_session` interrupts a session.

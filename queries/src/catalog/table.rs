@@ -81,9 +81,8 @@ impl<'a> Rows<'a> {
             for (field, column) in line.split('\t').zip(&self.schema.columns) {
                 self.values.push(match field {
                     "\\N" => Datum::Null,
-                    field => {
-                        text::read(column.ty, field, &context).expect("rows of ours are valid")
-                    }
+                    field => text::read(column.ty, field, &context)
+                        .expect("built-in catalog rows are valid"),
                 });
             }
         }

@@ -45,7 +45,10 @@ impl Cursor {
     }
 
     /// Returns the next batch, which is never empty, or `None` at the end of the result.
-    #[expect(clippy::should_implement_trait, reason = "an error ends it, and batches are no items")]
+    #[expect(
+        clippy::should_implement_trait,
+        reason = "returns a Result of batches, unlike Iterator::next"
+    )]
     pub fn next(&mut self) -> Result<Option<Batch>> {
         self.next_rows(crate::exec::BATCH_ROWS)
     }

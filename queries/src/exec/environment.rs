@@ -129,7 +129,7 @@ impl<'a> Env<'a> {
         }
         outer.and_then(|it| it.row.get(column)).ok_or_else(|| {
             SqlError::internal(format!(
-                "no column {column} in the enclosing row {depth} queries out"
+                "column {column} does not exist in the outer row at depth {depth}"
             ))
         })
     }

@@ -199,7 +199,11 @@ pub(super) fn is_equality(expr: &Expr) -> bool {
     matches!(expr, Expr::Call(call) if comparison(call.function) == Some(Comparison::Equal))
 }
 
-#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "an estimate")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "an estimate needs no exact digits"
+)]
 fn count(count: usize) -> f64 {
     count as f64
 }

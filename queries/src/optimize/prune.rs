@@ -36,7 +36,7 @@ fn exactly(plan: Plan, wanted: &BTreeSet<usize>) -> Plan {
 }
 
 fn place(places: &PrunedColumns, column: usize) -> usize {
-    places.get(column).copied().flatten().expect("a column that is referred to is kept")
+    places.get(column).copied().flatten().expect("pruning keeps every referenced column")
 }
 
 fn renumber(expr: &mut Expr, places: &PrunedColumns) {
@@ -304,7 +304,7 @@ fn window(
     }
     let node = PlanNode::Window { input: Box::new(super::nothing()), calls };
     let (plan, mut places) = with_input(node, *input, needed, Arc::clone(columns));
-    let PlanNode::Window { input, .. } = &plan.node else { unreachable!("made above") };
+    let PlanNode::Window { input, .. } = &plan.node else { unreachable!("constructed above") };
     let before = input.columns.len();
     places.extend(call_places.iter().map(|place| place.map(|place| before + place)));
     let kept = call_columns.into_iter().zip(&call_places).filter(|(_, place)| place.is_some());

@@ -464,7 +464,7 @@ pub enum JoinKind {
 
 /// The type of a set operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum SetOperationKind {
     Union,
     Intersect,
@@ -543,7 +543,7 @@ pub struct Frame {
 
 /// The unit of a frame's offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum FrameUnit {
     Rows,
     Range,
@@ -552,7 +552,7 @@ pub enum FrameUnit {
 
 /// One end of a frame.
 #[derive(Clone, Debug)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum FrameBound {
     UnboundedPreceding,
     Preceding(Box<Expr>),
@@ -563,7 +563,7 @@ pub enum FrameBound {
 
 /// The `EXCLUDE` option of a window frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum FrameExclusion {
     NoOthers,
     CurrentRow,

@@ -198,7 +198,7 @@ impl Snapshot {
                 rows.iter().map(|(key, value)| Ok(Finding::decode(key, value)?.subject())).collect()
             };
             let (before, after) = (subjects(before)?, subjects(after)?);
-            let number = |count: usize| u64::try_from(count).expect("a usize fits 64 bits");
+            let number = |count: usize| u64::try_from(count).expect("usize fits in u64");
             appeared += number(after.difference(&before).count());
             ended += number(before.difference(&after).count());
         }

@@ -68,7 +68,7 @@ impl ShortKey {
     fn new(key: &[u8]) -> Self {
         let mut bytes = [0; SHORT_BYTES_MAX + 1];
         bytes[..key.len()].copy_from_slice(key);
-        bytes[SHORT_BYTES_MAX] = u8::try_from(key.len()).expect("it is short");
+        bytes[SHORT_BYTES_MAX] = u8::try_from(key.len()).expect("the key fits the short form");
         Self(bytes)
     }
 
@@ -80,7 +80,9 @@ impl ShortKey {
 impl Hash for ShortKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
         for eight in self.0.chunks_exact(8) {
-            state.write_u64(u64::from_le_bytes(eight.try_into().expect("eight bytes")));
+            state.write_u64(u64::from_le_bytes(
+                eight.try_into().expect("the slice has eight bytes"),
+            ));
         }
     }
 }

@@ -14,7 +14,7 @@ pub(crate) const COUNTS: usize = 11;
 /// A relation, or a subset of one, whose row count is maintained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-#[allow(missing_docs, reason = "the names are those of the relations")]
+#[allow(missing_docs, reason = "the variants are named after the relations")]
 pub enum Count {
     Airports,
     Airplanes,

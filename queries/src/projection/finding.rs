@@ -61,7 +61,7 @@ pub(crate) trait FindingContext {
 
 impl FindingContext for Snapshot {
     fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)> {
-        let row = self.leg(leg)?.ok_or_else(|| corrupted("a violation names no leg"))?;
+        let row = self.leg(leg)?.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
         Ok((row.leg.designator, row.rotation()))
     }
 
@@ -125,7 +125,7 @@ impl Finding {
             }
             Some(&table::DESIGNATOR) => DesignatorViolation::decode(key).map(Self::Designator),
             Some(&table::AIRPLANE) => AirplaneViolation::decode(key, value).map(Self::Airplane),
-            Some(_) | None => Err(corrupted("not a violation")),
+            Some(_) | None => Err(corrupted("invalid violation key")),
         }
     }
 
@@ -147,7 +147,7 @@ impl Finding {
             3 => self.other_leg(context)?.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
             4 => Datum::text(self.detail(context)?),
             5 => self.registration(context)?.map_or(Datum::Null, |it| Datum::text(it.as_str())),
-            _ => return Err(corrupted("a violation has no such column")),
+            _ => return Err(corrupted("invalid column index for a violation")),
         })
     }
 
@@ -247,7 +247,8 @@ impl Finding {
                     }
                     None => {
                         let first = context.first_airplane(*rotation)?;
-                        let first = first.ok_or_else(|| corrupted("no airplane has a rotation"))?;
+                        let first =
+                            first.ok_or_else(|| corrupted("a shared rotation has no airplane"))?;
                         format!(
                             "airplane {registration} is to fly the rotation that begins with {leg}, but so is airplane {first}"
                         )
@@ -262,7 +263,9 @@ fn shared(
     context: &impl FindingContext,
     designator: &FlightDesignator,
 ) -> rows::Result<SharedDesignator> {
-    context.shared(designator)?.ok_or_else(|| corrupted("a designator is shared by one leg"))
+    context
+        .shared(designator)?
+        .ok_or_else(|| corrupted("a designator violation has fewer than two legs"))
 }
 
 /// Formats a leg for the `detail` column.

@@ -75,7 +75,7 @@ impl Snapshot {
         let mut ids = Vec::new();
         self.ids_of_flight(flight, &mut ids)?;
         let rows: Option<Vec<LegRow>> = self.legs(&ids)?.into_iter().collect();
-        rows.ok_or_else(|| corrupted("an index names no leg"))
+        rows.ok_or_else(|| corrupted("an index refers to a missing leg"))
     }
 
     /// Returns the legs with ids in `first..=last`. One range scan is much cheaper than individual lookups.

@@ -432,7 +432,7 @@ pub(crate) fn designator_bytes(designator: &FlightDesignator) -> [u8; DESIGNATOR
 /// Returns two integers that sort like the key but compare faster: its first and its last 16 bytes. The two may
 /// overlap, which is harmless because the second only breaks ties.
 pub(crate) fn in_order<const N: usize>(key: &[u8; N]) -> (u128, u128) {
-    const { assert!(N >= 16 && N <= 32, "two numbers hold it") };
+    const { assert!(N >= 16 && N <= 32, "the key fits in two u128 values") };
     let number = |bytes: Option<&[u8; 16]>| bytes.map_or(0, |bytes| u128::from_be_bytes(*bytes));
     (number(key.first_chunk()), number(key.last_chunk()))
 }

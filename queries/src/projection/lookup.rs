@@ -58,7 +58,8 @@ impl Snapshot {
             },
         )?;
         let row = |registration| {
-            self.airplane(registration)?.ok_or_else(|| corrupted("an index names no airplane"))
+            self.airplane(registration)?
+                .ok_or_else(|| corrupted("an index refers to a missing airplane"))
         };
         registrations.into_iter().map(row).collect()
     }
@@ -231,7 +232,7 @@ impl Snapshot {
             Ok(())
         })?;
         if rows.len() < distinct.len() {
-            return Err(corrupted("an index names no leg"));
+            return Err(corrupted("an index refers to a missing leg"));
         }
         let mut found = found.lock();
         for (same, row) in same.iter().zip(rows) {
@@ -241,7 +242,7 @@ impl Snapshot {
     }
 
     fn indexed_leg(&self, id: LegId) -> Result<LegRow> {
-        self.leg(id)?.ok_or_else(|| corrupted("an index names no leg"))
+        self.leg(id)?.ok_or_else(|| corrupted("an index refers to a missing leg"))
     }
 }
 

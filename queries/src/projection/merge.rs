@@ -71,7 +71,7 @@ pub(crate) fn merge<E>(mut sources: Sources<'_>, visit: &mut Visit<'_, E>) -> Re
         };
         let Some(first) = (0..sources.len()).reduce(last_of_first) else { return Ok(()) };
         let (before, rest) = sources.split_at_mut(first);
-        let (source, after) = rest.split_first_mut().expect("it is one of them");
+        let (source, after) = rest.split_first_mut().expect("the index is within the sources");
         let others = || before.iter().chain(after.iter());
         let until = others().filter_map(|other| other.key()).min().map(<[u8]>::to_vec);
         let mut alone = false;
@@ -86,7 +86,7 @@ pub(crate) fn merge<E>(mut sources: Sources<'_>, visit: &mut Visit<'_, E>) -> Re
         if alone {
             continue;
         }
-        let key = until.expect("others have the same key");
+        let key = until.expect("another source has the same key");
         visit(&key, source.value())?;
         for same in sources.iter_mut().filter(|source| source.key() == Some(&key)) {
             same.advance();

@@ -39,7 +39,7 @@ impl PartialTransactions {
                 let shard = ShardId(u16::from_be_bytes(fields.array()?));
                 let entries = u32::from_be_bytes(fields.array()?);
                 if entries == 0 || missing.insert(shard, entries).is_some() {
-                    return Err(corrupted("not an open transaction"));
+                    return Err(corrupted("invalid partial transaction record"));
                 }
                 *open.awaiting.entry(shard).or_default() += 1;
             }
@@ -64,7 +64,7 @@ impl PartialTransactions {
         });
         let Some(entries) = missing.get_mut(&shard) else {
             let Attempt(id) = attempt;
-            return Err(corrupted(&format!("transaction {id} has an entry too many")));
+            return Err(corrupted(&format!("transaction {id} has more entries than expected")));
         };
         *entries -= 1;
         if *entries == 0 {

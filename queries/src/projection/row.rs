@@ -214,7 +214,7 @@ impl<'a> Fields<'a> {
 
     pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
         let bytes = self.bytes(N)?;
-        Ok(bytes.try_into().expect("as long as asked for"))
+        Ok(bytes.try_into().expect("the slice has N bytes"))
     }
 
     pub(crate) fn byte(&mut self) -> Result<u8> {
@@ -241,7 +241,7 @@ impl<'a> Fields<'a> {
     pub(crate) fn code_text(&mut self, width: usize) -> Result<&'a str> {
         let bytes = self.bytes(width)?;
         let length = bytes.iter().position(|byte| *byte == 0).unwrap_or(width);
-        std::str::from_utf8(&bytes[..length]).map_err(|_| corrupted("not a code"))
+        std::str::from_utf8(&bytes[..length]).map_err(|_| corrupted("invalid code"))
     }
 
     /// Reads all remaining bytes as a padded code.
@@ -250,20 +250,20 @@ impl<'a> Fields<'a> {
     }
 
     pub(crate) fn code<T: Code>(&mut self, width: usize) -> Result<T> {
-        T::from_filled(self.bytes(width)?).ok_or_else(|| corrupted("not a code"))
+        T::from_filled(self.bytes(width)?).ok_or_else(|| corrupted("invalid code"))
     }
 
     pub(crate) fn optional_code<T: Code>(&mut self, width: usize) -> Result<Option<T>> {
         match self.bytes(width)? {
             [0, ..] => Ok(None),
-            bytes => T::from_filled(bytes).map(Some).ok_or_else(|| corrupted("not a code")),
+            bytes => T::from_filled(bytes).map(Some).ok_or_else(|| corrupted("invalid code")),
         }
     }
 
     pub(crate) fn flight(&mut self) -> Result<FlightId> {
         let carrier = self.code(3)?;
         let number = FlightNumber::new(self.int4()?.into())
-            .ok_or_else(|| corrupted("not a flight number"))?;
+            .ok_or_else(|| corrupted("invalid flight number"))?;
         Ok(FlightId { carrier, number, suffix: self.code(1)? })
     }
 
@@ -280,14 +280,14 @@ impl<'a> Fields<'a> {
         match self.byte()? {
             0 => Ok(LegOwner::Flight(self.flight()?)),
             1 => Ok(LegOwner::Rotation(RotationId(self.uuid()?))),
-            _ => Err(corrupted("not an owner")),
+            _ => Err(corrupted("invalid leg owner")),
         }
     }
 
     pub(crate) fn minimum(&mut self) -> Result<MinimumGroundTime> {
         let (months, days, microseconds) = (self.int4()?, self.int4()?, self.int8()?);
         MinimumGroundTime::new(months, days, microseconds)
-            .ok_or_else(|| corrupted("not a minimum ground time"))
+            .ok_or_else(|| corrupted("invalid minimum ground time"))
     }
 
     /// Reads a presence byte and a value of `width` bytes. An absent value occupies the same space.
@@ -363,7 +363,7 @@ fn airport_time_zone(fields: Fields<'_>) -> Result<Option<TimeZoneName>> {
         [] => Ok(None),
         name => TimeZoneName::from_stored(name)
             .map(Some)
-            .ok_or_else(|| corrupted("no name of a time zone")),
+            .ok_or_else(|| corrupted("invalid time zone name")),
     }
 }
 
@@ -450,7 +450,7 @@ impl RotationRow {
 pub(crate) fn rotation_name(mut fields: Fields<'_>) -> Result<Option<&str>> {
     match fields.byte()? {
         0 => Ok(None),
-        _ => std::str::from_utf8(fields.0).map(Some).map_err(|_| corrupted("not a name")),
+        _ => std::str::from_utf8(fields.0).map(Some).map_err(|_| corrupted("invalid name")),
     }
 }
 
@@ -532,7 +532,7 @@ impl LegRow {
             arrival_airport: fields.code(3)?,
             block: {
                 let (departure, arrival) = (UtcTime(fields.int8()?), UtcTime(fields.int8()?));
-                BlockTime::new(departure, arrival).ok_or_else(|| corrupted("not a block time"))?
+                BlockTime::new(departure, arrival).ok_or_else(|| corrupted("invalid block time"))?
             },
             departure_utc_offset_minutes: fields.int4()?,
             arrival_utc_offset_minutes: fields.int4()?,

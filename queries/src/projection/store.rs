@@ -110,13 +110,14 @@ impl Store {
             Some(version) if version == u64::from(PROJECTION_VERSION) => {}
             Some(version) => {
                 return Err(StoreError::Incompatible(format!(
-                    "projections of version {version} cannot be read"
+                    "cannot read projections of version {version}"
                 )));
             }
         }
         if store.meta(meta::SHARDS)? != Some(u64::from(shards)) {
             return Err(StoreError::Incompatible(
-                "projections of another number of shards cannot be read".to_owned(),
+                "cannot read projections that were built for a different number of shards"
+                    .to_owned(),
             ));
         }
         Ok(store)
@@ -290,7 +291,7 @@ impl Store {
     }
 
     fn db(&self) -> &Arc<Db> {
-        self.inner.db.as_ref().expect("taken only while it is dropped")
+        self.inner.db.as_ref().expect("the value is taken only during drop")
     }
 }
 
@@ -486,7 +487,7 @@ pub(crate) fn read_positions(rows: &impl ReadRows) -> Result<Positions> {
         &Range::prefix(Key::table(table::POSITIONS)),
         Direction::Forward,
         &mut |key, value| {
-            let shard = key[1..].try_into().map_err(|_| corrupted("not a shard"))?;
+            let shard = key[1..].try_into().map_err(|_| corrupted("invalid shard number"))?;
             let index = LogIndex(Fields(value).uint8()?);
             positions.advance(ShardId(u16::from_be_bytes(shard)), Position::end_of(index));
             Ok(ControlFlow::Continue(()))

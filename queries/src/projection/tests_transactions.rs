@@ -103,7 +103,7 @@ fn assert_all_or_nothing(seen: &[&Part]) {
         }
     }
     for (attempt, (seen, all)) in entries {
-        assert_eq!(seen, all, "transaction {attempt} is shown in part");
+        assert_eq!(seen, all, "transaction {attempt} is partially visible");
     }
 }
 
@@ -225,7 +225,7 @@ proptest! {
         }
         let all: Vec<&Part> = appended.iter().map(|(part, _)| part).collect();
         assert_all_or_nothing(&all);
-        prop_assert_eq!(kept.waiting().0, 0, "nothing waits once everything has come");
+        prop_assert_eq!(kept.waiting().0, 0, "no transaction is pending after all entries have arrived");
         prop_assert_eq!(shown, contents(&kept.snapshot()), "the last published state is final");
         let mut anew = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
             .with_bulk_threshold(usize::MAX);
@@ -247,7 +247,7 @@ fn transactions(feed: &MemoryFeed, count: usize) -> Vec<[Part; 2]> {
         let attempt = Attempt(Uuid::from_u128(u128::try_from(number).unwrap() + 1));
         let timestamp = created[number].timestamp;
         [0, 1].map(|shard: u16| {
-            let mut event = of[usize::from(shard)].next().expect("there are enough");
+            let mut event = of[usize::from(shard)].next().expect("the test has enough entries");
             event.timestamp = timestamp;
             let step = Step::Decision { attempt, commit: true, parts: parts.clone() };
             Part { shard: ShardId(shard), happened: vec![event], step }
@@ -331,19 +331,27 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     feed.append_entry(ShardId(0), &transactions[1][0].happened, Step::Events);
     assert_eq!(rotations(&mut follower), 1, "the independent entry is applied");
     let counted = follower.snapshot().count(super::Count::Events).unwrap();
-    assert_eq!((counted, events(&follower)), (1, 1), "the log is shown as far as it is folded");
+    assert_eq!(
+        (counted, events(&follower)),
+        (1, 1),
+        "the visible position equals the applied position"
+    );
     let before = follower.positions().clone();
     // The state survives a restart.
     follower.store().flush().unwrap();
     drop(follower);
     let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
     assert_eq!((rotations(&mut follower), events(&follower)), (1, 1));
-    assert_eq!(*follower.positions(), before, "no further than to the first that waits");
+    assert_eq!(
+        *follower.positions(),
+        before,
+        "the position stops at the first pending transaction"
+    );
     append(&feed, &transactions[0][1]);
     assert_eq!((rotations(&mut follower), events(&follower)), (3, 4));
     assert!(follower.positions().get(ShardId(0)) > before.get(ShardId(0)));
     let AggregateId::Rotation(id) = renamed[0].aggregate else { panic!("a rotation") };
-    let row = follower.snapshot().rotation(id).unwrap().expect("it is there");
+    let row = follower.snapshot().rotation(id).unwrap().expect("the value exists");
     assert_eq!(row.name.as_deref(), Some("renamed"));
 }
 
@@ -371,7 +379,7 @@ fn no_snapshot_is_published_after_a_crash_until_the_partial_transaction_complete
     });
     let _guard = projections.wait_for(&Positions::default(), ready).unwrap();
     append(&feed, &one[1]);
-    assert!(receiver.recv_timeout(super::tests::DEADLINE).expect("it is complete"));
+    assert!(receiver.recv_timeout(super::tests::DEADLINE).expect("the transaction is complete"));
     assert_eq!(projections.status().open_transactions, 0);
     assert_eq!(projections.snapshot().count(super::Count::Rotations).unwrap(), 2);
 }

@@ -92,7 +92,7 @@ pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
         Ok(ControlFlow::Continue(()))
     })?;
     if maintained(source)? != recomputed(source)? {
-        report.add(|| "the maintained violations are not the recomputed ones".to_owned());
+        report.add(|| "the stored violations differ from the recomputed violations".to_owned());
     }
     check_indexes(source, &mut report)?;
     check_counts(source, &mut report)?;
@@ -231,7 +231,9 @@ fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
         })?;
         let stored = count.read(source)?;
         if stored != rows {
-            report.add(|| format!("{count:?} are counted as {stored}, there are {rows}"));
+            report.add(|| {
+                format!("the stored count of {count:?} is {stored}, but there are {rows} rows")
+            });
         }
     }
     for rotation in all(source, table::ROTATIONS, RotationRow::decode)? {
@@ -242,9 +244,7 @@ fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
         if (rotation.legs, rotation.first_departure, rotation.last_arrival)
             != (counted, first, last)
         {
-            report.add(|| {
-                format!("rotation {} does not say how many legs it has and when", rotation.id)
-            });
+            report.add(|| format!("rotation {} has a wrong leg count or wrong times", rotation.id));
         }
     }
     Ok(())

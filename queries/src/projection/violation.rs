@@ -176,7 +176,7 @@ impl GroundTimeViolation {
             required_by: match value.byte()? {
                 1 => RequiredBy::Airport,
                 2 => RequiredBy::Airplane,
-                _ => return Err(corrupted("neither airport nor airplane")),
+                _ => return Err(corrupted("invalid source of a minimum ground time")),
             },
         })
     }

@@ -18,7 +18,7 @@ pub type Ready = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 /// The error returned when the limit on concurrent waiters is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("too many statements wait for the projections")]
+#[error("too many statements are waiting for the projections")]
 pub struct TooManyWaiters;
 
 /// The published feed positions, and the readers waiting for later ones.

@@ -4,7 +4,7 @@ use crate::types::Encoding;
 
 /// The `FORMAT` option of `COPY`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum CopyFormat {
     #[default]
     Text,

@@ -116,7 +116,7 @@ pub enum Utility {
 
 /// The keyword that started a transaction, which determines the command tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum BeginWord {
     Begin,
     StartTransaction,
@@ -135,7 +135,7 @@ pub struct TransactionModes {
 
 /// An isolation level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum Isolation {
     ReadUncommitted,
     ReadCommitted,
@@ -157,7 +157,7 @@ pub struct Set {
 
 /// `DISCARD`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum Discard {
     All,
     Plans,
@@ -272,7 +272,7 @@ pub struct Grant {
 
 /// A privilege.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum Privilege {
     Select,
     Insert,
@@ -318,7 +318,7 @@ pub struct GrantRole {
 
 /// The options of `EXPLAIN`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
+#[allow(clippy::struct_excessive_bools, reason = "each flag is an independent option")]
 pub struct ExplainOptions {
     /// `ANALYZE`: whether to execute the statement.
     pub analyze: bool,
@@ -342,7 +342,7 @@ pub struct ExplainOptions {
 
 /// The format of `EXPLAIN`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum ExplainFormat {
     #[default]
     Text,

@@ -23,12 +23,13 @@ use crate::types::PgType::{Text, TimestampTz, Uuid};
 
 pub(super) static COLUMNS: [Column<()>; 5] = [
     Column {
-        definition: required("registration", Text, "The airplane.").once(super::IDENTITY),
+        definition: required("registration", Text, "Registration of the airplane.")
+            .once(super::IDENTITY),
         stored: |key, _, _| Ok(Datum::text(Fields(&key[1..]).code_text(REGISTRATION_BYTES)?)),
         value: (),
     },
     Column {
-        definition: required("rotation_id", Uuid, "The rotation.").once(super::IDENTITY),
+        definition: required("rotation_id", Uuid, "Id of the rotation.").once(super::IDENTITY),
         stored: |key, _, _| Ok(Datum::Uuid(rotation_of(key)?.0)),
         value: (),
     },
@@ -36,7 +37,7 @@ pub(super) static COLUMNS: [Column<()>; 5] = [
         definition: nullable(
             "rotation",
             Text,
-            "The name of the rotation, which a new row may have in place of the id.",
+            "Name of the rotation. An INSERT can specify it instead of the id.",
         )
         .once("the name of the rotation"),
         stored: |key, _, versions| versions.name_of(rotation_of(key)?),
@@ -46,7 +47,7 @@ pub(super) static COLUMNS: [Column<()>; 5] = [
         definition: nullable(
             "first_departure",
             TimestampTz,
-            "The departure of the rotation's first leg; maintained.",
+            "Departure time of the rotation's first leg. Maintained automatically.",
         )
         .maintained(),
         stored: |key, value, _| {
@@ -59,7 +60,7 @@ pub(super) static COLUMNS: [Column<()>; 5] = [
         definition: nullable(
             "last_arrival",
             TimestampTz,
-            "The arrival of the rotation's last leg; maintained.",
+            "Arrival time of the rotation's last leg. Maintained automatically.",
         )
         .maintained(),
         stored: |key, value, _| {
@@ -113,7 +114,7 @@ impl Table for AirplaneRotations {
                     )
                 },
             ],
-            comment: "The rotations that each airplane flies, one after the other.",
+            comment: "Assignments of rotations to airplanes. An airplane flies its rotations in sequence.",
             read_as: Some("legs"),
             ..RelationSchema::table(16394, "airplane_rotations", shown(&COLUMNS))
         })

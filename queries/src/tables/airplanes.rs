@@ -32,12 +32,8 @@ type Read = fn(&GivenAirplane) -> Datum;
 
 pub(super) static COLUMNS: [Column<Read>; 6] = [
     Column {
-        definition: required(
-            "registration",
-            Text,
-            "The registration: what is painted on the airplane.",
-        )
-        .once(super::IDENTITY),
+        definition: required("registration", Text, "Registration (tail number) of the airplane.")
+            .once(super::IDENTITY),
         stored: |key, _, _| Ok(Datum::text(Fields(&key[1..]).code_text(REGISTRATION_BYTES)?)),
         value: |airplane| Datum::text(airplane.row.registration.as_str()),
     },
@@ -53,7 +49,7 @@ pub(super) static COLUMNS: [Column<Read>; 6] = [
             "minimum_ground_time",
             Interval,
             super::NO_TIME,
-            "The least time that this airplane stands between two legs.",
+            "Minimum ground time of this airplane between two legs.",
         ),
         stored: |_, value, _| Ok(interval(Fields::at(value, airplane::MINIMUM).minimum()?)),
         value: |airplane| interval(airplane.row.minimum_ground_time),
@@ -62,7 +58,7 @@ pub(super) static COLUMNS: [Column<Read>; 6] = [
         definition: nullable(
             "rotation_id",
             Uuid,
-            "The rotation that the airplane flies now, else the next one, else the last; null if none.",
+            "The airplane's current rotation, or else its next or last one. Null if it has none.",
         ),
         stored: |key, _, versions| {
             let rotation = versions.rotation_of(Fields(&key[1..]).code(REGISTRATION_BYTES)?)?;
@@ -108,7 +104,7 @@ impl Table for Airplanes {
                 "airplanes_rotation_id_fkey",
                 ROTATION_ID,
             )],
-            comment: "Airplanes, the least time each must stand between two legs, and the rotation that each flies now.",
+            comment: "Airplanes, with their minimum ground time and current rotation.",
             ..RelationSchema::table(16390, "airplanes", shown(&COLUMNS))
         })
     }

@@ -26,7 +26,7 @@ type Read = fn(&AirportRow) -> Datum;
 
 pub(super) static COLUMNS: [Column<Read>; 5] = [
     Column {
-        definition: required("code", Text, "IATA code of three letters.").once(super::IDENTITY),
+        definition: required("code", Text, "Three-letter IATA airport code.").once(super::IDENTITY),
         stored: |key, _, _| Ok(Datum::text(Fields(&key[1..]).code_text(3)?)),
         value: |airport| Datum::text(airport.code.as_str()),
     },
@@ -35,7 +35,7 @@ pub(super) static COLUMNS: [Column<Read>; 5] = [
             "minimum_ground_time",
             Interval,
             super::NO_TIME,
-            "The least time that an airplane stands here between two legs.",
+            "Minimum ground time between two legs at this airport.",
         ),
         stored: |_, value, _| Ok(interval(Fields::at(value, airport::MINIMUM).minimum()?)),
         value: |airport| interval(airport.minimum_ground_time),
@@ -54,7 +54,7 @@ pub(super) static COLUMNS: [Column<Read>; 5] = [
         definition: nullable(
             "time_zone",
             Text,
-            "IANA name of the time zone, from which the UTC offsets of legs follow.",
+            "IANA time zone name, used to derive the UTC offsets of legs.",
         ),
         stored: |_, value, _| {
             let name = Fields::at(value, airport::TIME_ZONE);
@@ -79,7 +79,7 @@ impl Table for Airports {
     fn schema() -> Arc<RelationSchema> {
         Arc::new(RelationSchema {
             indexes: vec![Index::primary(16385, "airports_pkey", &[CODE])],
-            comment: "Airports and the least time an airplane must stand at each.",
+            comment: "Airports, with their minimum ground time and time zone.",
             ..RelationSchema::table(16384, "airports", shown(&COLUMNS))
         })
     }
@@ -115,7 +115,7 @@ fn time_zone(row: &GivenRow<'_>) -> Result<Option<TimeZoneName>> {
     name.map(Some).ok_or_else(|| {
         let message = format!("time zone \"{given}\" not recognized");
         SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-            .with_hint("The view pg_timezone_names lists those that are known.")
+            .with_hint("The view pg_timezone_names lists the valid names.")
     })
 }
 

@@ -51,29 +51,47 @@ static COLUMNS: [Column; 12] = [
         "id",
         Uuid,
         false,
-        "What histories call its transaction; to be given to undo().",
+        "Id of the change. It is the argument of undo() and the transaction_id in histories.",
         |it| Ok(Datum::Uuid(it.change.id)),
     ),
-    column("changed_at", TimestampTz, false, "When it was decided.", |it| {
+    column("changed_at", TimestampTz, false, "Time at which the change was recorded.", |it| {
         Ok(Datum::TimestampTz(it.change.timestamp.microseconds()))
     }),
-    column("changed_by", Text, false, "The role.", |it| Ok(Datum::text(&it.change.metadata.user))),
-    column("application", Text, false, "application_name of the session.", |it| {
-        Ok(Datum::text(&it.change.metadata.application))
+    column("changed_by", Text, false, "Role that made the change.", |it| {
+        Ok(Datum::text(&it.change.metadata.user))
     }),
-    column("correlation_id", Text, true, "rotabase.correlation_id of the session.", |it| {
-        Ok(it.change.metadata.correlation.as_ref().map_or(Datum::Null, Datum::text))
-    }),
-    column("note", Text, true, "Why, as rotabase.note said.", |it| {
+    column(
+        "application",
+        Text,
+        false,
+        "Value of application_name in the session that made the change.",
+        |it| Ok(Datum::text(&it.change.metadata.application)),
+    ),
+    column(
+        "correlation_id",
+        Text,
+        true,
+        "Value of rotabase.correlation_id in the session that made the change.",
+        |it| Ok(it.change.metadata.correlation.as_ref().map_or(Datum::Null, Datum::text)),
+    ),
+    column("note", Text, true, "Reason for the change, from rotabase.note.", |it| {
         Ok(it.change.metadata.note.as_ref().map_or(Datum::Null, Datum::text))
     }),
-    column("legs", Int8, false, "How many legs it has touched.", |it| number(it.touched.legs)),
-    column("rotations", Int8, false, "How many rotations, those of its legs included.", |it| {
-        number(it.touched.rotations)
+    column("legs", Int8, false, "Number of legs affected.", |it| number(it.touched.legs)),
+    column(
+        "rotations",
+        Int8,
+        false,
+        "Number of rotations affected, including the rotations of affected legs.",
+        |it| number(it.touched.rotations),
+    ),
+    column("airplanes", Int8, false, "Number of airplanes affected.", |it| {
+        number(it.touched.airplanes)
     }),
-    column("airplanes", Int8, false, "How many airplanes.", |it| number(it.touched.airplanes)),
-    column("airports", Int8, false, "How many airports.", |it| number(it.touched.airports)),
-    column("undoes", UuidArray, true, "The changes that it has taken back.", |it| {
+    column("airports", Int8, false, "Number of airports affected.", |it| {
+        number(it.touched.airports)
+    }),
+    column("undoes", UuidArray, true, "Ids of the changes that this change undid.", |it| {
         Ok(match &*it.change.metadata.undoes {
             [] => Datum::Null,
             undone => array(undone),
@@ -83,7 +101,7 @@ static COLUMNS: [Column; 12] = [
         "undone_by",
         Uuid,
         true,
-        "The change that has taken it back, while that stands.",
+        "Id of the change that undid this change, unless that undo was itself undone.",
         |it| Ok(it.snapshot.undone_by(it.change.id)?.map_or(Datum::Null, Datum::Uuid)),
     ),
 ];
@@ -125,7 +143,7 @@ impl ChangesRelation {
                 Index::unordered(oid + 1, "changes_pkey", &[ID]),
                 Index::plain(oid + 2, "changes_changed_at_idx", &[CHANGED_AT]),
             ],
-            comment: "Who has changed what together, when and why: a row for each statement or block that stored something.",
+            comment: "Audit trail with one row per transaction that stored changes: its author, time, reason and size.",
             read_as: Some("legs"),
             ..RelationSchema::view(oid, "changes", COLUMNS.iter().map(shown).collect())
         });
@@ -189,7 +207,7 @@ fn change(snapshot: &Snapshot, id: Id) -> rows::Result<Option<(Change, Touched)>
 fn within(prefix: &[Datum], lower: &Bound, upper: &Bound) -> Result<Range> {
     let time = |value: &Datum| match value {
         Datum::TimestampTz(time) => Ok(*time),
-        other => Err(SqlError::internal(format!("{other:?} is no bound for a time"))),
+        other => Err(SqlError::internal(format!("{other:?} is not a valid timestamp bound"))),
     };
     // SQL times have microsecond resolution. Log timestamps add a logical counter below that.
     let at = |time: i64| Timestamp::from_microseconds(time.clamp(0, i64::MAX >> LOGICAL_BITS));

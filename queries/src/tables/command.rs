@@ -208,7 +208,7 @@ fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Res
                 .with_detail(format!("Column \"{name}\" is a generated column."));
             return Err(if *name == "version" {
                 error.with_hint(
-                    "To change a row only if it has a version, test the version in WHERE.",
+                    "To change a row only at a specific version, test the version in WHERE.",
                 )
             } else {
                 error
@@ -217,7 +217,7 @@ fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Res
         let message =
             format!("column \"{name}\" of relation \"{}\" cannot be updated", target.table());
         return Err(SqlError::unsupported(message)
-            .with_detail(format!("It is {what}."))
+            .with_detail(format!("The column is {what}."))
             .with_hint("Delete the row and insert a new one."));
     }
     Ok(())

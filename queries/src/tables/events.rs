@@ -45,31 +45,31 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "shard",
         ty: Int4,
-        comment: "The shard in whose log it is.",
+        comment: "Shard whose log contains the event.",
         value: |committed, _| Ok(Datum::Int4(i32::from(committed.shard.0))),
     },
     Column {
         name: "position",
         ty: Int8,
-        comment: "Its place in the shard's log.",
+        comment: "Position of the event in its shard's log.",
         value: |committed, at| Ok(Datum::Int8(Position::new(committed.index, at).to_i64())),
     },
     Column {
         name: "aggregate_type",
         ty: Text,
-        comment: "Airport, airplane, rotation or flight.",
+        comment: "Type of the aggregate: airport, airplane, rotation or flight.",
         value: |committed, at| Ok(Datum::text(aggregate(committed, at)?.type_name())),
     },
     Column {
         name: "aggregate_id",
         ty: Text,
-        comment: "What it happened to.",
+        comment: "Id of the aggregate that emitted the event.",
         value: |committed, at| Ok(Datum::text(aggregate(committed, at)?.to_string())),
     },
     Column {
         name: "version",
         ty: Int8,
-        comment: "Its number among the events of its aggregate, from 1.",
+        comment: "Sequence number of the event within its aggregate, starting at 1.",
         value: |committed, at| Ok(Datum::Int8(committed.entry.events.at(at).version.to_i64())),
     },
     Column {
@@ -84,7 +84,7 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "schema_version",
         ty: Int4,
-        comment: "The version of its form.",
+        comment: "Schema version of the event's payload.",
         value: |committed, at| {
             Ok(Datum::Int4(i32::from(committed.entry.events.at(at).kind.schema_version)))
         },
@@ -92,13 +92,13 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "payload",
         ty: Jsonb,
-        comment: "What happened.",
+        comment: "Data of the event, as JSON.",
         value: |committed, at| Ok(Datum::Jsonb(Arc::new(payload(committed.entry.events.at(at))?))),
     },
     Column {
         name: "metadata",
         ty: Jsonb,
-        comment: "Who caused it, with which application, in which transaction.",
+        comment: "User, application and transaction that caused the event.",
         value: |committed, at| {
             let Entry { events, metadata: of_entry, .. } = &*committed.entry;
             let of_event = of_entry.get(usize::from(events.at(at).metadata)).map(metadata);
@@ -108,7 +108,7 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "recorded_at",
         ty: TimestampTz,
-        comment: "When it was decided.",
+        comment: "Time at which the event was recorded.",
         value: |committed, _| Ok(Datum::TimestampTz(committed.entry.timestamp.microseconds())),
     },
 ];
@@ -120,7 +120,7 @@ fn schema() -> Arc<RelationSchema> {
     };
     Arc::new(RelationSchema {
         indexes: vec![Index::primary(16421, "events_pkey", &[0, 1])],
-        comment: "What has happened: every event, in order within its shard.",
+        comment: "The event log: every event, in order within its shard.",
         ..RelationSchema::view(16420, "events", COLUMNS.iter().map(shown).collect())
     })
 }
@@ -244,7 +244,7 @@ fn number(value: &Datum) -> Result<i64> {
         Datum::Int4(number) => Ok(i64::from(*number)),
         Datum::Int8(number) => Ok(*number),
         other => {
-            Err(SqlError::internal(format!("{other:?} is no bound for a shard or a position")))
+            Err(SqlError::internal(format!("{other:?} is not a valid shard or position bound")))
         }
     }
 }
@@ -420,7 +420,7 @@ fn payload(event: StoredEvent<'_>) -> Result<Value, StoreError> {
     let mut text = String::new();
     payload_json(&event, &mut text);
     serde_json::from_str(&text)
-        .map_err(|error| StoreError::Corrupted(format!("a payload is no JSON: {error}")))
+        .map_err(|error| StoreError::Corrupted(format!("event payload is not valid JSON: {error}")))
 }
 
 /// Converts event metadata to `jsonb`, whose key order puts shorter keys first. Absent fields are omitted.

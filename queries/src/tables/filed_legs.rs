@@ -44,7 +44,7 @@ fn schema() -> Arc<RelationSchema> {
     columns[0].name = "leg_id";
     Arc::new(RelationSchema {
         indexes: vec![Index::plain(16466, "filed_legs_flight_idx", &[1, 2, 3])],
-        comment: "What schedule files have last said of each leg, whatever planners have made of it.",
+        comment: "Legs as filed in the most recent SSIM import, without later edits by planners.",
         ..RelationSchema::view(16465, "filed_legs", columns)
     })
 }
@@ -86,7 +86,7 @@ impl Projected for FiledLegsRelation {
             legs += legs_of(key, value)?.len();
             Ok(ControlFlow::Continue(()))
         })?;
-        Ok(u64::try_from(legs).expect("a usize fits 64 bits"))
+        Ok(u64::try_from(legs).expect("usize fits in u64"))
     }
 
     fn estimate(&self) -> u64 {

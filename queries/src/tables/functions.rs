@@ -78,7 +78,7 @@ static SETS: &[SetFunction] = &[
 ];
 
 fn only_in_from() -> Result<Rows> {
-    Err(SqlError::unsupported("a function over the schedule can only be called in FROM"))
+    Err(SqlError::unsupported("a schedule function can only be called in FROM"))
 }
 
 /// Computes a function's rows from its optional argument.
@@ -315,12 +315,16 @@ fn legs_since(
     while !left.is_empty() {
         let places = snapshot.chunk(&mut left, LEGS_TOGETHER, |key, _| {
             let shard = u16::from_be_bytes([key[9], key[10]]);
-            let index: [u8; 8] = key[11..].try_into().map_err(|_| corrupted("not a place"))?;
+            let index: [u8; 8] = key[11..]
+                .try_into()
+                .map_err(|_| corrupted("invalid log position in an index key"))?;
             Ok((ShardId(shard), LogIndex(u64::from_be_bytes(index))))
         })?;
         for (shard, index) in places {
             cancel.check()?;
-            let committed = feed.entry(shard, index)?.ok_or_else(|| corrupted("no such entry"))?;
+            let committed = feed
+                .entry(shard, index)?
+                .ok_or_else(|| corrupted("an index refers to a missing log entry"))?;
             let (events, known) = (committed.entry.events.iter(), legs.len());
             legs.extend(events.filter_map(|it| leg_of_event(it.kind, it.payload)));
             memory.grow((legs.len() - known) * 2 * size_of::<LegId>())?;

@@ -94,7 +94,7 @@ impl GivenRow<'_> {
             format!("invalid {}: \"{}\"", error.what, error.text),
         )
         .with_detail(format!(
-            "Column \"{}\" of \"{}\" takes {}.",
+            "Column \"{}\" of \"{}\" accepts {}.",
             self.name(column),
             self.table,
             error.rule

@@ -94,28 +94,28 @@ impl HistoryRelation {
                 "leg_history",
                 vec![Column::required("leg_id", Uuid)],
                 "leg_history_leg_id_idx",
-                "Who changed a leg, when, from what to what.",
+                "Change history of a leg, with author, time, and old and new values.",
             ),
             Kind::Rotation => schema(
                 16480,
                 "rotation_history",
                 vec![Column::required("rotation_id", Uuid), Column::nullable("leg_id", Uuid)],
                 "rotation_history_rotation_id_idx",
-                "Who changed a rotation or a leg in it, when, from what to what.",
+                "Change history of a rotation and its legs, with author, time, and old and new values.",
             ),
             Kind::Airplane => schema(
                 16490,
                 "airplane_history",
                 vec![Column::required("registration", Text)],
                 "airplane_history_registration_idx",
-                "Who changed an airplane, when, from what to what.",
+                "Change history of an airplane, with author, time, and old and new values.",
             ),
             Kind::Airport => schema(
                 16500,
                 "airport_history",
                 vec![Column::required("code", Text)],
                 "airport_history_code_idx",
-                "Who changed an airport, when, from what to what.",
+                "Change history of an airport, with author, time, and old and new values.",
             ),
         };
         Self { kind, schema, estimates: Arc::clone(estimates) }
@@ -420,8 +420,10 @@ impl SubjectState {
         let mut text = String::new();
         payload_json(&event, &mut text);
         let value: Jsonb = serde_json::from_str(&text)
-            .map_err(|error| corrupted(&format!("a payload is no JSON: {error}")))?;
-        let Jsonb::Object(map) = value else { return Err(corrupted("a payload is no object")) };
+            .map_err(|error| corrupted(&format!("event payload is not valid JSON: {error}")))?;
+        let Jsonb::Object(map) = value else {
+            return Err(corrupted("event payload is not a JSON object"));
+        };
         let mut fields: Vec<(String, Jsonb)> = map.into_iter().collect();
         fields.extend(beside.map(|(name, value)| (name.to_owned(), value)));
         if let Self::Airplane(AirplaneWithRotations { rotations, .. }) = self

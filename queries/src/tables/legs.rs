@@ -36,7 +36,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::Uuid(leg.id.0),
     },
     Column {
-        definition: nullable("rotation_id", Uuid, "The rotation that the leg belongs to; null while it is open.").kept(ColumnKind::Uuid),
+        definition: nullable("rotation_id", Uuid, "Rotation that the leg belongs to. Null for an open leg.").kept(ColumnKind::Uuid),
         stored: |_, value, _| {
             let rotation = Fields::at(value, leg::OWNER).owner()?.rotation();
             Ok(rotation.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)))
@@ -64,12 +64,12 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::Date(leg.designator.day_of_origin.0),
     },
     Column {
-        definition: required("departure_airport", Text, "IATA code; part of the flight designator.").kept(ColumnKind::Code),
+        definition: required("departure_airport", Text, "IATA code of the departure airport. Part of the flight designator.").kept(ColumnKind::Code),
         stored: |_, value, _| code(value, leg::DEPARTURE_AIRPORT, 3),
         value: |leg, _| Datum::text(leg.designator.departure_airport.as_str()),
     },
     Column {
-        definition: required("arrival_airport", Text, "IATA code.").kept(ColumnKind::Code),
+        definition: required("arrival_airport", Text, "IATA code of the arrival airport.").kept(ColumnKind::Code),
         stored: |_, value, _| code(value, leg::ARRIVAL_AIRPORT, 3),
         value: |leg, _| Datum::text(leg.arrival_airport.as_str()),
     },
@@ -94,12 +94,12 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::Int4(leg.arrival_utc_offset_minutes),
     },
     Column {
-        definition: defaulted("leg_sequence", Int4, "1", "The place of the leg in its flight, from 1.").kept(ColumnKind::Int4),
+        definition: defaulted("leg_sequence", Int4, "1", "Position of the leg in its flight, starting at 1.").kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::SEQUENCE),
         value: |leg, _| Datum::Int4(leg.leg_sequence),
     },
     Column {
-        definition: defaulted("itinerary_variation", Int4, "1", "The itinerary variation of SSIM, from 1.").kept(ColumnKind::Int4),
+        definition: defaulted("itinerary_variation", Int4, "1", "SSIM itinerary variation, starting at 1.").kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::VARIATION),
         value: |leg, _| Datum::Int4(leg.itinerary_variation),
     },
@@ -114,12 +114,12 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| leg.aircraft_type.map_or(Datum::Null, |code| Datum::text(code.as_str())),
     },
     Column {
-        definition: required("version", Int8, "The version of the leg's rotation or, while it is open, of its flight.").maintained().kept(ColumnKind::Int8),
+        definition: required("version", Int8, "Version of the leg's rotation or, for an open leg, of its flight.").maintained().kept(ColumnKind::Int8),
         stored: |_, value, versions| versions.of(Fields::at(value, leg::OWNER).owner()?.aggregate()),
         value: |_, _| Datum::Null,
     },
     Column {
-        definition: nullable("operating_carrier", Text, "The airline that flies the leg, where it is another one: such a leg waits for no airplane of ours.").kept(ColumnKind::Code),
+        definition: nullable("operating_carrier", Text, "Airline that operates the leg, if it differs from the carrier. Such a leg needs no rotation.").kept(ColumnKind::Code),
         stored: |_, value, _| Ok(optional_text(Fields::at(value, leg::OPERATING_CARRIER).code_text(3)?)),
         value: |leg, _| leg.operating_carrier.map_or(Datum::Null, |code| Datum::text(code.as_str())),
     },
@@ -183,7 +183,7 @@ impl Table for Legs {
                 let key = Key::default().code(carrier, 3).int4(*number).code(suffix, 1);
                 Ok(AggregateId::Flight(Fields(&key).flight()?))
             }
-            _ => Err(corrupted("a leg without an owner")),
+            _ => Err(corrupted("a leg belongs to neither a rotation nor a flight")),
         }
     }
 
@@ -216,7 +216,7 @@ impl Table for Legs {
                 "legs_rotation_id_fkey",
                 ROTATION_ID,
             )],
-            comment: "Legs: movements of an airplane from one airport to another; without a rotation they are open.",
+            comment: "Legs: dated movements from one airport to another. A leg without a rotation is open.",
             ..RelationSchema::table(16410, "legs", shown(&COLUMNS))
         })
     }
@@ -390,7 +390,7 @@ fn leg_of(row: &GivenRow<'_>, id: LegId) -> Result<Leg> {
     let (departure, arrival) = (time(row, DEPARTURE_TIME)?, time(row, ARRIVAL_TIME)?);
     let block = BlockTime::new(departure, arrival).ok_or_else(|| {
         let leg = AggregateId::Flight(flight);
-        row.check("block_time", format!("leg {leg} would not arrive after it departs"))
+        row.check("block_time", format!("leg {leg} must arrive after it departs"))
     })?;
     let service_type = match row.datum(SERVICE_TYPE) {
         None => "J".parse().expect("a letter"),
@@ -422,7 +422,7 @@ fn flight(row: &GivenRow<'_>) -> Result<FlightId> {
     })?;
     let number = FlightNumber::new(i64::from(number)).ok_or_else(|| {
         row.check("flight_number", format!("flight number {number} is out of range"))
-            .with_detail("Flight numbers are 1 to 9999.")
+            .with_detail("Flight numbers must be between 1 and 9999.")
     })?;
     let suffix = match row.datum(SUFFIX) {
         None => Suffix::NONE,

@@ -49,13 +49,14 @@ pub(crate) use functions::{FUNCTIONS, function_relation};
 pub(crate) use {events::EventsRelation, stored::Projected};
 
 // Text shared by the column definitions of several tables.
-const IDENTITY: &str = "the identity of the row";
+const IDENTITY: &str = "the row's primary key";
 const NEW_ID: &str = "gen_random_uuid()";
 const NO_TIME: &str = "'00:00:00'::interval";
 const AIRCRAFT_TYPE: &str = "IATA code of the aircraft type.";
-const REVISION: &str = "Counts the changes of what can be written: for mappers' optimistic locks.";
+const REVISION: &str =
+    "Number of changes to the row's writable columns, for optimistic locking in ORMs.";
 const VERSION: &str =
-    "How many events there were; to be given in WHERE for optimistic concurrency.";
+    "Number of events of the row's aggregate. Test it in WHERE for optimistic concurrency control.";
 
 /// Returns all schedule relations that SQL can query, backed by `projections`.
 pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {

@@ -247,7 +247,7 @@ impl MoveGraph {
         while let Some(last) = queue.last().copied() {
             let waits_for = self.legs[last].waits_for.iter().copied();
             let next = waits_for.into_iter().find(|leg| !self.legs[*leg].has_left);
-            let next = next.expect("a blocked leg waits for a leg that has not left");
+            let next = next.expect("a blocked leg waits for a leg that has not moved yet");
             if self.legs[next].is_queued {
                 while let Some(leg) = queue.pop() {
                     self.legs[leg].is_queued = false;

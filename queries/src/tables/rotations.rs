@@ -29,7 +29,7 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
         value: |rotation| Datum::Uuid(rotation.id.0),
     },
     Column {
-        definition: nullable("name", Text, "A name, which need not be unique."),
+        definition: nullable("name", Text, "Name of the rotation. It need not be unique."),
         stored: |_, value, _| {
             let name = rotation_name(Fields::at(value, rotation::NAME))?;
             Ok(name.map_or(Datum::Null, Datum::text))
@@ -37,7 +37,13 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
         value: |rotation| rotation.name.as_deref().map_or(Datum::Null, Datum::text),
     },
     Column {
-        definition: defaulted("legs", Int8, "0", "The number of legs; maintained.").maintained(),
+        definition: defaulted(
+            "legs",
+            Int8,
+            "0",
+            "Number of legs in the rotation. Maintained automatically.",
+        )
+        .maintained(),
         stored: |_, value, _| legs(Fields::at(value, rotation::LEGS).uint8()?),
         value: |rotation| legs(rotation.legs).unwrap_or(Datum::Null),
     },
@@ -45,7 +51,7 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
         definition: nullable(
             "first_departure",
             TimestampTz,
-            "The departure of the first leg; maintained.",
+            "Departure time of the first leg. Maintained automatically.",
         )
         .maintained(),
         stored: |_, value, _| stored_time(value, rotation::FIRST_DEPARTURE),
@@ -55,7 +61,7 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
         definition: nullable(
             "last_arrival",
             TimestampTz,
-            "The arrival of the last leg; maintained.",
+            "Arrival time of the last leg. Maintained automatically.",
         )
         .maintained(),
         stored: |_, value, _| stored_time(value, rotation::LAST_ARRIVAL),
@@ -105,7 +111,7 @@ impl Table for Rotations {
                 Index::primary(16401, "rotations_pkey", &[ID]),
                 Index::plain(16402, "rotations_name_idx", &[NAME]),
             ],
-            comment: "Rotations: legs that one airplane flies, one after the other.",
+            comment: "Rotations: sequences of legs for one airplane to fly.",
             ..RelationSchema::table(16400, "rotations", shown(&COLUMNS))
         })
     }

@@ -32,14 +32,14 @@ pub(super) struct UnregisteredAirportsRelation {
 
 fn schema() -> Arc<RelationSchema> {
     let columns = vec![
-        Column { comment: "IATA code of three letters.", ..Column::required("code", Text) },
+        Column { comment: "Three-letter IATA airport code.", ..Column::required("code", Text) },
         Column {
-            comment: "How many legs depart or arrive there.",
+            comment: "Number of legs that depart from or arrive at the airport.",
             ..Column::required("legs", Int8)
         },
     ];
     Arc::new(RelationSchema {
-        comment: "Airports that legs use and that are not registered: no ground time is checked there.",
+        comment: "Airports that legs use but that are not registered. No ground time is checked at them.",
         ..RelationSchema::view(16510, "unregistered_airports", columns)
     })
 }
@@ -141,7 +141,9 @@ fn used(legs: LegAirports, cancel: &Cancel) -> Result<FxHashMap<u32, i64>> {
                 let [Values::Code(from), Values::Code(to)] =
                     [0, 1].map(|at| &batch.columns[at].values)
                 else {
-                    return Err(corrupted("airports of legs are no codes").into());
+                    return Err(
+                        corrupted("airport columns of legs do not contain airport codes").into()
+                    );
                 };
                 from.iter().zip(to).for_each(|(from, to)| both(*from, *to));
                 if let Some(rest) = rest {
@@ -175,7 +177,8 @@ fn unregistered(snapshot: &Snapshot, used: FxHashMap<u32, i64>) -> Result<Vec<(u
     let mut left = Vec::new();
     for (airport, legs) in used {
         let [a, b, c, _] = airport.to_be_bytes();
-        let known = AirportCode::from_stored(&[a, b, c]).ok_or_else(|| corrupted("no airport"))?;
+        let known = AirportCode::from_stored(&[a, b, c])
+            .ok_or_else(|| corrupted("invalid airport code"))?;
         if snapshot.airport(known)?.is_none() {
             left.push((airport, legs));
         }

@@ -29,7 +29,8 @@ impl Table for ContinuityViolations {
     fn schema() -> Arc<RelationSchema> {
         Arc::new(RelationSchema {
             indexes: vec![Index::plain(16431, "continuity_violations_rotation_id_idx", &[0])],
-            comment: "Legs that arrive elsewhere than the next leg of their rotation or airplane departs.",
+            comment: "Legs whose arrival airport differs from the departure airport of the next leg of their rotation or \
+             airplane.",
             read_as: Some("legs"),
             ..RelationSchema::view(
                 16430,
@@ -72,7 +73,7 @@ impl Table for GroundTimeViolations {
     fn schema() -> Arc<RelationSchema> {
         Arc::new(RelationSchema {
             indexes: vec![Index::plain(16441, "ground_time_violations_rotation_id_idx", &[0])],
-            comment: "Legs after which an airplane stands shorter than its or the airport's minimum ground time.",
+            comment: "Legs followed by a ground time below the minimum of the airplane or the airport.",
             read_as: Some("legs"),
             ..RelationSchema::view(
                 16440,

@@ -79,7 +79,7 @@ impl Plan {
             (Subject::Filing(flight), State::Filing(now), State::Filing(back)) => {
                 self.filing(flight, now, back);
             }
-            _ => unreachable!("a subject stays of its kind"),
+            _ => unreachable!("all states of a subject have the same kind"),
         }
         Ok(())
     }
@@ -261,7 +261,7 @@ fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
     let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
         let leg = obstacle::leg(&leg);
         format!(
-            "The times of {leg} have changed since, so that it would not arrive after it departs"
+            "Restoring {leg} would make it arrive no later than it departs, because its times were changed later"
         )
     })?;
     Ok(Leg {
@@ -318,7 +318,10 @@ fn overlap_conflict(
         Some(row) => obstacle::leg(&row.leg),
         None => format!("leg {blocking}"),
     };
-    let what = format!("Where {} was, there is {name} now", obstacle::leg(blocked));
+    let what = format!(
+        "Restoring {} would overlap {name}, which was placed there later",
+        obstacle::leg(blocked)
+    );
     let by = culprit(snapshot, Subject::Leg(blocking), &is_moved)?;
     Ok(Some(Changed { what, by }))
 }
@@ -340,8 +343,8 @@ fn still_used(
         let row = snapshot.leg(first.id)?;
         let leg = row.map_or_else(|| format!("leg {}", first.id), |row| obstacle::leg(&row.leg));
         let what = match left.count() {
-            0 => format!("The {name} has {leg} since"),
-            more => format!("The {name} has {leg} and {more} more since"),
+            0 => format!("The {name} was later given {leg}"),
+            more => format!("The {name} was later given {leg} and {more} more"),
         };
         let comes = |was: &State, is: &State, _: &Record| is_in(is, id) && !is_in(was, id);
         let by = culprit(snapshot, Subject::Leg(first.id), &comes)?;
@@ -352,7 +355,7 @@ fn still_used(
         if works.get(&subject).is_some_and(|work| !flies(&work.back, id)) {
             continue;
         }
-        let what = format!("The {name} is flown by airplane {} since", airplane.registration);
+        let what = format!("The {name} was later assigned to airplane {}", airplane.registration);
         let by = culprit(snapshot, subject, &|was, is, _| flies(is, id) && !flies(was, id))?;
         return Ok(Some(Changed { what, by }));
     }

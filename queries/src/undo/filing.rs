@@ -12,7 +12,7 @@ use super::fields::Conflict;
 type FiledLeg = (Leg, Arc<[u8]>);
 
 fn by_leg(filing: &Filing) -> BTreeMap<LegId, FiledLeg> {
-    let runs = filing.legs().expect("checked when it was read");
+    let runs = filing.legs().expect("validated during decoding");
     let dated =
         runs.iter().flat_map(|run| run.dated().map(|leg| (leg, Arc::clone(&run.attributes))));
     dated.map(|said| (said.0.id, said)).collect()

@@ -138,7 +138,7 @@ fn back(done: &SubjectChange, now: &State) -> Result<State, Conflict> {
         (State::Filing(found), State::Filing(left), State::Filing(now)) => {
             State::Filing(filing::revert(found, left, now)?)
         }
-        _ => unreachable!("a subject stays of its kind"),
+        _ => unreachable!("all states of a subject have the same kind"),
     })
 }
 
@@ -152,9 +152,9 @@ fn changed(
 ) -> Result<Changed> {
     let name = obstacle::name(subject, &[&done.left, &done.found]);
     let (what, field) = match clash {
-        Conflict::Field(field) => (format!("The {field} of {name} has changed since"), field),
-        Conflict::Deleted => (format!("There is no {name} any more"), ""),
-        Conflict::Recreated => (format!("There is {name} again"), ""),
+        Conflict::Field(field) => (format!("The {field} of {name} was changed later"), field),
+        Conflict::Deleted => (format!("The {name} was deleted later"), ""),
+        Conflict::Recreated => (format!("The {name} was created again later"), ""),
     };
     let is_other = |was: &State, is: &State| match (was, is) {
         (State::Airport(was), State::Airport(is)) => differs(was.as_ref(), is.as_ref(), field),

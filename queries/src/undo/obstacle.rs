@@ -87,7 +87,7 @@ pub(super) fn name(subject: Subject, states: &[&State]) -> String {
         _ => None,
     });
     named.unwrap_or_else(|| match subject {
-        Subject::Filing(flight) => format!("what was loaded of {}", AggregateId::Flight(flight)),
+        Subject::Filing(flight) => format!("filing of {}", AggregateId::Flight(flight)),
         subject => subject.to_string(),
     })
 }

@@ -71,7 +71,7 @@ impl Network {
 
     /// Decodes the bytes of a datum.
     pub(crate) fn of(value: &[u8]) -> Result<Self> {
-        let strange = || SqlError::internal("a network address that is none");
+        let strange = || SqlError::internal("invalid network address datum");
         let (family, rest) = value.split_first().ok_or_else(strange)?;
         let is_six = *family == SIX;
         let length = if is_six { 16 } else { 4 };

@@ -9,7 +9,7 @@ use super::type_table::{self, TypeRow};
 /// A PostgreSQL type, without its modifier (the 3 in `varchar(3)`). Arrays are distinct types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[repr(u32)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum PgType {
     Bool = 16,
     Bytea = 17,
@@ -139,7 +139,7 @@ impl PgType {
 
     /// Returns the type's `pg_type` row.
     pub fn row(self) -> &'static TypeRow {
-        type_table::by_oid(self.oid()).expect("every type has a row, as a test states")
+        type_table::by_oid(self.oid()).expect("every type has a row, which a test checks")
     }
 
     /// Returns the name in `pg_type`, such as `int4` or `_int4`.
@@ -148,7 +148,7 @@ impl PgType {
     }
 
     /// Returns the SQL name that error messages and `format_type` show, such as `integer` or `integer[]`.
-    #[expect(clippy::misnamed_getters, reason = "the name that people know is the one in SQL")]
+    #[expect(clippy::misnamed_getters, reason = "callers expect the SQL name")]
     pub fn name(self) -> &'static str {
         self.row().sql_name
     }

@@ -236,7 +236,8 @@ fn recovered_database_rejects_old_members_and_replicas() {
     old.args(["--replica-of", &recovered.address()]);
     let mut old = old.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let log = BufReader::new(old.stderr.take().unwrap());
-    let refused = log.lines().map_while(Result::ok).find(|line| line.contains("could not follow"));
+    let refused =
+        log.lines().map_while(Result::ok).find(|line| line.contains("could not stream the log"));
     old.kill().unwrap();
     old.wait().unwrap();
     let refused = refused.expect("it says so");

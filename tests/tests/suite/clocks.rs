@@ -134,7 +134,7 @@ fn node_with_wrong_clock_cannot_join_or_lead() {
     }
     clocks.set("late", YEARS);
     let refused = clocks.launch("late", &["--peer", &peers[3], "--join", &peers[0]]).unwrap_err();
-    assert!(refused.contains("clock of this node says 20"), "{refused}");
+    assert!(refused.contains("this node's clock reads 20"), "{refused}");
     let leaders =
         "SELECT string_agg(DISTINCT leader::text, ',' ORDER BY leader::text) FROM rotabase.shards;";
     let expect = |server: &Server, expected: &str| {

@@ -137,7 +137,10 @@ fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
     let ahead = "SET rotabase.consistency = session; SET rotabase.read_after = '0:9000000000000000'; \
         SELECT count(*) FROM airports;";
     let refused = cluster.node(3).psql_with(&eventual, ahead);
-    assert!(refused.err.contains("57P03") && refused.err.contains("cut off"), "{refused:?}");
+    assert!(
+        refused.err.contains("57P03") && refused.err.contains("cannot reach the data"),
+        "{refused:?}"
+    );
     cluster.restart(1);
     eventually("two of three take writes", || {
         let told = cluster.node(3).psql("INSERT INTO airports (code) VALUES ('HAM');");

@@ -79,7 +79,7 @@ async fn delay_propagates_only_as_ground_times_require() {
         assert_eq!(delays(&talk).await, [0; 5], "{by}");
     }
     let told = server.psql(&format!("CALL delay_leg('{}', '100 minutes');", id(1))).err;
-    let expected = "NOTICE:  leg LH1 FRA-MUC of 2026-11-02 departs 01:40:00 later; 3 legs behind it pushed\n\
+    let expected = "NOTICE:  leg LH1 FRA-MUC of 2026-11-02 departs 01:40:00 later; delay propagated to 3 legs\n\
         DETAIL:  leg LH2 MUC-FRA of 2026-11-02 by 01:05:00\n";
     assert!(told.contains(expected), "{told}");
     let change = "SELECT count(*), count(DISTINCT transaction_id) FROM leg_history WHERE event_type = 'LegRescheduled'";
@@ -221,11 +221,11 @@ async fn open_rotations_are_assigned_to_available_airplanes() {
         talk.run(&format!("UPDATE legs SET rotation_id = r.id FROM rotations r WHERE name = 'X{number}' AND flight_number = {number}")).await;
     }
     let told = server.psql("CALL assign_open_rotations();").err;
-    let expected = "NOTICE:  2 rotations assigned to airplanes; 4 rotations left without one\n\
-        DETAIL:  X11: no airplane of type 320 is free then\n\
+    let expected = "NOTICE:  2 rotations assigned to airplanes; 4 rotations left unassigned\n\
+        DETAIL:  X11: no airplane of type 320 is available at that time\n\
         X13: there is no airplane of type 380\n\
         X14: its legs have no aircraft type in common\n\
-        X15: no airplane of type 744 that is free then can begin in HAM and go on\n";
+        X15: no airplane of type 744 is available at HAM without breaking continuity\n";
     assert!(told.contains(expected), "{told}");
     let assigned = "SELECT registration, rotation FROM airplane_rotations ORDER BY 1, 2";
     assert_eq!(talk.rows(assigned).await, ["D-AIZA|R1", "D-AIZA|R2", "D-AIZB|X12"]);

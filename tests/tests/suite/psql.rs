@@ -14,8 +14,9 @@ const SETTINGS: &str = "SET timezone = 'UTC';\n\\set ON_ERROR_STOP off\n\\set VE
 
 /// Returns the output and error lines, without PostgreSQL's source locations and Rotabase's hints that list relations.
 fn said(printed: &Printed) -> (Vec<&str>, Vec<&str>) {
-    let is_both =
-        |line: &&str| !line.starts_with("LOCATION:") && !line.starts_with("HINT:  There are ");
+    let is_both = |line: &&str| {
+        !line.starts_with("LOCATION:") && !line.starts_with("HINT:  Available relations ")
+    };
     let errors = printed.err.lines().filter(is_both);
     (printed.out.lines().collect(), errors.collect())
 }

@@ -140,7 +140,7 @@ async fn errors_and_notices_describe_stored_legs_only_to_their_readers() {
         let file = "data/ssim/example_local.ssim";
         let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it");
         let printed = server.psql(&format!("SET ROLE loader;\n\\copy ssim from '{tests}/{file}'"));
-        assert_eq!(printed.err.contains("as they were"), can_read, "{}", printed.err);
+        assert_eq!(printed.err.contains(" unchanged; "), can_read, "{}", printed.err);
         printed.expect_success();
         one.run("GRANT SELECT ON legs TO loader").await;
     }

@@ -303,7 +303,9 @@ fn complaint(data: &Path, arguments: &[String]) -> String {
     let mut child = program.spawn().expect("the binary is built");
     let mut lines = BufReader::new(child.stderr.take().expect("piped"));
     let mut said = String::new();
-    while !said.contains("could not follow") && lines.read_line(&mut said).unwrap() > 0 {}
+    while !said.contains("could not replicate from upstream")
+        && lines.read_line(&mut said).unwrap() > 0
+    {}
     let pid = child.id().to_string();
     Command::new("kill").args(["-TERM", &pid]).status().expect("kill is there");
     child.wait().expect("it was started");
@@ -344,7 +346,7 @@ async fn replica_and_upstream_use_mutual_tls() {
     let wary = told("wary", &with("node", "others", &follow));
     assert!(wary.contains("UnknownIssuer"), "it refuses the upstream: {wary}");
     let bare = told("bare", &follow.map(str::to_owned));
-    assert!(bare.contains("28000") && bare.contains("show a certificate"), "{bare}");
+    assert!(bare.contains("28000") && bare.contains("requires a client certificate"), "{bare}");
     let plain = Server::start_on(&world.data("plain"), &[]);
     let of_plain = plain.address();
     let alone = told("alone", &with("node", "ours", &["--replica-of", &of_plain]));
@@ -375,12 +377,12 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     assert_eq!(shown(&replica), shown(&primary));
     let ready = |says: &str| {
         let (status, body) = replica.http("/readyz");
-        status.contains("503") && body.contains("restored from a backup") && body.contains(says)
+        status.contains("503") && body.contains("restore from a backup") && body.contains(says)
     };
     primary.kill();
     copy("backup", "restored");
     primary = Server::try_start_at(port, &world.data("restored"), &[]).unwrap();
-    eventually("that it has less", || ready("it has less"));
+    eventually("the replica reports the shorter log", || ready("log is shorter"));
     // The restored primary's log becomes long enough again, but with different entries.
     for round in 0..3 {
         primary.psql(&many(&format!("new {round}."))).expect_success();

@@ -158,7 +158,7 @@ async fn deleting_a_rotation_reports_its_open_legs() {
     let (server, one, _other) = two().await;
     fill(&one, 3).await;
     let deleted = server.psql(&format!("DELETE FROM rotations WHERE id = '{R1}'"));
-    assert_eq!(deleted.err.trim(), "NOTICE:  3 legs are open now");
+    assert_eq!(deleted.err.trim(), "NOTICE:  3 legs are now open");
     assert_eq!(server.psql("DELETE FROM rotations WHERE name = 'nobody'").err, "");
 }
 

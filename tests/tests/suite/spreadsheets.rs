@@ -199,7 +199,7 @@ fn on_conflict_updates_or_ignores_existing_rows() {
     assert_eq!(out, "FRA 00:50:00, HAM 00:20:00, MUC 00:30:00");
     let (out, err) = copied(&server, &copy(", ON_CONFLICT ignore"), input, airports);
     assert_eq!(out, "FRA 00:45:00, HAM 00:20:00, MUC 00:30:00");
-    assert!(err.contains("1 row was there already"), "{err}");
+    assert!(err.contains("1 existing row was skipped"), "{err}");
 
     // Columns that the input lacks keep their values.
     let airplanes = "SELECT registration, aircraft_type, minimum_ground_time, rotation_id IS NULL FROM airplanes ORDER BY 1";
@@ -210,9 +210,9 @@ fn on_conflict_updates_or_ignores_existing_rows() {
         "D-AIZB|320|00:40:00|f\nD-AIZC||00:10:00|t"
     );
     let (_, err) = copied(&server, copy, "registration\nD-AIZB\nD-AIZB", airplanes);
-    assert!(err.contains("\"D-AIZB\" of \"airplanes\" is in line 2 already"), "{err}");
+    assert!(err.contains("\"D-AIZB\" of \"airplanes\" already appears in line 2"), "{err}");
     let (_, err) = copied(&server, "leg_rotations FROM STDIN (ON_CONFLICT update)", "", airplanes);
-    assert!(err.contains("does not take ON_CONFLICT"), "{err}");
+    assert!(err.contains("does not accept ON_CONFLICT"), "{err}");
 
     // The same works outside a transaction.
     let script =
@@ -237,8 +237,8 @@ fn reloaded_export_does_not_overwrite_newer_changes() {
     let copy = "airports FROM STDIN (FORMAT csv, HEADER, ON_CONFLICT update)";
     let airports = "SELECT code, minimum_ground_time, revision FROM airports ORDER BY code";
     let (_, err) = copied(&server, copy, &edited, airports);
-    assert!(err.contains("has changed since it was copied out"), "{err}");
-    assert!(err.contains("revision is 2, and that of the input 1"), "{err}");
+    assert!(err.contains("has changed since it was exported"), "{err}");
+    assert!(err.contains("revision is 2, but the input has revision 1"), "{err}");
     // Without the `revision` column (the second to last), the file's values overwrite the rows.
     let without = edited.lines().map(|line| line.rsplitn(3, ',').nth(2).unwrap());
     let (out, _) = copied(&server, copy, &without.collect::<Vec<_>>().join("\n"), airports);

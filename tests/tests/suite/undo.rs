@@ -139,7 +139,7 @@ async fn undo_error_names_the_obstacle() {
     other.run(&leg(Some(R1), 9, 8, "FRA", "MUC")).await;
     let error = one.refused(&undo(&[&moved]), "55000").await;
     assert!(
-        error.detail().unwrap().contains("there is leg LH9 FRA of 2026-03-01 now"),
+        error.detail().unwrap().contains("would overlap leg LH9 FRA of 2026-03-01"),
         "{error:?}"
     );
     let made = change(
@@ -149,11 +149,17 @@ async fn undo_error_names_the_obstacle() {
     .await;
     other.run("UPDATE legs SET rotation_id = '00000000-0000-4000-8000-000000000003' WHERE flight_number = 9").await;
     let error = one.refused(&undo(&[&made]), "55000").await;
-    assert!(error.detail().unwrap().contains("rotation \"R3\" has leg LH9"), "{error:?}");
+    assert!(
+        error.detail().unwrap().contains("rotation \"R3\" was later given leg LH9"),
+        "{error:?}"
+    );
     let left = change(&one, &format!("DELETE FROM rotations WHERE id = '{R1}'")).await;
     other.run("DELETE FROM legs WHERE flight_number = 1").await;
     let error = one.refused(&undo(&[&left]), "55000").await;
-    assert!(error.detail().unwrap().contains("There is no leg LH1 FRA"), "{error:?}");
+    assert!(
+        error.detail().unwrap().contains("The leg LH1 FRA of 2026-03-01 was deleted later"),
+        "{error:?}"
+    );
 }
 
 #[tokio::test]

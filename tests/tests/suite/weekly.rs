@@ -333,7 +333,7 @@ fn weekly_reloads_with_manual_edits_match_the_model() {
         std::fs::write(&path, file(&plan)).unwrap();
         let copy = format!("\\copy ssim from '{}' with (replace)\n", path.display());
         let printed = server.psql(&copy);
-        assert!(printed.err.contains(" as they were; "), "{}", printed.err);
+        assert!(printed.err.contains(" unchanged; "), "{}", printed.err);
         assert_eq!(printed.expect_success(), format!("COPY {}\n", plan.len()));
         load(&mut legs, &last, &plan);
         if week == 0 {

@@ -92,7 +92,7 @@ fn load_rotation(id: RotationId, base: &Snapshot, state: &mut AggregateState) ->
         let AggregateState::Rotation(rotation) = &*state else { continue };
         if rotation.leg(row.leg.id).is_some() || rotation.overlapping(row.leg.block, None).is_some()
         {
-            let message = format!("the legs of rotation {id} are not as its events say");
+            let message = format!("the stored legs of rotation {id} do not match its events");
             return Err(SqlError::internal(message));
         }
         Schedule::evolve(state, &Event::LegAdded(Box::new(row.leg)));

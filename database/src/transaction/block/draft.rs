@@ -114,7 +114,7 @@ impl Draft {
         }
         let mut before = Vec::with_capacity(moved.len());
         for (id, mut version, held) in moved {
-            let written = self.written.get_mut(&id).expect("it was just looked at");
+            let written = self.written.get_mut(&id).expect("the entry was just looked up");
             before.push((id, std::mem::replace(&mut written.base, version)));
             for index in &written.indexes {
                 version = version.next();
@@ -196,7 +196,7 @@ impl Draft {
         match (self.held.get(id), self.written.get(id)) {
             (Some(held), _) => Ok(held.version),
             (None, Some(written)) => {
-                let own = u64::try_from(written.indexes.len()).expect("a usize fits 64 bits");
+                let own = u64::try_from(written.indexes.len()).expect("usize fits in u64");
                 Ok(Version(written.base.0 + own))
             }
             (None, None) => Ok(base.version(id)?),
@@ -220,7 +220,7 @@ impl Draft {
             return Ok(Ok((base.version(id)?, 0)));
         }
         let before = self.load(id, leg_of_command(command), base)?;
-        let held = self.held.get_mut(id).expect("it was loaded");
+        let held = self.held.get_mut(id).expect("the aggregate was loaded");
         let events = match Schedule::decide(id, &held.state, command) {
             Ok(events) => events,
             Err(refusal) => return Ok(Err(refusal)),
@@ -259,7 +259,7 @@ impl Draft {
             self.held_bytes += held.bytes();
             self.held.insert(*id, held);
         }
-        let held = self.held.get_mut(id).expect("it is there or was put there");
+        let held = self.held.get_mut(id).expect("the entry exists or was just inserted");
         let before = held.bytes();
         if let Some(leg) = leg {
             held.look_up(id, leg, base)?;

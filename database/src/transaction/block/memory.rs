@@ -38,13 +38,13 @@ impl MemoryCharge {
         self.own = bytes;
         if bytes > TRANSACTION_BYTES_MAX {
             return Err(too_large(format!(
-                "A transaction block holds at most {} MB until it commits.",
+                "A transaction can hold at most {} MB of uncommitted changes.",
                 TRANSACTION_BYTES_MAX >> 20
             )));
         }
         if before + more > ALL_TRANSACTIONS_BYTES_MAX {
             return Err(too_large(format!(
-                "All open transaction blocks together hold at most {} MB.",
+                "All open transactions together can hold at most {} MB of uncommitted changes.",
                 ALL_TRANSACTIONS_BYTES_MAX >> 20
             )));
         }
@@ -59,9 +59,11 @@ impl Drop for MemoryCharge {
 }
 
 fn too_large(detail: String) -> SqlError {
-    SqlError::new(SqlState::OUT_OF_MEMORY, "the transaction block is too large")
+    SqlError::new(SqlState::OUT_OF_MEMORY, "the transaction is too large")
         .with_detail(detail)
-        .with_hint("Commit in smaller steps, or load the data with COPY outside a block.")
+        .with_hint(
+            "Commit in smaller steps, or load the data with COPY outside a transaction block.",
+        )
 }
 
 #[cfg(test)]

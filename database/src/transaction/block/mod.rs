@@ -261,7 +261,7 @@ impl OpenTransaction {
         requests: &[Request<Schedule>],
     ) -> Result<Decided, SubmitError> {
         let base = self.view.base().cloned();
-        let base = base.ok_or_else(|| SqlError::internal("a block decides on what it has seen"))?;
+        let base = base.ok_or_else(|| SqlError::internal("transaction has no base snapshot"))?;
         let mark = self.draft.events().len();
         let decided = self.draft.decide(requests, &base);
         if let Err(SubmitError::Write(WriteError::Refused { request, .. })) = &decided {
@@ -307,9 +307,9 @@ impl OpenTransaction {
     /// Sets a savepoint.
     pub(crate) fn savepoint(&mut self, name: String, before: SavepointState) -> Result<()> {
         if self.savepoints.len() >= SAVEPOINTS_MAX {
-            let message = format!("a transaction block has at most {SAVEPOINTS_MAX} savepoints");
+            let message = format!("a transaction can have at most {SAVEPOINTS_MAX} savepoints");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
-                .with_hint("Release savepoints that are not needed any more."));
+                .with_hint("Release savepoints that are no longer needed."));
         }
         self.savepoints.push(Savepoint { name, events: self.draft.events().len(), before });
         Ok(())

@@ -129,7 +129,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<Command, DecodeError> 
             replaced: read_option(from, |from| from.array().map(u32::from_be_bytes))?,
         },
         64 => Command::Revise(from.signed()?),
-        tag => return Err(from.error(format!("{tag} is no command"))),
+        tag => return Err(from.error(format!("unknown command tag {tag}"))),
     };
     reader.finish()?;
     Ok(command)
@@ -178,7 +178,7 @@ pub(in crate::schedule) fn decode_refusal(bytes: &[u8]) -> Result<Refusal, Decod
         9 => Refusal::WrongAggregate(read_aggregate(from)?),
         10 => Refusal::FilingChanged(read_aggregate(from)?),
         11 => Refusal::SeveralRotations(read_aggregate(from)?),
-        tag => return Err(from.error(format!("{tag} is no refusal"))),
+        tag => return Err(from.error(format!("unknown refusal tag {tag}"))),
     };
     reader.finish()?;
     Ok(refusal)
@@ -202,7 +202,7 @@ fn read_option<T>(
     match reader.byte()? {
         0 => Ok(None),
         1 => read(reader).map(Some),
-        flag => Err(reader.error(format!("{flag} is no flag"))),
+        flag => Err(reader.error(format!("invalid boolean {flag}"))),
     }
 }
 

@@ -201,9 +201,9 @@ fn read_name(reader: &mut Reader<'_>) -> Result<Option<String>, DecodeError> {
         1 => {
             let name = reader.take(reader.remaining())?;
             let name =
-                std::str::from_utf8(name).map_err(|_| reader.error("a name is not UTF-8"))?;
+                std::str::from_utf8(name).map_err(|_| reader.error("a name is not valid UTF-8"))?;
             Ok(Some(name.to_owned()))
         }
-        flag => Err(reader.error(format!("{flag} is no flag"))),
+        flag => Err(reader.error(format!("invalid boolean {flag}"))),
     }
 }

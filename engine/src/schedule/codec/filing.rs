@@ -14,15 +14,18 @@ use crate::varint::{Reader, write_bytes, write_unsigned};
 const SPAN_DAYS_MAX: usize = 1 << 16;
 
 pub(in crate::schedule) fn encode(legs: &[FiledLegs], out: &mut Vec<u8>) {
-    write_unsigned(u64::try_from(legs.len()).expect("a count fits 64 bits"), out);
+    write_unsigned(u64::try_from(legs.len()).expect("the count fits in u64"), out);
     for FiledLegs { leg, attributes, days } in legs {
         // SSIM files have no revisions.
         leg::encode(&Leg { revision: 1, ..*leg }, out);
         let first = leg.designator.day_of_origin.0;
-        assert!(days.first().is_some_and(|day| day.0 == first), "the leg is that of the first day");
+        assert!(
+            days.first().is_some_and(|day| day.0 == first),
+            "the template leg has the first day of operation"
+        );
         let mut bits = Vec::new();
         for day in days {
-            let place = usize::try_from(day.0 - first).expect("days ascend");
+            let place = usize::try_from(day.0 - first).expect("days are in ascending order");
             bits.resize(bits.len().max(place / 8 + 1), 0);
             bits[place / 8] |= 1 << (place % 8);
         }
@@ -39,7 +42,7 @@ pub(in crate::schedule) fn decode(stored: &[u8]) -> Result<Vec<FiledLegs>, Decod
         let bits = reader.bytes()?;
         let is_shortest = bits.last().is_some_and(|last| *last != 0) && bits[0] & 1 == 1;
         if !is_shortest || bits.len() > SPAN_DAYS_MAX / 8 {
-            return Err(reader.error("the days of legs are malformed"));
+            return Err(reader.error("malformed days of operation"));
         }
         let first = leg.designator.day_of_origin.0;
         let places = (0..).zip(bits).flat_map(|(at, byte)| {

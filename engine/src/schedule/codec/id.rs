@@ -50,7 +50,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<AggregateId, DecodeErr
         }
         ROTATION => Some(AggregateId::Rotation(RotationId(Uuid::from_bytes(reader.array()?)))),
         FLIGHT => read_flight(&mut reader)?.map(AggregateId::Flight),
-        tag => return Err(reader.error(format!("{tag} is no type of aggregate"))),
+        tag => return Err(reader.error(format!("unknown aggregate type {tag}"))),
     };
     let id = id.ok_or_else(|| reader.error("a code is malformed"))?;
     reader.finish()?;

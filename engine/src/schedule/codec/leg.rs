@@ -221,10 +221,10 @@ fn code<const N: usize, T>(
 fn flight_number(reader: &mut Reader<'_>) -> Result<FlightNumber, DecodeError> {
     let number = u16::from_be_bytes(reader.array()?);
     FlightNumber::new(i64::from(number))
-        .ok_or_else(|| reader.error(format!("{number} is no flight number")))
+        .ok_or_else(|| reader.error(format!("invalid flight number {number}")))
 }
 
 fn suffix(reader: &mut Reader<'_>) -> Result<Suffix, DecodeError> {
     let byte = reader.byte()?;
-    Suffix::from_stored(byte).ok_or_else(|| reader.error("no suffix"))
+    Suffix::from_stored(byte).ok_or_else(|| reader.error("invalid suffix"))
 }

@@ -38,7 +38,7 @@ fn read_aircraft_type(reader: &mut Reader<'_>) -> Result<Option<AircraftType>, D
         [0, 0, 0, 0] => Ok(None),
         stored => AircraftType::from_stored(&stored)
             .map(Some)
-            .ok_or_else(|| reader.error("no aircraft type")),
+            .ok_or_else(|| reader.error("invalid aircraft type")),
     }
 }
 
@@ -52,6 +52,6 @@ fn read_time_zone(reader: &mut Reader<'_>) -> Result<Option<TimeZoneName>, Decod
         [] => Ok(None),
         name => TimeZoneName::from_stored(name)
             .map(Some)
-            .ok_or_else(|| reader.error("no name of a time zone")),
+            .ok_or_else(|| reader.error("invalid time zone name")),
     }
 }

@@ -59,7 +59,7 @@ pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
             write_aircraft_type(registered.aircraft_type, out);
             write_ground_time(registered.minimum_ground_time, out);
             let rotations = registered.rotations.len();
-            write_unsigned(u64::try_from(rotations).expect("a count fits 64 bits"), out);
+            write_unsigned(u64::try_from(rotations).expect("the count fits in u64"), out);
             for RotationId(uuid) in &registered.rotations {
                 out.extend_from_slice(uuid.as_bytes());
             }
@@ -73,11 +73,14 @@ pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
             if let Some(name) = rotation.name() {
                 write_bytes(name.as_bytes(), out);
             }
-            write_unsigned(u64::try_from(rotation.leg_count()).expect("a count fits 64 bits"), out);
+            write_unsigned(
+                u64::try_from(rotation.leg_count()).expect("the count fits in u64"),
+                out,
+            );
             rotation.legs().for_each(|it| leg::encode(it, out));
         }
         AggregateState::Flight(flight) => {
-            write_unsigned(u64::try_from(flight.leg_count()).expect("a count fits 64 bits"), out);
+            write_unsigned(u64::try_from(flight.leg_count()).expect("the count fits in u64"), out);
             flight.legs().for_each(|it| leg::encode(it, out));
             if !flight.filing().is_empty() {
                 out.extend_from_slice(flight.filing().stored());
@@ -129,7 +132,7 @@ pub(in crate::schedule) fn decode(
 fn presence(reader: &mut Reader<'_>) -> Result<u8, DecodeError> {
     match reader.byte()? {
         presence @ (ABSENT | PRESENT | PRESENT_WITH_OPTION) => Ok(presence),
-        other => Err(reader.error(format!("{other} is no presence"))),
+        other => Err(reader.error(format!("invalid presence marker {other}"))),
     }
 }
 
@@ -161,7 +164,7 @@ fn read_rotation(mut rotation: Rotation, reader: &mut Reader<'_>) -> Result<Rota
     rotation.revised(revision);
     for _ in 0..reader.unsigned()? {
         if !rotation.restore_leg(leg::decode(reader)?) {
-            return Err(reader.error("a leg does not fit into its rotation"));
+            return Err(reader.error("a leg overlaps another leg of its rotation"));
         }
     }
     Ok(rotation)

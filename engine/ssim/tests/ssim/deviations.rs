@@ -341,12 +341,12 @@ fn each_kind_of_deviation_gives_one_warning() {
     good.0.push(Vec::new());
     assert_eq!(
         load_all(&good.file()).1.warnings[0].to_string(),
-        "blank lines are passed over (record 26, byte 1)"
+        "blank lines are ignored (record 26, byte 1)"
     );
     good.0.push(Vec::new());
     good.0.push(Vec::new());
     assert_eq!(
         load_all(&good.file()).1.warnings[0].to_string(),
-        "blank lines are passed over (record 26, byte 1, and 2 more)"
+        "blank lines are ignored (record 26, byte 1, and 2 more)"
     );
 }

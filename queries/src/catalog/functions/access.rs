@@ -164,7 +164,7 @@ fn role_name(context: &EvalContext, role: &Datum) -> Result<String> {
             Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
         }
         Datum::Oid(oid) => Ok(system(context).role_name(*oid).unwrap_or_default()),
-        other => Err(SqlError::internal(format!("{other:?} is no role"))),
+        other => Err(SqlError::internal(format!("{other:?} is not a role"))),
     }
 }
 

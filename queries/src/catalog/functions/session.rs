@@ -167,8 +167,12 @@ fn stop(context: &EvalContext, pid: i32, how: Stop) -> Result<Datum> {
     let may = privileges::is_superuser(state, user)
         || privileges::privileged_as(state, user, false).contains(&session.user);
     if !may {
-        let what = if how == Stop::Statement { "cancel query" } else { "terminate process" };
-        let message = format!("must be a member of the role whose {what} is asked for");
+        let what = if how == Stop::Statement {
+            "query is being canceled"
+        } else {
+            "process is being terminated"
+        };
+        let message = format!("must be a member of the role whose {what}");
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
     Ok(Datum::Bool(state.stop_session(pid, how)))

@@ -17,7 +17,7 @@ pub(crate) static TABLE: FunctionTable = FunctionTable {
 };
 
 /// Returns the given columns of a view. A non-null integer argument filters the rows by `pid`.
-#[expect(clippy::unnecessary_wraps, reason = "what functions of the tables give")]
+#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 fn shown(
     context: &EvalContext,
     a: &[Datum],

@@ -73,7 +73,7 @@ static OPERATOR_CLASSES: LazyLock<BTreeMap<u32, u32>> = LazyLock::new(|| {
         // oid, opcmethod, opcname, opcnamespace, opcowner, opcfamily, opcintype, opcdefault, opckeytype
         let fields: Vec<&str> = line.split('\t').collect();
         if fields[1] == "403" && fields[7] == "true" {
-            let number = |field: &str| field.parse().expect("an OID");
+            let number = |field: &str| field.parse().expect("the field is an OID");
             classes.insert(number(fields[6]), number(fields[0]));
         }
     }

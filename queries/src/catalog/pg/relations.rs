@@ -122,7 +122,7 @@ fn classes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
 #[expect(
     clippy::as_conversions,
     clippy::cast_precision_loss,
-    reason = "it is a float in PostgreSQL"
+    reason = "the column is a float in PostgreSQL"
 )]
 fn tuples(class: &Class) -> Datum {
     Datum::Float4(match class.row_estimate() {

@@ -74,7 +74,7 @@ struct AggregateSource<const K: usize> {
     order: Vec<(u32, u32)>,
     columns: Vec<FlowColumn>,
     wanted: Vec<bool>,
-    #[expect(dead_code, reason = "gives the memory back when it is dropped")]
+    #[expect(dead_code, reason = "releases the memory reservation when dropped")]
     memory: Vec<Reservation>,
 }
 
@@ -226,7 +226,7 @@ fn merge_readers<const K: usize>(
             std::mem::replace(&mut it.partial, PartialAggregate::new(work))
         });
         let Some(mut all) = partials.next() else {
-            return Err(SqlError::internal("nobody has read the rows"));
+            return Err(SqlError::internal("aggregation produced no partial result"));
         };
         partials.try_for_each(|partial| all.merge(&partial))?;
         return Ok(vec![all]);
@@ -326,7 +326,7 @@ impl<const K: usize> Source for AggregateSource<K> {
         let groups = &self.order[numbers(piece)];
         let columns = (0..self.columns.len()).map(|column| self.column(column, groups));
         let columns = columns.collect::<Result<_>>()?;
-        let rows = u32::try_from(groups.len()).expect("a piece has fewer rows");
+        let rows = u32::try_from(groups.len()).expect("an output chunk has fewer than 2^32 rows");
         Ok((Chunk { place: 0, keys: None, columns, rows: (0..rows).collect() }, None))
     }
 

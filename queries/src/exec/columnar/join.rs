@@ -64,7 +64,7 @@ struct JoinSource<const K: usize> {
     unique: bool,
     columns: Vec<Arc<Column>>,
     wanted: Vec<bool>,
-    #[expect(dead_code, reason = "gives the memory back when it is dropped")]
+    #[expect(dead_code, reason = "releases the memory reservation when dropped")]
     memory: Reservation,
 }
 
@@ -386,7 +386,7 @@ impl<const K: usize> JoinSource<K> {
         for column in 0..self.columns.len() {
             chunk.columns.push(self.right(column, &right));
         }
-        let rows = u32::try_from(left.len()).expect("a chunk has few rows, with few partners each");
+        let rows = u32::try_from(left.len()).expect("a joined chunk has fewer than 2^32 rows");
         chunk.rows = (0..rows).collect();
     }
 }

@@ -139,7 +139,9 @@ impl FlowRows {
                     open.read_ahead(pool, &self.statement);
                     let Some(first) = open.reading.pop_front() else { return Ok(None) };
                     // The channel closes without a result only if the reader thread panicked.
-                    first.recv().map_err(|_| SqlError::internal("a reader has failed"))??
+                    first
+                        .recv()
+                        .map_err(|_| SqlError::internal("a parallel scan worker failed"))??
                 }
             };
             if let Some(left) = left {

@@ -202,7 +202,7 @@ impl States {
         match groups {
             None => {
                 let counted = rows.iter().filter(|row| counts(index(**row))).count();
-                self.counts[0] += i64::try_from(counted).expect("a chunk has fewer rows");
+                self.counts[0] += i64::try_from(counted).expect("a chunk's row count fits in i64");
             }
             Some(groups) => {
                 for (row, group) in rows.iter().zip(groups) {
@@ -236,7 +236,7 @@ impl States {
             return;
         }
         // The memory budget runs out long before 2^32 values.
-        let at = u32::try_from(seen.len()).expect("fewer than 2^32 values are seen");
+        let at = u32::try_from(seen.len()).expect("there are fewer than 2^32 distinct values");
         self.places.insert_unique(hash(&entry), at, |at| hash(&seen[index(*at)]));
         seen.push(entry);
         self.counts[index(group)] += 1;
@@ -335,7 +335,7 @@ impl States {
                 ColumnKind::Int8 => Datum::Int8(value),
                 ColumnKind::TimestampTz => Datum::TimestampTz(value),
                 ColumnKind::Uuid | ColumnKind::Dictionary | ColumnKind::Any => {
-                    return Err(SqlError::internal("there is no order of these"));
+                    return Err(SqlError::internal("column kind does not support min or max"));
                 }
             },
             AggregateOp::Sum | AggregateOp::Count | AggregateOp::CountDistinct => {

@@ -53,7 +53,7 @@ struct WindowSource {
 struct MaterialisedColumns {
     columns: Vec<Arc<Column>>,
     rows: usize,
-    #[expect(dead_code, reason = "gives the memory back when it is dropped")]
+    #[expect(dead_code, reason = "releases the memory reservation when dropped")]
     memory: Vec<Reservation>,
 }
 
@@ -291,7 +291,7 @@ impl Source for WindowSource {
                 }
             });
         }
-        let rows = u32::try_from(rows.len()).expect("a piece has fewer rows");
+        let rows = u32::try_from(rows.len()).expect("an output chunk has fewer than 2^32 rows");
         Ok((Chunk { place: 0, keys: None, columns, rows: (0..rows).collect() }, None))
     }
 

@@ -154,7 +154,11 @@ fn conditions(condition: Option<&Expr>) -> f64 {
     }
 }
 
-#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "an estimate")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "an estimate needs no exact digits"
+)]
 fn count(count: usize) -> f64 {
     count as f64
 }

@@ -28,7 +28,7 @@ use tree::ExplainNode;
 
 /// The options of an `EXPLAIN` statement.
 #[derive(Clone, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "they are the statement's options")]
+#[allow(clippy::struct_excessive_bools, reason = "each flag is an independent EXPLAIN option")]
 pub struct ExplainOptions {
     /// `ANALYZE`: execute the plan and report actual rows and times.
     pub analyze: bool,
@@ -50,7 +50,7 @@ pub struct ExplainOptions {
 
 /// The output format of `EXPLAIN`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum Format {
     #[default]
     Text,

@@ -8,7 +8,7 @@ use crate::types::functions::ScalarFunction;
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are the operators'")]
+#[allow(missing_docs, reason = "the variants are named after the operators")]
 pub(crate) enum Comparison {
     Equal,
     NotEqual,

@@ -226,9 +226,11 @@ fn column_and_constant(input: &Compiled, wanted: Comparison) -> Option<(usize, &
 fn array(elements: &[Expr], ty: PgType, host: &mut dyn Host, depth: usize) -> Result<Compiled> {
     let nested = elements.first().is_some_and(|first| first.ty().element().is_some());
     let element =
-        ty.element().ok_or_else(|| SqlError::internal(format!("{ty:?} is no array type")))?;
+        ty.element().ok_or_else(|| SqlError::internal(format!("{ty:?} is not an array type")))?;
     let compiled = Compiled::Array { elements: all(elements, host, depth)?, element, nested };
-    let Compiled::Array { elements, .. } = &compiled else { unreachable!("made above") };
+    let Compiled::Array { elements, .. } = &compiled else {
+        unreachable!("constructed as an array above")
+    };
     let foldable = elements.iter().all(|element| element.constant().is_some());
     Ok(if foldable { fold(compiled, host) } else { compiled })
 }

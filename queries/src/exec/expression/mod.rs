@@ -330,7 +330,7 @@ pub(crate) fn apply_operator(
     match (operator.call)(env.eval(), &[left.clone(), right.clone()])? {
         Datum::Bool(value) => Ok(Some(value)),
         Datum::Null => Ok(None),
-        _ => Err(SqlError::internal("a comparison operator gave no boolean")),
+        _ => Err(SqlError::internal("a comparison operator returned a non-boolean value")),
     }
 }
 

@@ -107,7 +107,7 @@ impl SubqueryValue {
             }
             (_, SubqueryResult::Value(value)) => Ok(value),
             (_, SubqueryResult::Rows(_)) => {
-                Err(SqlError::internal("rows where a value was expected"))
+                Err(SqlError::internal("subquery returned rows where a single value was expected"))
             }
         }
     }
@@ -223,7 +223,7 @@ fn array(operator: &mut BoxOperator, ty: PgType, env: &Env<'_>) -> Result<Datum>
         elements.extend(batch.values.into_iter().step_by(width));
     }
     let element =
-        ty.element().ok_or_else(|| SqlError::internal(format!("{ty:?} is no array type")))?;
+        ty.element().ok_or_else(|| SqlError::internal(format!("{ty:?} is not an array type")))?;
     if elements.iter().any(|element| matches!(element, Datum::Array(_))) {
         return nest(element, elements);
     }

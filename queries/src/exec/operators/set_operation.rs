@@ -49,7 +49,7 @@ struct Side {
     /// The spilled partition being read, once the input has ended.
     #[expect(
         clippy::option_option,
-        reason = "no part yet, and a part without rows, are two things"
+        reason = "distinguishes an unopened partition from an empty one"
     )]
     part: Option<Option<SpillPartition>>,
     aside: Option<SpillPartitioner>,

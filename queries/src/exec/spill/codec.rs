@@ -209,5 +209,5 @@ fn read_array(from: &mut Reader<'_>) -> Result<ArrayValue> {
 }
 
 fn broken() -> SqlError {
-    SqlError::internal("a temporary file for sorting does not hold what was written to it")
+    SqlError::internal("temporary sort file is corrupt")
 }

@@ -124,7 +124,7 @@ impl Run {
 fn temporary_file(env: &Env<'_>) -> Result<File> {
     env.check()?;
     let Some(directory) = &env.statement.context.resources.spill_directory else {
-        return Err(SqlError::internal("nothing is spilled without a directory for it"));
+        return Err(SqlError::internal("cannot spill to disk without a spill directory"));
     };
     std::fs::create_dir_all(directory).map_err(|error| failed(&error))?;
     let name = format!("rows-{:016x}.tmp", env.statement.context.resources.random.next_u64());

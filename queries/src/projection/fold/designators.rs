@@ -31,7 +31,7 @@ impl Sharing {
         match fields.byte()? {
             1 => Ok(Self::One(LegId(fields.uuid()?))),
             2 => Ok(Self::Many(fields.uint8()?)),
-            _ => Err(corrupted("neither one leg nor many")),
+            _ => Err(corrupted("invalid tag in the designator index")),
         }
     }
 }
@@ -77,7 +77,7 @@ impl<R: WriteRows> Fold<R> {
                 let last = self.rows.first(&members, Direction::Forward, |key, _| {
                     Ok(LegId(Fields(&key[16..]).uuid()?))
                 })?;
-                let last = last.ok_or_else(|| corrupted("a designator lacks its legs"))?;
+                let last = last.ok_or_else(|| corrupted("the legs of a designator are missing"))?;
                 self.delete_designator_violation(designator, last);
                 self.rows.put(key, &Sharing::One(last).encode());
             }

@@ -190,7 +190,7 @@ impl<R: WriteRows> Fold<R> {
                 let rows = count.read(&self.rows)?;
                 let rows = rows
                     .checked_add_signed(change)
-                    .ok_or_else(|| corrupted("a count is below zero"))?;
+                    .ok_or_else(|| corrupted("a row count is negative"))?;
                 match rows {
                     // Store zero as an absent row, so that the stored bytes do not depend on how events were batched.
                     0 => self.rows.delete(count.key()),
@@ -334,7 +334,7 @@ impl<R: WriteRows> Fold<R> {
 }
 
 fn mismatch(aggregate: &AggregateId) -> rotabase_engine::db::StoreError {
-    corrupted(&format!("an event of another type belongs to {} {aggregate}", aggregate.type_name()))
+    corrupted(&format!("event type does not match aggregate {} {aggregate}", aggregate.type_name()))
 }
 
 fn airport(aggregate: &AggregateId) -> Result<AirportCode> {

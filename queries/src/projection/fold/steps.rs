@@ -153,6 +153,6 @@ fn counted(key: &Key) -> Result<Count> {
         Some(&table::CONTINUITY) => Ok(Count::ContinuityViolations),
         Some(&table::GROUND_TIME) => Ok(Count::GroundTimeViolations),
         Some(&table::AIRPLANE) => Ok(Count::AirplaneViolations),
-        _ => Err(corrupted("steps have no such violation")),
+        _ => Err(corrupted("unexpected violation type for consecutive legs")),
     }
 }

@@ -65,7 +65,7 @@ impl EntryLocation {
     /// Reads the entry from the log.
     fn read(&self, feed: &dyn Feed) -> Result<CommittedEntry> {
         let entry = feed.entry(self.shard, self.index)?;
-        entry.ok_or_else(|| corrupted("changes name an entry that is not in the log"))
+        entry.ok_or_else(|| corrupted("the change index refers to an entry that is not in the log"))
     }
 }
 

@@ -48,7 +48,7 @@ impl Record {
 }
 
 fn missing_event() -> StoreError {
-    corrupted("a history names an event that is not in the log")
+    corrupted("a history refers to an event that is not in the log")
 }
 
 /// Returns the events of `rows` in row order, each with the index of its row. Adjacent history rows can point anywhere

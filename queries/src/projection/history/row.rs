@@ -60,11 +60,11 @@ impl Row {
         let timestamp = Timestamp(fields.uint8()?);
         let shard = ShardId(u16::from_be_bytes(fields.array()?));
         let position = Position::from_i64(i64::from_be_bytes(fields.array()?))
-            .ok_or_else(|| corrupted("not a position"))?;
+            .ok_or_else(|| corrupted("invalid log position"))?;
         let legs = match value {
             [] => None,
             events => {
-                let events = events.try_into().map_err(|_| corrupted("not a row of a history"))?;
+                let events = events.try_into().map_err(|_| corrupted("invalid history row"))?;
                 usize::try_from(u32::from_be_bytes(events)).ok()
             }
         };

@@ -89,7 +89,7 @@ impl Subject {
             table::ROTATION_HISTORY => Self::Rotation(RotationId(fields.uuid()?)),
             table::LEG_HISTORY => Self::Leg(LegId(fields.uuid()?)),
             table::FILING_HISTORY => Self::Filing(fields.flight()?),
-            _ => return Err(corrupted("not a subject")),
+            _ => return Err(corrupted("invalid history subject")),
         })
     }
 }

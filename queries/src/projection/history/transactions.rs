@@ -84,7 +84,7 @@ impl TransactionRow {
             value = value.uint8(legs).uint8(rotations).uint8(airplanes).uint8(airports);
             // Encode the metadata as a log entry without events.
             let mut entry = EntryBuilder::new();
-            entry.metadata(metadata).expect("it was in an entry");
+            entry.metadata(metadata).expect("the metadata was decoded from a valid entry");
             value = value.bytes(&entry.finish(self.timestamp, 0));
         }
         rows.put(key(id), &value);

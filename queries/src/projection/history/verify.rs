@@ -34,7 +34,7 @@ pub(crate) fn verify(
             if newest(claims) != Some((row.owner, row.claimed, row.leg))
                 || claims.len() != 1 + usize::try_from(row.rivals).unwrap_or(usize::MAX)
             {
-                differs(format!("leg {} is not what its history says", row.leg.id));
+                differs(format!("leg {} does not match its history", row.leg.id));
             }
         }
     }
@@ -68,7 +68,7 @@ pub(crate) fn verify(
     }
     for (subject, now) in &others {
         if then.get(subject) != Some(now) {
-            differs(format!("{subject} is not what its history says"));
+            differs(format!("{subject} does not match its history"));
         }
     }
     Ok(())

@@ -154,7 +154,9 @@ pub(crate) fn changes_after(
                 }
             }
             if indexes.len() == left {
-                return Err(corrupted("changes name an entry that is not in the log"));
+                return Err(corrupted(
+                    "the change index refers to an entry that is not in the log",
+                ));
             }
         }
     }

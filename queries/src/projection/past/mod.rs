@@ -62,13 +62,13 @@ pub enum PastError {
     #[error("stopped")]
     Stopped,
     /// The replayed store exceeds the disk space allowed for time travel.
-    #[error("the schedule as of that instant takes more than {bytes_max} bytes")]
+    #[error("the schedule as of that point in time exceeds {bytes_max} bytes")]
     TooLarge {
         /// The limit, in bytes.
         bytes_max: u64,
     },
     /// Free disk space has fallen to the database's reserve.
-    #[error("the schedule as of that instant takes more than the disk has free")]
+    #[error("the schedule as of that point in time exceeds the free disk space")]
     DiskFull,
     /// A storage operation failed.
     #[error(transparent)]

@@ -88,7 +88,7 @@ fn too_large() -> SqlError {
     let message = "the change is too large to compute its effect on violations";
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
         .with_detail(format!("The change has more than {EVENTS_MAX} events."))
-        .with_hint("Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a moment before it.")
+        .with_hint("Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a time just before the change.")
 }
 
 /// Reads the schedule as it was immediately before and after a change.

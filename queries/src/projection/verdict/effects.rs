@@ -114,7 +114,7 @@ pub(crate) struct SideContext<'a> {
 impl FindingContext for SideContext<'_> {
     fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)> {
         let state = self.ids.binary_search(&leg).ok().and_then(|at| self.states[at][self.side]);
-        let state = state.ok_or_else(|| corrupted("a violation names no leg"))?;
+        let state = state.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
         Ok((state.designator, state.rotation))
     }
 

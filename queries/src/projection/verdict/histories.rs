@@ -73,7 +73,7 @@ impl HistoryEvent {
 }
 
 fn missing_event() -> rotabase_engine::db::StoreError {
-    corrupted("a history names an event that is not in the log")
+    corrupted("a history refers to an event that is not in the log")
 }
 
 /// A callback that receives events grouped by subject, each subject's in chronological order.

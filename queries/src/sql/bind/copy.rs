@@ -39,7 +39,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         if !is_ssim && options.ssim != SsimLoad::default() {
-            let message = "HORIZON, REPLACE, OVERWRITE and STRICT are options of COPY ssim";
+            let message = "HORIZON, REPLACE, OVERWRITE and STRICT can only be used with COPY ssim";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         match &node.subject {
@@ -62,7 +62,7 @@ impl Binder<'_> {
                                 | ast::SetExpr::Update(_)
                                 | ast::SetExpr::Delete(_)
                         ) {
-                            return Err(unsupported("COPY of a writing statement"));
+                            return Err(unsupported("COPY of a data-modifying statement"));
                         }
                         self.with.expect(WithContext::Copy);
                         let plan = self.bind_query(query, true)?;
@@ -78,7 +78,7 @@ impl Binder<'_> {
                         resolve_force_columns(&mut options, node, &names, "query result")?;
                         CopySource::Subscribe(subscribe)
                     }
-                    _ => return Err(unsupported("COPY of a writing statement")),
+                    _ => return Err(unsupported("COPY of a data-modifying statement")),
                 };
                 Ok(Bound::CopyTo(CopyTo { source, options }))
             }
@@ -115,13 +115,14 @@ impl Binder<'_> {
             PseudoTable::Ssim => {
                 let ssim = std::mem::take(&mut options.ssim);
                 if !columns.is_empty() || options != CopyOptions::default() {
-                    let message = "COPY ssim takes no columns and no options of other formats";
+                    let message =
+                        "COPY ssim does not accept a column list or options of other formats";
                     return Err(SqlError::unsupported(message)
-                        .with_hint("Its options are HORIZON, REPLACE, OVERWRITE and STRICT.")
+                        .with_hint("Valid options are HORIZON, REPLACE, OVERWRITE and STRICT.")
                         .at(self.text.at_name(name)));
                 }
                 if !node.from && ssim != SsimLoad::default() {
-                    let message = "COPY ssim TO takes no options";
+                    let message = "COPY ssim TO does not accept options";
                     return Err(SqlError::unsupported(message).at(self.text.at_name(name)));
                 }
                 options.ssim = ssim;
@@ -214,7 +215,7 @@ impl Binder<'_> {
     fn bind_ssim_filter(&mut self, predicate: &ast::Expr) -> Result<Expr> {
         let legs = self.catalog.find(None, "legs", &self.settings.search_path);
         let Some(Entry::Relation(legs)) = legs else {
-            return Err(SqlError::internal("there is a table of legs"));
+            return Err(SqlError::internal("table legs is missing from the catalog"));
         };
         let level = Level::new(Namespace::of(NamedRelation::of_relation(legs)), Clause::CopyWhere);
         let (bound, _) =
@@ -230,9 +231,9 @@ impl Binder<'_> {
     fn check_options(&self, name: &ast::ObjectName, options: &CopyOptions) -> Result<()> {
         if options.ssim != SsimLoad::default() {
             let message =
-                format!("COPY {name} does not take HORIZON, REPLACE, OVERWRITE or STRICT");
+                format!("COPY {name} does not accept HORIZON, REPLACE, OVERWRITE or STRICT");
             return Err(SqlError::unsupported(message)
-                .with_hint("COPY ssim does.")
+                .with_hint("These options apply only to COPY ssim.")
                 .at(self.text.at_name(name)));
         }
         let table = name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
@@ -242,8 +243,8 @@ impl Binder<'_> {
         if offered || options.on_conflict == CopyConflict::Refuse {
             return Ok(());
         }
-        Err(SqlError::unsupported(format!("COPY {name} does not take ON_CONFLICT"))
-            .with_hint("COPY of airports, airplanes, rotations and legs does.")
+        Err(SqlError::unsupported(format!("COPY {name} does not accept ON_CONFLICT"))
+            .with_hint("ON_CONFLICT applies only to airports, airplanes, rotations and legs.")
             .at(self.text.at_name(name)))
     }
 

@@ -118,7 +118,7 @@ impl Binder<'_> {
             }
             ObjectClass::Extension => {
                 Err(SqlError::unsupported(format!("extension \"{own}\" is not available"))
-                    .with_hint("The functions that there are, are built in."))
+                    .with_hint("All available functions are built in."))
             }
             ObjectClass::Relation | ObjectClass::Type => {
                 if !self.catalog.has_schema(target) {

@@ -35,25 +35,27 @@ const COLUMNS: &[(&[&str], &str)] = &[
             "tail_number",
             "registration",
         ],
-        "Airplanes have their \"registration\" in \"airplanes\", and what they fly is in \"airplane_rotations\".",
+        "Registrations are in the column \"registration\" of \"airplanes\", and assignments are in \
+         \"airplane_rotations\".",
     ),
     (
         &["flight", "flight_id", "flight_no", "flight_designator", "designator"],
-        "A flight is the \"carrier\", \"flight_number\" and \"suffix\" of \"legs\".",
+        "A flight is identified by the columns \"carrier\", \"flight_number\" and \"suffix\" of \"legs\".",
     ),
     (&["rotation", "rotation_name"], ROTATION_NAMES),
     (
         &["airport_id", "airport", "station", "origin", "destination"],
-        "Airports are the \"departure_airport\" and \"arrival_airport\" of \"legs\", by the \"code\" of \"airports\".",
+        "The columns \"departure_airport\" and \"arrival_airport\" of \"legs\" refer to the column \"code\" of \
+         \"airports\".",
     ),
     (
         &["std", "sta", "etd", "eta", "departure", "arrival"],
-        "Times are the \"departure_time\" and \"arrival_time\" of \"legs\".",
+        "Times are in the columns \"departure_time\" and \"arrival_time\" of \"legs\".",
     ),
 ];
 
-const LEG_NAMES: &str = "Flights have their names in \"legs\": \"carrier\", \"flight_number\", \"suffix\" and \"day_of_origin\".";
-const ROTATION_NAMES: &str = "Rotations have their names in the column \"name\" of \"rotations\".";
+const LEG_NAMES: &str = "Flights are identified by columns of \"legs\": \"carrier\", \"flight_number\", \"suffix\" and \"day_of_origin\".";
+const ROTATION_NAMES: &str = "Rotation names are in the column \"name\" of \"rotations\".";
 
 /// Returns a hint for an unknown relation name: the likely intended relation, or else a list of the main tables.
 pub(super) fn relation_hint(
@@ -107,7 +109,7 @@ pub(super) fn relation_hint(
             let there = tables.filter(|table| catalog.find(Some(PUBLIC), table, &[]).is_some());
             let there: Vec<&str> = there.collect();
             let (last, others) = there.split_last()?;
-            Some(format!("There are {} and {last}, among others.", others.join(", ")))
+            Some(format!("Available relations include {} and {last}.", others.join(", ")))
         }
     }
 }

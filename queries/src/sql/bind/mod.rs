@@ -302,7 +302,7 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
         }
     }
-    debug_assert!(source.text.contains(&node.text), "a view keeps the text that was sent");
+    debug_assert!(source.text.contains(&node.text), "a view stores its original query text");
     let view = View {
         oid: 0,
         schema,

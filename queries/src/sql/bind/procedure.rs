@@ -26,7 +26,7 @@ impl Binder<'_> {
         if arguments.iter().any(has_subquery) {
             let message = "cannot use subquery in CALL argument";
             return Err(SqlError::unsupported(message)
-                .with_hint("Look the value up before, and pass it as a parameter.")
+                .with_hint("Query the value first, and pass it as a parameter.")
                 .at(name.position));
         }
         let parameters = self.parameters.finish()?;

@@ -225,7 +225,7 @@ fn on_conflict(cursor: &mut TokenCursor<'_>) -> Result<CopyConflict> {
         "update" => Ok(CopyConflict::Update),
         "ignore" => Ok(CopyConflict::Ignore),
         _ => Err(invalid(format!("COPY ON_CONFLICT \"{action}\" not recognized"))
-            .with_hint("It is update or ignore.")
+            .with_hint("Valid values are update and ignore.")
             .at(position)),
     }
 }

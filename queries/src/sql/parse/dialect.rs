@@ -449,5 +449,5 @@ fn parse_chain(
         }
         operands = halved;
     }
-    Ok(operands.pop().expect("there was a first operand"))
+    Ok(operands.pop().expect("the list has at least one operand"))
 }

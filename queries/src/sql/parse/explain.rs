@@ -20,7 +20,7 @@ pub(crate) fn explain(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
         ) => {}
         None if cursor.peek() == Some(&Token::LParen) => {}
         Some("create" | "refresh") => {
-            return Err(cursor.unsupported("EXPLAIN of a definition is not supported"));
+            return Err(cursor.unsupported("EXPLAIN of a DDL statement is not supported"));
         }
         _ => return Err(cursor.error()),
     }

@@ -207,7 +207,7 @@ fn with_parser<T>(
         budget.note_work(steps);
         budget.check_interrupt()?;
         return Err(too_complex(
-            "The statement nests too many constructs that the parser has to read twice.",
+            "The statement nests too many constructs that require parser backtracking.",
         ));
     }
     let parsed = parsed.map_err(|error| parser_error(&error, &parser, positions))?;

@@ -51,7 +51,7 @@ const CONSTRUCTS: &[(&str, &str, Option<&str>)] = &[
     ("fetch first/next ^(/+/-", "an expression in FETCH FIRST", Some("Use LIMIT.")),
     ("for ^read only", "FOR READ ONLY", Some("Omit it: it has no effect.")),
     ("for no? key? update/share ... ^fetch", "FETCH after a locking clause", Some("Write the locking clause last.")),
-    ("where current ^of NAME", "WHERE CURRENT OF", Some("Name the row by its primary key.")),
+    ("where current ^of NAME", "WHERE CURRENT OF", Some("Identify the row by its primary key.")),
     ("on conflict ( ... ^(/collate", "an index expression in ON CONFLICT", Some("List the columns of the key.")),
     ("on conflict ( ... NAME ^NAME", "an operator class in ON CONFLICT", Some("List the columns of the key.")),
     ("on conflict GROUP ^where", "an index predicate in ON CONFLICT", Some("Omit it: no index is partial.")),

@@ -31,7 +31,7 @@ pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Resu
         cursor.expect_token(&Token::RParen)?;
     }
     if cursor.is_word("with") {
-        return Err(cursor.unsupported("options of a view are not supported"));
+        return Err(cursor.unsupported("view options are not supported"));
     }
     cursor.expect("as")?;
     let text = source.text[cursor.byte()..source.range.end].to_owned();
@@ -69,7 +69,7 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         }
         "lock" => {
             return cursor.unsupported("LOCK TABLE is not supported").with_hint(
-                "Add a condition on the column \"version\" to the writing statement instead.",
+                "Add a condition on the column \"version\" to the UPDATE or DELETE instead.",
             );
         }
         "create" | "alter" | "drop" => {

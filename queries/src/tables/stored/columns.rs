@@ -169,7 +169,7 @@ impl<T: Table> TableColumns<T> {
             values.clear();
             values.extend(by.iter().map(|column| column.datum(row)));
             if !column.push(&versions.of(T::aggregate(&values)?)?) {
-                return Err(corrupted("not a version"));
+                return Err(corrupted("invalid version"));
             }
         }
         Ok(column)
@@ -245,7 +245,7 @@ impl Gathering {
 /// Returns a column that must have been loaded.
 fn known(rows: &ChunkRows, column: usize) -> rows::Result<&Arc<Column>> {
     let column = rows.columns.get(column).and_then(Option::as_ref);
-    column.ok_or_else(|| corrupted("a column that was asked for is not there"))
+    column.ok_or_else(|| corrupted("a requested column is missing"))
 }
 
 /// Replaces the rows with the ascending ids `changed` by their versions in `found`. Ids missing from `found` are
@@ -287,5 +287,5 @@ fn key<T: Table>(number: u128) -> Key {
 /// Returns the 128-bit id that follows a key's prefix byte.
 fn number(key: &[u8]) -> rows::Result<u128> {
     let number = key.get(1..).and_then(|number| number.try_into().ok());
-    number.map(u128::from_be_bytes).ok_or_else(|| corrupted("not a key of 16 bytes"))
+    number.map(u128::from_be_bytes).ok_or_else(|| corrupted("key is not 16 bytes long"))
 }

@@ -492,7 +492,7 @@ impl<T: Table> TableScan<T> {
         let keys = std::mem::take(&mut self.keys);
         for key in &keys {
             if !self.read_row(key, out)? {
-                return Err(corrupted("an index names no row"));
+                return Err(corrupted("an index refers to a missing row"));
             }
         }
         self.keys = keys;
@@ -613,7 +613,7 @@ impl Versions {
 
 /// Returns the error for a column number that the relation does not have.
 pub(super) fn no_column(column: usize) -> StoreError {
-    corrupted(&format!("column {column} is not of this relation"))
+    corrupted(&format!("column {column} does not belong to this relation"))
 }
 
 /// Returns the 16-byte id at the end of a key.

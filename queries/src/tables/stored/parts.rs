@@ -115,7 +115,8 @@ impl Drop for Parts {
 fn split_range(range: Range, parts: u64) -> VecDeque<Range> {
     let table = range.from[0];
     let place = |part: u64| {
-        let start = u16::try_from(part * (1 << 16) / parts).expect("below the number of parts");
+        let start = u16::try_from(part * (1 << 16) / parts)
+            .expect("the part number is below the number of parts");
         Key::table(table).bytes(&start.to_be_bytes())
     };
     let Range { mut from, to } = range;

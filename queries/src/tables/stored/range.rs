@@ -98,7 +98,7 @@ impl KeyPart {
             (Self::Uuid, Datum::Uuid(id)) => (key.uuid(*id), Ordering::Equal),
             (part, value) => {
                 return Err(SqlError::internal(format!(
-                    "{value:?} is no bound for a key of {part:?}"
+                    "{value:?} is not a valid bound for key part {part:?}"
                 )));
             }
         })

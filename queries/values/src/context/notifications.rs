@@ -72,6 +72,6 @@ fn check(channel: &str, payload: &str) -> Result<()> {
 /// Returns the error for exceeding [`REQUESTED_NOTIFICATIONS_MAX`].
 pub fn too_many() -> SqlError {
     let message =
-        format!("a transaction can send {REQUESTED_NOTIFICATIONS_MAX} notifications at most");
+        format!("a transaction can send at most {REQUESTED_NOTIFICATIONS_MAX} notifications");
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
 }

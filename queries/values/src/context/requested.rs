@@ -11,9 +11,9 @@ pub const SETTINGS_BYTES_MAX: usize = 128 << 10;
 
 /// Returns the error for exceeding [`SETTINGS_BYTES_MAX`].
 pub fn settings_too_long() -> SqlError {
-    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the settings of the session are too long")
+    SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "the session's settings are too large")
         .with_detail(format!(
-            "Their names and values take at most {SETTINGS_BYTES_MAX} bytes together."
+            "Setting names and values can total at most {SETTINGS_BYTES_MAX} bytes."
         ))
 }
 
@@ -43,7 +43,7 @@ impl RequestedSettings {
             return Ok(());
         }
         let message =
-            format!("a statement can change settings {REQUESTED_SETTINGS_MAX} times at most");
+            format!("a statement can change settings at most {REQUESTED_SETTINGS_MAX} times");
         Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message))
     }
 

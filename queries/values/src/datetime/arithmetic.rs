@@ -156,7 +156,11 @@ fn rounded(value: f64) -> f64 {
     (value * 1e6).round_ties_even() / 1e6
 }
 
-#[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "checked before")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_possible_truncation,
+    reason = "the range is checked before the cast"
+)]
 fn to_i32(value: f64) -> Result<i32> {
     if value.is_nan() || value > f64::from(i32::MAX) || value < f64::from(i32::MIN) {
         return Err(interval::out_of_range());
@@ -164,7 +168,11 @@ fn to_i32(value: f64) -> Result<i32> {
     Ok(value as i32)
 }
 
-#[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "checked before")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_possible_truncation,
+    reason = "the range is checked before the cast"
+)]
 fn to_i64(value: f64) -> Result<i64> {
     if value.is_nan()
         || !(-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&value)
@@ -174,7 +182,11 @@ fn to_i64(value: f64) -> Result<i64> {
     Ok(value as i64)
 }
 
-#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "as C converts")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "rounds like PostgreSQL's C cast"
+)]
 fn to_f64(value: i64) -> f64 {
     value as f64
 }

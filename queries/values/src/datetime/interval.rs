@@ -133,7 +133,11 @@ impl Sum {
     }
 }
 
-#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "as C converts")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "rounds like PostgreSQL's C cast"
+)]
 fn to_f64(value: i64) -> f64 {
     value as f64
 }

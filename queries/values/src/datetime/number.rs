@@ -53,7 +53,7 @@ pub(super) fn part_of_day(text: &str) -> Result<i64, ParseError> {
 #[expect(
     clippy::as_conversions,
     clippy::cast_possible_truncation,
-    reason = "saturates, as it should"
+    reason = "saturation is intended"
 )]
 pub(super) fn to_i64(value: f64) -> i64 {
     value as i64

@@ -16,7 +16,7 @@ use crate::{Datum, Interval};
 
 /// The output format of dates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum DateForm {
     #[default]
     Iso,
@@ -27,7 +27,7 @@ pub enum DateForm {
 
 /// The order of day, month and year in input, and in some output formats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum DateOrder {
     #[default]
     Mdy,
@@ -46,7 +46,7 @@ pub struct DateStyle {
 
 /// `IntervalStyle`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are PostgreSQL's")]
+#[allow(missing_docs, reason = "the names match PostgreSQL's")]
 pub enum IntervalStyle {
     #[default]
     Postgres,

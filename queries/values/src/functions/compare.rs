@@ -17,7 +17,7 @@ pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 /// Compares two arguments with `order` and applies `test` to the result.
 #[inline(always)]
-#[expect(clippy::inline_always, reason = "the order has to become part of each function")]
+#[expect(clippy::inline_always, reason = "inlining specializes each caller for its comparison")]
 fn by(arguments: &[Datum], order: CompareFn, test: fn(Ordering) -> bool) -> Result<Datum> {
     match arguments {
         [left, right] => Ok(Datum::Bool(test(order(left, right)))),

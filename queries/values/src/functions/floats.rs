@@ -94,7 +94,11 @@ fn to_float4(value: f64) -> Result<Datum> {
 }
 
 /// Rounds half to even and checks that the result fits the integer type `ty`.
-#[expect(clippy::as_conversions, clippy::cast_possible_truncation, reason = "checked before")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_possible_truncation,
+    reason = "the range is checked before the cast"
+)]
 fn to_integer(value: f64, ty: PgType) -> Result<i64> {
     let limit = match ty {
         Int2 => 32_768.0,
@@ -304,7 +308,11 @@ fn smaller(a: f64, b: f64) -> f64 {
 }
 
 /// Maps random bits to a float that is at least 0 and less than 1.
-#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "53 bits fit")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "a 53-bit integer is exact in f64"
+)]
 fn random(bits: u64) -> f64 {
     (bits >> 11) as f64 / (1_u64 << 53) as f64
 }

@@ -96,14 +96,14 @@ pub struct SetFunction {
     /// Whether a null argument gives no rows without a call.
     pub strict: bool,
     /// The implementation, which returns an iterator over the rows.
-    #[allow(clippy::type_complexity, reason = "said once, here")]
+    #[allow(clippy::type_complexity, reason = "the type appears only here")]
     pub call:
         fn(&EvalContext, &[Datum]) -> Result<Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>>,
 }
 
 /// Identifies a built-in window function. The executor's window operator implements them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names are SQL's")]
+#[allow(missing_docs, reason = "the names match the SQL keywords")]
 pub enum WindowKind {
     RowNumber,
     Rank,

@@ -26,7 +26,7 @@ fn joined(texts: [&str; 2]) -> Datum {
     for text in texts {
         bytes.extend_from_slice(text.as_bytes());
     }
-    Datum::text(str::from_utf8(&bytes).expect("texts make a text"))
+    Datum::text(str::from_utf8(&bytes).expect("concatenated UTF-8 strings are valid UTF-8"))
 }
 
 /// Converts a count to an `integer` datum, saturating on overflow.

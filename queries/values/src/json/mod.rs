@@ -105,7 +105,7 @@ pub fn normalize(value: Jsonb) -> Jsonb {
 pub fn to_text(value: &Jsonb) -> String {
     let mut out = Vec::new();
     write(value, &mut out);
-    String::from_utf8(out).expect("written from strings")
+    String::from_utf8(out).expect("the buffer was written from strings")
 }
 
 /// Writes a quoted and escaped JSON string.

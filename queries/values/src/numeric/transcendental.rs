@@ -35,13 +35,17 @@ fn invalid(state: SqlState, message: &str) -> SqlError {
 #[expect(
     clippy::as_conversions,
     clippy::cast_possible_truncation,
-    reason = "saturates, as it should"
+    reason = "saturation is intended"
 )]
 fn cut(value: f64) -> i64 {
     value as i64
 }
 
-#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "an estimate")]
+#[expect(
+    clippy::as_conversions,
+    clippy::cast_precision_loss,
+    reason = "an estimate needs no exact digits"
+)]
 fn float(value: i64) -> f64 {
     value as f64
 }

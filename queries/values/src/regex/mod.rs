@@ -40,7 +40,7 @@ thread_local! {
 
 /// The matching options, each documented with its flag letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a letter of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent option letter")]
 pub(crate) struct Options {
     /// `i`: case-insensitive matching.
     ignore_case: bool,
@@ -97,9 +97,13 @@ impl Options {
             'x' => self.expanded = true,
             't' => self.expanded = false,
             'q' => self.literal = true,
-            'b' => return Err(SqlError::unsupported("basic regular expressions are not offered")),
+            'b' => {
+                return Err(SqlError::unsupported("basic regular expressions are not supported"));
+            }
             'e' => {
-                return Err(SqlError::unsupported("extended regular expressions are not offered"));
+                return Err(SqlError::unsupported(
+                    "extended regular expressions are not supported",
+                ));
             }
             _ => {
                 let message = format!("invalid regular expression option: \"{letter}\"");

@@ -43,7 +43,7 @@ pub(super) enum Kind {
 
 /// The properties of an expression that determine whether it must be split into subexpressions.
 #[derive(Clone, Copy, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "four independent facts")]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent property")]
 struct Traits {
     /// Whether the expression is non-greedy, or `None` if it has no preference.
     shorter: Option<bool>,

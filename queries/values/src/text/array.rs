@@ -20,7 +20,7 @@ pub const ELEMENTS_MAX: usize = VALUE_BYTES_MAX / size_of::<Datum>();
 /// Parses an array literal.
 pub(super) fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
     let element =
-        ty.element().ok_or_else(|| SqlError::internal(format!("{ty} is no array type")))?;
+        ty.element().ok_or_else(|| SqlError::internal(format!("{ty} is not an array type")))?;
     let mut reader = Reader { text, bytes: text.as_bytes(), at: 0, element, context };
     let bounds = reader.bounds()?;
     let mut shape = Shape::default();

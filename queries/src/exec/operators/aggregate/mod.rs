@@ -171,7 +171,10 @@ impl Aggregate {
                 None => self.input.next(env)?,
             };
             let Some(batch) = batch else { break };
-            debug_assert_eq!(batch.width, self.input_width, "parts hold input rows");
+            debug_assert_eq!(
+                batch.width, self.input_width,
+                "spilled partitions contain input rows"
+            );
             env.check()?;
             for row in batch.iter() {
                 key.clear();

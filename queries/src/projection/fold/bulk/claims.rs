@@ -122,7 +122,7 @@ impl Claims {
 
     /// Returns the visible row with its rival count, as it is stored.
     fn row(&self) -> Option<LegRow> {
-        let rivals = u32::try_from(self.rivals.len()).expect("few claim one leg");
+        let rivals = u32::try_from(self.rivals.len()).expect("fewer than 2^32 legs share an id");
         self.shown.map(|shown| LegRow { rivals, ..shown })
     }
 }

@@ -146,7 +146,7 @@ impl<'s> DesignatorRows<'s> {
                 run.put(&comes.key, &Sharing::One(comes.leg).encode());
             }
             (before, come) if come.iter().all(|it| it.has_it) => {
-                let more = u64::try_from(come.len()).expect("a usize fits 64 bits");
+                let more = u64::try_from(come.len()).expect("usize fits in u64");
                 let (alone, legs) = match before {
                     None => (None, more),
                     Some(Sharing::One(leg)) => (Some(leg), more + 1),
@@ -188,7 +188,7 @@ fn sharing_of(
     let keys: Vec<Key> = designators.iter().map(|key| Key::from(&key[..])).collect();
     let mut number = 0..;
     rows.get_all(&keys, &mut |_, value| {
-        let number = number.next().expect("there is no end");
+        let number = number.next().expect("the counter is unbounded");
         stored.extend(value.map(Sharing::decode).transpose()?.map(|sharing| (number, sharing)));
         Ok(())
     })?;

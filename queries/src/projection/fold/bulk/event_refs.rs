@@ -55,7 +55,7 @@ impl EventRefs {
 
     /// Adds a reference to event `ordinal` of entry `entry`.
     pub(super) fn push(&mut self, subject: Uuid, entry: usize, ordinal: usize) {
-        let entry = u32::try_from(entry).expect("fewer entries than bytes");
+        let entry = u32::try_from(entry).expect("the entry number fits in u32");
         let ordinal = u32::try_from(ordinal).expect("below ENTRY_EVENTS_MAX");
         self.0.push(EventRef { subject: subject.as_u64_pair(), entry, ordinal });
     }

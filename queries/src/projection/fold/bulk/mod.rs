@@ -205,7 +205,7 @@ fn owner_of(aggregate: &AggregateId) -> Result<LegOwner> {
         AggregateId::Flight(flight) => Ok(LegOwner::Flight(*flight)),
         AggregateId::Rotation(rotation) => Ok(LegOwner::Rotation(*rotation)),
         AggregateId::Airport(_) | AggregateId::Airplane(_) => {
-            Err(corrupted("an event of a leg belongs to no owner of legs"))
+            Err(corrupted("a leg event belongs to neither a rotation nor a flight"))
         }
     }
 }

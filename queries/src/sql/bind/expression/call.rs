@@ -66,7 +66,7 @@ impl Binder<'_> {
         let unsuitable =
             function.uses_odbc_syntax || !matches!(function.parameters, FunctionArguments::None);
         if unsuitable || function.null_treatment.is_some() {
-            return Err(unsupported("this form of a call").at(name.position));
+            return Err(unsupported("this function call syntax").at(name.position));
         }
         let list = match &function.args {
             FunctionArguments::List(list) => list,

@@ -220,7 +220,7 @@ impl Binder<'_> {
                     || json_path.is_some()
                     || !index_hints.is_empty()
                 {
-                    return Err(unsupported("this option of a table").at(self.text.at_name(name)));
+                    return Err(unsupported("this table option").at(self.text.at_name(name)));
                 }
                 let instant = version.as_ref().map(|it| self.bind_instant(it, name)).transpose()?;
                 match args {
@@ -281,7 +281,7 @@ impl Binder<'_> {
                 let message =
                     format!("FOR SYSTEM_TIME is not supported for WITH query \"{}\"", only.value);
                 return Err(SqlError::unsupported(message)
-                    .with_hint("Put it behind the tables in the WITH query.")
+                    .with_hint("Put FOR SYSTEM_TIME after the table names inside the WITH query.")
                     .at(self.text.at_name(name)));
             }
             return self.finish(plan, relation, alias);
@@ -345,7 +345,7 @@ impl Binder<'_> {
     /// statement.
     fn bind_view(&mut self, view: &Arc<View>, instant: Option<&Arc<Instant>>) -> Result<Plan> {
         if self.view.depth >= VIEW_DEPTH_MAX {
-            return Err(too_complex(format!("Views may use views {VIEW_DEPTH_MAX} deep.")));
+            return Err(too_complex(format!("Views may be nested {VIEW_DEPTH_MAX} levels deep.")));
         }
         self.budget.expand_view(view.query.len())?;
         let mut statements = parse_within(&view.query, self.budget)?;

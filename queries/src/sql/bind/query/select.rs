@@ -77,9 +77,8 @@ impl Binder<'_> {
             let spec = match window {
                 NamedWindowExpr::WindowSpec(spec) => spec.clone(),
                 NamedWindowExpr::NamedWindow(name) => {
-                    return Err(
-                        unsupported("a window that is another").at(self.text.at_ident(name))
-                    );
+                    return Err(unsupported("a window defined as another window's name")
+                        .at(self.text.at_ident(name)));
                 }
             };
             // A window can only copy an earlier one, which also rules out cycles.

@@ -20,7 +20,7 @@ impl Binder<'_> {
         name: &ast::ObjectName,
     ) -> Result<Arc<Instant>> {
         let TableVersion::ForSystemTimeAsOf(instant) = version else {
-            return Err(unsupported("this version of a table").at(self.text.at_name(name)));
+            return Err(unsupported("this table version clause").at(self.text.at_name(name)));
         };
         let instant = with_time_zone(instant);
         let position = self.text.at_expr(&instant).or_else(|| self.text.at_name(name));
@@ -57,7 +57,7 @@ impl Binder<'_> {
                     "FOR SYSTEM_TIME is not supported for relation \"{}\"",
                     relation.schema().name
                 );
-                let detail = "It describes the database as it is now.";
+                let detail = "The relation describes only the current state of the database.";
                 Err(SqlError::unsupported(message).with_detail(detail).at(self.text.at_name(name)))
             }
             // Either there is no clause, or it belongs to an enclosing view and this relation has no history. Read the

@@ -405,7 +405,7 @@ fn table_node(items: Vec<TableCall>, ordinality: bool) -> Result<PlanNode> {
                 let number = ordinality.then(|| Expr::Literal(Datum::Int8(1), PgType::Int8));
                 return Ok(PlanNode::Values(vec![std::iter::once(value).chain(number).collect()]));
             }
-            TableCall::Value(_) => return Err(unsupported("a function without rows in ROWS FROM")),
+            TableCall::Value(_) => return Err(unsupported("a scalar function in ROWS FROM")),
         }
     }
     Ok(PlanNode::FunctionScan { calls, ordinality })

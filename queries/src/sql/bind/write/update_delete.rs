@@ -137,7 +137,7 @@ impl Binder<'_> {
             [],
         ) = (&table.relation, table.joins.as_slice())
         else {
-            return Err(unsupported("this target of a writing statement"));
+            return Err(unsupported("this target of a data-modifying statement"));
         };
         let relation = self.writable(name, verb)?;
         let (plan, mut victim) = scan(&relation);

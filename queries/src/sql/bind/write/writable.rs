@@ -93,7 +93,7 @@ impl Binder<'_> {
 fn cannot_write(verb: &str, name: &str) -> SqlError {
     let message = format!("cannot {verb} view \"{name}\"");
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-        .with_detail(format!("Relation \"{name}\" can only be read."))
+        .with_detail(format!("Relation \"{name}\" is read-only."))
 }
 
 fn target(schema: &RelationSchema) -> Option<Target> {

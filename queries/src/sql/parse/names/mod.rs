@@ -68,7 +68,7 @@ enum Clause {
 
 /// The scanner's state at one bracket level.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a state of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent scanner state")]
 struct Level {
     clause: Clause,
     /// Whether an operand, or a table in `FROM`, has just ended.

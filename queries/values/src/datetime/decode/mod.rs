@@ -110,7 +110,10 @@ enum Offset {
 
 type Step<T = ()> = Result<T, ParseError>;
 
-#[expect(clippy::struct_excessive_bools, reason = "each says one thing about the date")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each flag is an independent property of the date"
+)]
 pub(super) struct Decoder<'a> {
     context: &'a ReadContext<'a>,
     /// Whether the target type is `time` or `timetz`.

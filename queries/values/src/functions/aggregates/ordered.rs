@@ -74,7 +74,7 @@ fn between(low: &Datum, high: &Datum, part: f64) -> Result<Datum> {
     clippy::as_conversions,
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "a place among the values, or saturated"
+    reason = "the result is an index into the values, or saturates"
 )]
 fn place_of(value: f64) -> usize {
     value as usize

@@ -110,7 +110,7 @@ fn shift_factor(picture: &Picture) -> f64 {
 #[expect(
     clippy::as_conversions,
     clippy::cast_possible_truncation,
-    reason = "in range, or the value that C gives"
+    reason = "the value is in range, or the cast matches PostgreSQL's"
 )]
 fn to_int4(value: f64) -> i32 {
     let fits = value >= f64::from(i32::MIN) && value <= f64::from(i32::MAX);
