@@ -40,10 +40,8 @@ const BOARDS: u32 = 50;
 
 /// Runs all console benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
-    report.define(
-        "console",
-        "a board of 40 lines in Chromium without a graphics card; opened anew in each round",
-    );
+    report
+        .define("console", "a board of 40 rows in Chromium without a GPU, reopened in each round");
     let bench = Bench::new(server);
     bench.opening(options, report);
     for question in QUESTIONS {
@@ -106,10 +104,10 @@ impl<'a> Bench<'a> {
             files = times;
         }
         report.cost("first paint", "ms", painted, None);
-        report.cost("bars to be seen", "ms", shown, None);
+        report.cost("first bars visible", "ms", shown, None);
         report.cost("files of the board", "", vec![float(&files[2])], None);
         report.cost("  compressed", "kB", vec![float(&files[3]) / 1e3], None);
-        report.cost("  the second time", "kB", vec![float(&files[4]) / 1e3], None);
+        report.cost("  on the second load", "kB", vec![float(&files[4]) / 1e3], None);
     }
 
     /// Measures the server's response time for 40 lines spread over the fleet. Each round requests different lines,
@@ -142,8 +140,8 @@ impl<'a> Bench<'a> {
             }
         }
         report.cost(what, "ms", first, None);
-        report.cost("  the same lines again", "ms", again, None);
-        report.cost("  the answer", "kB", bytes, None);
+        report.cost("  the same rows again", "ms", again, None);
+        report.cost("  response size", "kB", bytes, None);
     }
 
     /// Measures the rendering time per frame and the frame interval while the view moves.
@@ -212,7 +210,7 @@ impl<'a> Bench<'a> {
                  {BOARD}.say('');
                  addEventListener('pointerup', () => window.dropped = {now}, {{ capture: true, once: true }});
                  window.saved = new Promise(done => new MutationObserver((_, observer) => {{
-                    if (said.textContent.includes('saved')) {{ observer.disconnect(); done({now}); }}
+                    if (said.textContent.includes('· saved')) {{ observer.disconnect(); done({now}); }}
                  }}).observe(said, {{ childList: true, characterData: true, subtree: true }})); return 0"
             ));
             // Alternate the direction, so that the leg returns to its original time.
@@ -229,9 +227,9 @@ impl<'a> Bench<'a> {
             tried.push(float(&times[2]));
             seen.push(float(&other.run("return seen")) - dropped);
         }
-        report.cost("a leg that is held: what the database says", "ms", tried, None);
-        report.cost("a drop until it is stored", "ms", stored, None);
-        report.cost("  until others see it", "ms", seen, None);
+        report.cost("dragged leg: preview from the database", "ms", tried, None);
+        report.cost("from drop to saved", "ms", stored, None);
+        report.cost("  until other users see it", "ms", seen, None);
     }
 
     /// Measures the frames, requests and memory of an idle board.
@@ -248,8 +246,8 @@ impl<'a> Bench<'a> {
         let did = self
             .browser
             .run("return [window.frames, performance.getEntriesByType('resource').length - asked]");
-        report.cost("frames of a board at rest, in 5 s", "", vec![float(&did[0])], None);
-        report.cost("  its questions", "", vec![float(&did[1])], None);
+        report.cost("frames of an idle board, in 5 s", "", vec![float(&did[0])], None);
+        report.cost("  its requests", "", vec![float(&did[1])], None);
         report.cost("memory of its tab", "MiB", vec![tab_mib(&self.browser)], None);
     }
 }
@@ -285,7 +283,7 @@ fn board(port: u16, key: &str, day: &str) -> TcpStream {
          Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
          Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
     )
-    .expect("it is sent");
+    .expect("the request is sent");
     let mut begins = [0; 12];
     socket.read_exact(&mut begins).expect("an answer");
     assert_eq!(&begins, b"HTTP/1.1 101");
@@ -295,7 +293,7 @@ fn board(port: u16, key: &str, day: &str) -> TcpStream {
 fn enter(server: &Server) -> Browser {
     let browser = Browser::start_sized(WINDOW.0, WINDOW.1);
     browser.open(&server.console().0);
-    browser.press("Go on as rotabase");
+    browser.press("Continue as rotabase");
     browser.wait("document.querySelector('nav')");
     browser
 }

@@ -64,7 +64,7 @@ pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<T
     let receipt = match &change.key {
         Some(key) if key.len() > KEY_BYTES_MAX => {
             return Err(Refusal::malformed(format!(
-                "the key of a change has at most {KEY_BYTES_MAX} bytes"
+                "the key of a change must not exceed {KEY_BYTES_MAX} bytes"
             )));
         }
         Some(key) => visit.login.receipts.of(key),

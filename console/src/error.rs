@@ -33,7 +33,11 @@ impl Refusal {
     /// Returns a 401 error for a request without a valid login.
     pub(crate) fn logged_out() -> Self {
         let state = SqlState::INVALID_AUTHORIZATION_SPECIFICATION;
-        Self::new(StatusCode::UNAUTHORIZED, state, "you are not logged in, or not any more")
+        Self::new(
+            StatusCode::UNAUTHORIZED,
+            state,
+            "you are not logged in, or your login has expired",
+        )
     }
 
     /// Adds a hint to the error.

@@ -51,7 +51,7 @@ pub(crate) fn condition(words: &[Word]) -> Result<Option<String>> {
     }
     if let Some(word) = words.iter().find(|word| !CONDITIONS.iter().any(|(it, _)| *it == word.kind))
     {
-        return Err(Refusal::malformed(format!("there is no filter \"{}\"", word.kind)));
+        return Err(Refusal::malformed(format!("unknown filter \"{}\"", word.kind)));
     }
     Ok(Some(kinds.join(" AND ")).filter(|condition| !condition.is_empty()))
 }

@@ -77,20 +77,21 @@ fn resolve_client(options: &ConsoleOptions, request: &mut Request) -> Result<()>
 
 fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     let peer = request.extensions().get::<Peer>();
-    let peer = peer.ok_or_else(|| Refusal::forbidden("nobody knows where this comes from"))?;
+    let peer =
+        peer.ok_or_else(|| Refusal::forbidden("could not determine the client's address"))?;
     let headers = request.headers();
     let host = text(headers, &header::HOST).unwrap_or_default();
     if !is_known(host, &options.hosts) {
-        let message = format!("this server is not called \"{host}\"");
+        let message = format!("host name \"{host}\" is not allowed");
         let hint = "Add the name to console_hosts, or use the server's address.";
         return Err(Refusal::forbidden(message).with_hint(hint));
     }
     let address = peer.address.ip();
     let is_plain = options.plain_networks.iter().any(|network| network.contains(address));
     if !(peer.is_encrypted || peer.is_local() || is_plain) {
-        let message = "the console is served to other machines through TLS only";
-        let hint = "Set tls_certificate and tls_key, or name this network in console_plain_networks. \
-            Behind a proxy that terminates TLS, set console_trusted_proxies and send X-Forwarded-Proto.";
+        let message = "the console requires TLS for remote clients";
+        let hint = "Set tls_certificate and tls_key, or add this network to console_plain_networks. Behind a proxy \
+                    that terminates TLS, set console_trusted_proxies and send X-Forwarded-Proto.";
         return Err(Refusal::forbidden(message).with_hint(hint));
     }
     let only_reads = matches!(*request.method(), Method::GET | Method::HEAD);
@@ -106,7 +107,7 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     if is_own {
         Ok(())
     } else {
-        Err(Refusal::forbidden("this does not come from a page of this console"))
+        Err(Refusal::forbidden("the request did not originate from a console page"))
     }
 }
 

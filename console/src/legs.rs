@@ -174,14 +174,14 @@ async fn read(
     parameters: &[Option<String>],
 ) -> Outcome<Vec<Vec<Datum>>> {
     let reply = session.run_text(sql, parameters, LEGS_MAX).await?.pop();
-    let reply = reply.ok_or_else(|| SqlError::internal("no rows of legs"))?;
+    let reply = reply.ok_or_else(|| SqlError::internal("the query for legs returned no result"))?;
     if reply.has_more {
-        let message = format!("there are more than {LEGS_MAX} legs there");
+        let message = format!("the requested range has more than {LEGS_MAX} legs");
         return Err(SqlError::new(
             rotabase_queries::error::SqlState::PROGRAM_LIMIT_EXCEEDED,
             message,
         )
-        .with_hint("Look at fewer days, or at fewer lines."));
+        .with_hint("Select fewer days or fewer aircraft."));
     }
     Ok(reply.rows)
 }
@@ -225,7 +225,7 @@ fn days(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<
     clippy::as_conversions,
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "it saturates"
+    reason = "the conversion saturates"
 )]
 fn whole(value: f64) -> u16 {
     value.round() as u16

@@ -67,7 +67,8 @@ fn read(
             _ => Vec::new(),
         };
         let rotations = session.run_text(ROTATIONS, &[], ROTATIONS_MAX).await?.pop();
-        let rotations = rotations.ok_or_else(|| SqlError::internal("no rows of rotations"))?;
+        let rotations = rotations
+            .ok_or_else(|| SqlError::internal("the query for rotations returned no result"))?;
         Ok(json!({
             "airports": rows(&ask(session, AIRPORTS, &[]).await?),
             "airplanes": rows(&ask(session, AIRPLANES, &[]).await?),

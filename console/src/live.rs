@@ -70,7 +70,7 @@ impl Live {
             let positions = told.clone();
             tokio::spawn(async move {
                 if let Err(error) = follow(&database, positions, &shared).await {
-                    tracing::warn!(%error, "could not follow the events for the console");
+                    tracing::warn!(%error, "could not subscribe to events for the console");
                     *shared.lock() = None;
                 }
             });

@@ -62,7 +62,9 @@ impl File {
     fn table(&self) -> Result<&'static str> {
         let name = self.table.as_deref().unwrap_or("legs");
         let table = TABLES.into_iter().find(|table| *table == name);
-        table.ok_or_else(|| Refusal::malformed(format!("there is no table \"{name}\" for files")))
+        table.ok_or_else(|| {
+            Refusal::malformed(format!("table \"{name}\" cannot be imported or exported"))
+        })
     }
 
     /// Returns the session settings for the COPY, which has no statement timeout.
@@ -99,9 +101,8 @@ impl File {
     fn unload_statement(&self) -> Result<String> {
         let words: Vec<Word> = match &self.filter {
             None => Vec::new(),
-            Some(text) => serde_json::from_str(text).map_err(|error| {
-                Refusal::malformed(format!("the filter cannot be read: {error}"))
-            })?,
+            Some(text) => serde_json::from_str(text)
+                .map_err(|error| Refusal::malformed(format!("invalid filter: {error}")))?,
         };
         let condition = condition(&words)?.map(|it| format!(" WHERE {it}")).unwrap_or_default();
         match self.format.as_str() {
@@ -118,7 +119,7 @@ impl File {
 }
 
 fn unknown_format(format: &str) -> Refusal {
-    Refusal::malformed(format!("there is no format \"{format}\": it is ssim or csv"))
+    Refusal::malformed(format!("unknown format \"{format}\": use ssim or csv"))
 }
 
 /// Imports a file, or previews the import.
@@ -128,7 +129,7 @@ pub(crate) async fn load(
     body: Body,
 ) -> Result<Told<Value>> {
     if file.into.as_deref().is_some_and(|into| into != "plan") {
-        return Err(SqlError::unsupported("there are no scenarios yet").into());
+        return Err(SqlError::unsupported("scenarios are not supported").into());
     }
     let (sql, preview) = (file.load_statement()?, file.preview);
     let told = visit
@@ -162,7 +163,7 @@ pub(crate) async fn copy(
             Ok(piece) => session.copy_piece(&piece).await?,
             Err(error) => {
                 session.copy_abort();
-                let message = format!("the file did not come to its end: {error}");
+                let message = format!("the upload was interrupted: {error}");
                 return Err(SqlError::new(SqlState::QUERY_CANCELED, message));
             }
         }

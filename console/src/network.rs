@@ -17,7 +17,7 @@ pub struct NetworkError(String);
 
 impl fmt::Display for NetworkError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\"{}\" is no network, as 10.0.0.0/8 is", self.0)
+        write!(f, "\"{}\" is not a valid network, such as 10.0.0.0/8", self.0)
     }
 }
 

@@ -39,7 +39,7 @@ impl Plan {
     /// Returns the session settings that select this version.
     pub(crate) fn settings(self) -> Result<BTreeMap<String, String>> {
         if self.scenario.is_some() {
-            return Err(SqlError::unsupported("there are no scenarios yet").into());
+            return Err(SqlError::unsupported("scenarios are not supported").into());
         }
         let mut settings = settings();
         settings.extend(self.as_of.map(|at| ("rotabase.as_of".to_owned(), at)));
@@ -133,7 +133,7 @@ impl Visit {
             result.map(|value| Told { value, position, notices })
         });
         let told = task.await.map_err(|error| {
-            let message = format!("the request could not be carried out: {error}");
+            let message = format!("could not execute the request: {error}");
             Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
         })?;
         cancel.0 = None;
@@ -217,7 +217,7 @@ pub(crate) async fn ask(
     parameters: &[Option<String>],
 ) -> std::result::Result<Reply, SqlError> {
     let mut replies = session.run_text(sql, parameters, usize::MAX).await?;
-    replies.pop().ok_or_else(|| SqlError::internal("a statement gave nothing"))
+    replies.pop().ok_or_else(|| SqlError::internal("a statement returned no result"))
 }
 
 async fn set(

@@ -208,7 +208,7 @@ export class Board extends EventTarget {
         if (id && !found) {
             const sql = 'SELECT rotation_id, extract(epoch FROM departure_time)::float8 FROM legs WHERE id = $1';
             const [row] = await this.remote.rows(sql, [id]);
-            if (!row) return this.say('This leg is not there any more.');
+            if (!row) return this.say('This leg no longer exists.');
             [rotation, time] = [row[0] ?? null, Number(row[1]) * 1e6];
         }
         this.goTo(found?.rotation ?? rotation, found?.departure ?? time);

@@ -56,7 +56,7 @@ export class Card {
         const { board } = this;
         const line = board.lineOf(leg);
         const rotation = leg.rotation === null ? null : board.schedule.rotations.get(leg.rotation);
-        const where = leg.rotation === null ? 'open leg' : [line?.registration, rotation?.name ?? 'no name'].filter(Boolean).join(' · ');
+        const where = leg.rotation === null ? 'unassigned leg' : [line?.registration, rotation?.name ?? 'unnamed'].filter(Boolean).join(' · ');
         const minutes = (leg.arrival - leg.departure) / MINUTE;
         return [
             make('h2', {}, titleOf(leg)),
@@ -89,14 +89,14 @@ export class Card {
     #stays(leg) {
         const { before, after } = staysOf(this.board, leg);
         const list = make('ul', { class: 'stays' });
-        if (before) list.append(this.#stay('Before', before, before.leg.to !== leg.from));
-        if (after) list.append(this.#stay('After', after, after.leg.from !== leg.to));
+        if (before) list.append(this.#stay('Inbound turn', before, before.leg.to !== leg.from));
+        if (after) list.append(this.#stay('Outbound turn', after, after.leg.from !== leg.to));
         const line = this.board.lineOf(leg);
         for (const { name } of line?.registration ? rotationsBeside(line, leg) : []) {
-            const text = `${KINDS.airplane.sign} ${line?.registration} flies ${name ?? 'another rotation'} at this time, too`;
+            const text = `${KINDS.airplane.sign} Overlapping rotations: ${line?.registration} also flies ${name ?? 'another rotation'} at this time`;
             list.append(make('li', { class: 'wrong' }, text));
         }
-        if (leg.isShared) list.append(make('li', { class: 'wrong' }, `${KINDS.designator.sign} Another leg has its designator`));
+        if (leg.isShared) list.append(make('li', { class: 'wrong' }, `${KINDS.designator.sign} Duplicate flight number`));
         return list;
     }
 
@@ -104,8 +104,8 @@ export class Card {
     #stay(name, { minutes, needed, airport, leg }, isBroken) {
         const isShort = minutes < needed;
         const sign = isBroken ? `${KINDS.continuity.sign} ` : isShort ? `${KINDS.ground_time.sign} ` : '';
-        const text = isBroken ? `${sign}${name}: ${name === 'Before' ? `arrives at ${leg.to}` : `departs from ${leg.from}`}`
-            : `${sign}${name}: ${minutes} min at ${airport}${needed ? `, needs ${needed}` : ''}`;
+        const text = isBroken ? `${sign}${name}: ${name === 'Inbound turn' ? `previous leg arrives ${leg.to}` : `next leg departs ${leg.from}`}`
+            : `${sign}${name}: ${duration(minutes)} at ${airport}${needed ? `, minimum ${duration(needed)}` : ''}`;
         const other = button(text, () => this.board.show({ leg }), `Go to ${titleOf(leg)}`);
         other.className = 'plain';
         return make('li', isShort || isBroken ? { class: 'wrong' } : {}, other);

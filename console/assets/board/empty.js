@@ -18,7 +18,7 @@ export function attachEmpty(board) {
         shown = what;
         place.hidden = what === '';
         const content = what === 'legs' ? await loading(board) : what === 'filtered' ? filtered(board)
-            : what === 'rotations' ? unbuilt(board) : what === 'past' ? [make('h2', {}, 'There were no legs at this time.')]
+            : what === 'rotations' ? unbuilt(board) : what === 'past' ? [make('h2', {}, 'The schedule had no legs at that time.')]
                 : what ? elsewhere(board) : [];
         if (shown === what) place.replaceChildren(...content);
     };
@@ -43,7 +43,7 @@ function whatIsMissing(board) {
 
 /** @param {Board} board */
 function filtered(board) {
-    return [make('h2', {}, 'No line has such legs on these days.'), button('Show all lines', () => void board.setFilter([]))];
+    return [make('h2', {}, 'No legs match the filter on these days.'), button('Clear filters', () => void board.setFilter([]))];
 }
 
 /**
@@ -54,8 +54,8 @@ function elsewhere(board) {
     const [first, last] = board.season.map(it => dayOf(it));
     /** @param {number} [day] */
     const go = (day = 0) => button(dayName(day, true), () => goToDay(board, day));
-    const where = first === last ? ['All legs fly on ', go(first)] : ['The schedule goes from ', go(first), ' to ', go(last)];
-    return [make('h2', {}, 'Nothing flies on these days.'), make('p', {}, ...where)];
+    const where = first === last ? ['All legs fly on ', go(first)] : ['The schedule runs from ', go(first), ' to ', go(last)];
+    return [make('h2', {}, 'No legs on these days.'), make('p', {}, ...where)];
 }
 
 /**
@@ -64,7 +64,7 @@ function elsewhere(board) {
  */
 function unbuilt(board) {
     const build = board.keys.get('B')?.[0];
-    return [make('h2', {}, 'No leg has a rotation yet: all are open, below.'),
+    return [make('h2', {}, 'No leg has a rotation yet. The unassigned legs are shown below.'),
         ...build ? [button('Build rotations', () => void build.run(), 'B')] : []];
 }
 
@@ -80,7 +80,7 @@ async function loading(board) {
     const command = `psql "host=${location.hostname}${port} user=${board.me?.user ?? 'rotabase'} dbname=rotabase" `
         + "-c \"\\copy ssim FROM 'schedule.ssim'\"";
     const code = make('pre', { tabindex: '0' }, command);
-    return [make('h2', {}, 'There are no legs yet.'),
-        make('p', {}, make('a', { href: '/data', class: 'button main' }, 'Load an SSIM file')),
+    return [make('h2', {}, 'No legs yet.'),
+        make('p', {}, make('a', { href: '/data', class: 'button main' }, 'Import an SSIM file')),
         make('p', {}, 'or from a shell:'), code, copyButton(command, code)];
 }

@@ -27,7 +27,7 @@ export const forPlanners = text => text.replace(/, id [0-9a-f]{8}(?:-[0-9a-f]{4}
 export class ApiError extends Error {
     /** @param {number} status @param {{ sqlstate?: string, message?: string, detail?: string, hint?: string }} said */
     constructor(status, said) {
-        super(forPlanners(said.message ?? 'The server does not answer.'));
+        super(forPlanners(said.message ?? 'The server is not responding.'));
         this.status = status;
         this.sqlstate = said.sqlstate ?? '';
         this.detail = said.detail ? forPlanners(said.detail) : null;

@@ -35,7 +35,7 @@ export function addWord(board, word) {
 /** @param {Board} board */
 export function attachFilters(board) {
     const words = make('span', { class: 'words' });
-    const adder = menu('+ Filter', 'Show only some lines (F)', close => form(board, close));
+    const adder = menu('+ Filter', 'Filter the rows (F)', close => form(board, close));
     const show = () => words.replaceChildren(...board.filter.map(word => {
         const remove = button(`${nameOf(word)} ×`, () => void board.setFilter(board.filter.filter(it => it !== word)), 'Remove');
         remove.className = 'word';

@@ -60,7 +60,7 @@ export function attachFind(board) {
                 take(hit);
             });
             return item;
-        }), ...hits.length ? [] : [make('li', { class: 'quiet' }, 'Nothing is called so.')]);
+        }), ...hits.length ? [] : [make('li', { class: 'quiet' }, 'No matches.')]);
     };
     /** @param {Hit|undefined} hit */
     const take = hit => {
@@ -117,13 +117,13 @@ function known(board, text) {
     const day = readDay(text, localDay(board.span[0]));
     if (day !== null) hits.push({ name: dayName(day, true), note: 'day', run: () => goToDay(board, day) });
     if (board.airports.has(wanted)) {
-        hits.push({ name: wanted, note: 'only lines that fly there', run: () => addWord(board, { kind: 'airport', value: wanted }) });
+        hits.push({ name: wanted, note: 'filter by this airport', run: () => addWord(board, { kind: 'airport', value: wanted }) });
     }
     for (const [registration, { type }] of board.airplanes) {
         if (hits.length >= HITS_MAX) break;
         if (!registration.replace('-', '').startsWith(wanted.replace('-', ''))) continue;
         const line = board.rows.lineOf(board.schedule.flown.get(registration)?.[0] ?? null);
-        const note = `airplane ${type ?? ''}${line ? '' : ', flies nothing'}`;
+        const note = `aircraft ${type ?? ''}${line ? '' : ', no rotations'}`;
         hits.push({ name: registration, note, run: () => board.goToLine(registration) });
     }
     const named = [...board.schedule.rotations.values()]
@@ -131,7 +131,7 @@ function known(board, text) {
         .map(it => ({ ...it, distance: timeOf(board, it.id, it.first) === null ? 0 : Math.abs((it.first ?? 0) - board.span[0]) }));
     // Rotations in or near the view are the most likely matches, so list them first.
     for (const { id, name, first } of named.sort((a, b) => a.distance - b.distance).slice(0, Math.max(0, HITS_MAX - hits.length))) {
-        hits.push({ name: name ?? 'no name', note: 'rotation', run: () => void board.show({ rotation: id, time: timeOf(board, id, first) }) });
+        hits.push({ name: name ?? 'unnamed', note: 'rotation', run: () => void board.show({ rotation: id, time: timeOf(board, id, first) }) });
     }
     return hits;
 }
@@ -192,7 +192,7 @@ function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, d
     const time = Number(seconds) * 1e6;
     return {
         name: `${carrier}${number}${suffix} ${from}–${to}`,
-        note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : ', open'),
+        note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : ', unassigned'),
         run: () => void board.show({ leg: id ?? null, rotation: rotation ?? null, time }),
     };
 }

@@ -9,7 +9,7 @@ import { sentenceOf, titleOf } from './words.js';
 export function attachGrid(board) {
     const { surface } = board;
     surface.setAttribute('role', 'grid');
-    surface.setAttribute('aria-label', 'Lines of airplanes with their legs. Arrow keys go from leg to leg, L shows a table.');
+    surface.setAttribute('aria-label', 'Aircraft and their legs. Arrow keys move between legs, and L shows a table.');
     let count = 0;
     const row = make('div', { role: 'row', class: 'focused' });
     surface.append(row);
@@ -35,7 +35,7 @@ export function attachGrid(board) {
         row.setAttribute('aria-rowindex', String(index));
         // Screen readers announce a new element but not a change of text, so use a new id.
         const id = `leg-${++count}`;
-        const name = line ? [line.registration ?? 'no airplane', line.type].filter(Boolean).join(', ') : 'open legs';
+        const name = line ? [line.registration ?? 'no aircraft', line.type].filter(Boolean).join(', ') : 'unassigned legs';
         row.replaceChildren(make('span', { role: 'rowheader' }, name),
             make('span', { role: 'gridcell', id, 'aria-selected': 'true', title: titleOf(leg) }, sentenceOf(board, leg)));
         surface.setAttribute('aria-activedescendant', id);

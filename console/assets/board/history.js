@@ -116,7 +116,7 @@ export class History {
         if (note) item.append(make('p', { class: 'quiet' }, note));
         if (undoneBy) item.append(make('p', { class: 'quiet' }, 'undone'));
         else if (Number(legs) > TOGETHER_MAX) {
-            item.append(make('p', { class: 'quiet' }, `with ${Number(legs).toLocaleString('en')} legs at once`));
+            item.append(make('p', { class: 'quiet' }, `part of a change of ${Number(legs).toLocaleString('en')} legs`));
         } else if (id && !isFirst && this.board.me?.grants?.update) {
             item.append(button('Undo this change', () => this.#undo(leg, id)));
         }
@@ -128,7 +128,7 @@ export class History {
         /** @param {unknown} it */
         const text = it => {
             if (it === null || it === undefined || it === '') return 'none';
-            if (name === 'rotation_id') return this.board.schedule.rotations.get(String(it))?.name ?? 'another one';
+            if (name === 'rotation_id') return this.board.schedule.rotations.get(String(it))?.name ?? 'another rotation';
             const time = /^(\d{4}-\d\d-\d\d)T(\d\d:\d\d)/.exec(String(it));
             return time ? `${time[2]}` : String(it);
         };

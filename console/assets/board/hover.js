@@ -60,7 +60,7 @@ function show(board, card, leg) {
     ];
     for (const [name, stay] of /** @type {const} */ ([['before', before], ['after', after]])) {
         if (stay && stay.minutes < stay.needed) {
-            lines.push(`${KINDS.ground_time.sign} ${stay.minutes} min on ground ${name}, needs ${stay.needed}`);
+            lines.push(`${KINDS.ground_time.sign} Ground time ${name} ${duration(stay.minutes)}, minimum ${duration(stay.needed)}`);
         }
     }
     put(board, card, place.x, place.y, [titleOf(leg), ...lines]);
@@ -71,7 +71,7 @@ function showDay(board, card, line, day) {
     const top = board.y(line);
     if (top === null) return;
     const minutes = board.reading.days.minutes(line.rotations, day);
-    const name = line.registration ?? line.rotations[0]?.name ?? 'no airplane';
+    const name = line.registration ?? line.rotations[0]?.name ?? 'no aircraft';
     put(board, card, board.x(day * DAY), top, [`${name} · ${dayName(day, true)}`, minutes ? `${duration(minutes)} block` : 'no legs',
         ...violationsIn(board, line, day * DAY, (day + 1) * DAY)]);
 }
@@ -83,9 +83,9 @@ function showHead(board, card, line) {
     const [from, to] = board.span;
     const { title, type, hours } = board.scene.headOf(line, from, to);
     const flown = line.rotations.filter(it => it.first !== null && it.last !== null && it.first < to && it.last > from);
-    const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'no name');
+    const names = flown.slice(0, NAMED_MAX).map(it => it.name ?? 'unnamed');
     if (flown.length > NAMED_MAX) names.push(`and ${flown.length - NAMED_MAX} more`);
-    put(board, card, board.headWidth + 4, top - board.lineHeight, [[title, type].filter(Boolean).join(' · '), ...names, hours ? `${hours} block hours a day` : 'no legs in view',
+    put(board, card, board.headWidth + 4, top - board.lineHeight, [[title, type].filter(Boolean).join(' · '), ...names, hours ? `${hours} block hours per day` : 'no legs in view',
         ...violationsIn(board, line, from, to)]);
 }
 

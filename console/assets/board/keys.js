@@ -92,12 +92,12 @@ async function goToViolation(board, step) {
 
 /** @param {Board} board */
 export function attachKeys(board) {
-    board.key('ArrowRight', 'next leg of the line', () => go(board, leg => along(board, leg, 1)));
-    board.key('ArrowLeft', 'leg before it', () => go(board, leg => along(board, leg, -1)));
-    board.key('ArrowDown', 'nearest leg of the next line', () => go(board, leg => across(board, leg, 1)));
-    board.key('ArrowUp', 'nearest leg of the line above', () => go(board, leg => across(board, leg, -1)));
-    board.key('Shift+ArrowRight', 'pick the next leg as well', () => go(board, leg => along(board, leg, 1), true));
-    board.key('Shift+ArrowLeft', 'pick the leg before as well', () => go(board, leg => along(board, leg, -1), true));
+    board.key('ArrowRight', 'next leg in the row', () => go(board, leg => along(board, leg, 1)));
+    board.key('ArrowLeft', 'previous leg in the row', () => go(board, leg => along(board, leg, -1)));
+    board.key('ArrowDown', 'nearest leg in the row below', () => go(board, leg => across(board, leg, 1)));
+    board.key('ArrowUp', 'nearest leg in the row above', () => go(board, leg => across(board, leg, -1)));
+    board.key('Shift+ArrowRight', 'extend the selection to the next leg', () => go(board, leg => along(board, leg, 1), true));
+    board.key('Shift+ArrowLeft', 'extend the selection to the previous leg', () => go(board, leg => along(board, leg, -1), true));
     board.key('N', 'next violation', () => void goToViolation(board, 1));
     board.key('P', 'previous violation', () => void goToViolation(board, -1));
     for (const [key, title, days] of /** @type {const} */ ([['1', 'a day', 1], ['2', 'three days', 3], ['3', 'a week', 7]])) {
@@ -105,19 +105,19 @@ export function attachKeys(board) {
     }
     board.key('4', 'the month', () => showMonth(board));
     board.key('5', 'the season', () => showSeason(board));
-    board.key('0', 'all that is picked', () => showPicked(board));
-    board.key('+', 'closer', () => zoom(board, 1.4));
-    board.key('=', 'closer', () => zoom(board, 1.4));
-    board.key('-', 'farther', () => zoom(board, 1 / 1.4));
+    board.key('0', 'fit the selection', () => showPicked(board));
+    board.key('+', 'zoom in', () => zoom(board, 1.4));
+    board.key('=', 'zoom in', () => zoom(board, 1.4));
+    board.key('-', 'zoom out', () => zoom(board, 1 / 1.4));
     board.key('Home', 'today', () => goToNow(board));
     const page = (/** @type {number} */ step) => () => {
         board.sheet.top += step * (board.sheet.planHeight - board.lineHeight);
         board.moved();
     };
-    board.key('PageDown', 'lines below', page(1));
-    board.key('PageUp', 'lines above', page(-1));
-    board.key('Escape', 'give up, pick nothing', () => board.pick([]));
-    board.key('?', 'all keys', () => {
+    board.key('PageDown', 'rows below', page(1));
+    board.key('PageUp', 'rows above', page(-1));
+    board.key('Escape', 'cancel, clear the selection', () => board.pick([]));
+    board.key('?', 'keyboard shortcuts', () => {
         const help = document.querySelector('a.help');
         if (help instanceof HTMLElement) help.click();
     });

@@ -137,7 +137,7 @@ export function rotationsIn(line, from, to) {
     const most = others.reduce((best, it) => (best && days(it) > days(best) ? it : best), first)
         ?? line.rotations.find(it => it.last !== null && it.last > from) ?? line.rotations.at(-1);
     if (!most) return 'no rotation';
-    return `${most.name ?? 'no name'}${others.length ? ` +${others.length}` : ''}`;
+    return `${most.name ?? 'unnamed'}${others.length ? ` +${others.length}` : ''}`;
 }
 
 /**

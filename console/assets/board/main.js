@@ -37,9 +37,9 @@ if (element) {
     const table = new Table(board);
     board.key('L', 'as a table', () => table.toggle());
     board.commands.push({ name: 'As a table', title: 'L', run: () => table.toggle() },
-        { name: 'Print …', title: 'Some lines and days a page', run: () => askToPrint(board) },
-        { name: 'Save as a picture', title: 'PNG, twice as large as it is here', run: () => savePicture(board) });
-    board.key('H', 'history of the leg', () => card.history.toggle());
+        { name: 'Print …', title: 'Print the board on several pages', run: () => askToPrint(board) },
+        { name: 'Export PNG', title: 'Image of the board at twice the screen size', run: () => savePicture(board) });
+    board.key('H', 'leg history', () => card.history.toggle());
     attach(board);
     board.surface.focus({ preventScroll: true });
     begin(board).catch(error => board.fail(error));
@@ -67,12 +67,12 @@ async function start(board, isPlaced) {
     await board.readLines().catch(error => {
         // The URL may contain an invalid filter.
         if (!board.filter.length || error.status !== 400) throw error;
-        board.say(`All lines are shown: ${error.message}`);
+        board.say(`Showing all rows: ${error.message}`);
         board.filter = [];
         return board.readLines();
     });
     const { hasMore, rotations } = board.schedule;
-    if (hasMore) board.say(`Only the first ${rotations.size.toLocaleString('en')} rotations by name are shown; psql has all.`);
+    if (hasMore) board.say(`Only the first ${rotations.size.toLocaleString('en')} rotations by name are shown. Use psql to see all.`);
     // Without rotations, only the unassigned legs determine the schedule's period.
     const hasSeason = board.schedule.season !== null;
     if (!hasSeason) await reading.findings();

@@ -4,10 +4,10 @@
 
 /** The text symbol and names of each kind of violation, most severe first. */
 export const KINDS = {
-    continuity: { sign: '≠', name: 'continuity', title: 'The next leg departs elsewhere' },
-    airplane: { sign: '‖', name: 'two rotations at once', title: 'One airplane flies two rotations at once' },
-    ground_time: { sign: '▲', name: 'ground time', title: 'Too short a time on ground' },
-    designator: { sign: '=', name: 'designator', title: 'Two legs have one designator' },
+    continuity: { sign: '≠', name: 'continuity', title: 'Station mismatch' },
+    airplane: { sign: '‖', name: 'overlap', title: 'Overlapping rotations' },
+    ground_time: { sign: '▲', name: 'ground time', title: 'Below minimum ground time' },
+    designator: { sign: '=', name: 'designator', title: 'Duplicate flight number' },
 };
 
 /** @typedef {keyof typeof KINDS} Kind */

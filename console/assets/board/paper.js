@@ -114,7 +114,7 @@ async function read(board, lines, from, to) {
 /** @param {Board} board */
 function titleOf(board) {
     const words = board.filter.map(it => `${it.kind} ${it.value}`);
-    return [board.remote.asOf ? `Plan of ${board.remote.asOf.slice(0, 16)}` : 'Plan', ...words, screen.zone.name].join(' · ');
+    return [board.remote.asOf ? `Plan as of ${board.remote.asOf.slice(0, 16)}` : 'Plan', ...words, screen.zone.name].join(' · ');
 }
 
 /** @param {Board} board @param {number} number @param {number} count */
@@ -139,7 +139,7 @@ async function print(board, days, daysAPage, isAll) {
         }
     }
     if (pages.length > PAGES_MAX) {
-        return board.say(`That would be ${pages.length} pages, and ${PAGES_MAX} is the most: filter lines, or choose fewer days.`);
+        return board.say(`${pages.length} pages exceed the limit of ${PAGES_MAX}. Filter the rows or choose fewer days.`);
     }
     board.say(`${pages.length} ${pages.length === 1 ? 'page' : 'pages'} …`);
     const paper = make('div', { class: 'paper' });
@@ -173,9 +173,9 @@ export function askToPrint(board) {
         print(board, days, Math.min(days, daysAPage), isAll).catch(error => board.fail(error));
     });
     go.className = 'main';
-    dialog.append(make('h2', {}, 'Print'), make('label', {}, 'Days from the first in view', count),
-        choice('Days a page', ['1', '2', '3', '7', '14'].map(it => [it, it]), String(daysAPage <= 3 ? daysAPage : 7), it => (daysAPage = Number(it))),
-        choice('Lines', [['all', `all ${board.lines.length.toLocaleString('en')}`], ['view', 'in view']], isAll ? 'all' : 'view', it => (isAll = it === 'all')),
+    dialog.append(make('h2', {}, 'Print'), make('label', {}, 'Days to print, from the first in view', count),
+        choice('Days per page', ['1', '2', '3', '7', '14'].map(it => [it, it]), String(daysAPage <= 3 ? daysAPage : 7), it => (daysAPage = Number(it))),
+        choice('Rows', [['all', `all ${board.lines.length.toLocaleString('en')}`], ['view', 'in view']], isAll ? 'all' : 'view', it => (isAll = it === 'all')),
         make('div', { class: 'row' }, go, button('Cancel', () => dialog.close())));
     dialog.addEventListener('close', () => dialog.remove());
     document.body.append(dialog);

@@ -64,8 +64,8 @@ export class Past {
 
     /** Builds the toolbar's Compare menu. */
     menu() {
-        return menu('Compare', 'Look at the plan as it was, or at what has changed since', close => {
-            const input = make('input', { type: 'datetime-local', 'aria-label': 'Instant', value: localInput(Date.now() - 864e5) });
+        return menu('Compare', 'View a past plan or compare it with the current plan', close => {
+            const input = make('input', { type: 'datetime-local', 'aria-label': 'Point in time', value: localInput(Date.now() - 864e5) });
             const instant = () => new Date(input.value).toISOString();
             /** @param {() => Promise<void>} run */
             const then = run => () => {
@@ -77,8 +77,8 @@ export class Past {
                     input.value = localInput(Date.now() - (Number(days) * 24 || 1) * 36e5);
                 }),
                 input,
-                button('Show what has changed since', then(() => this.compare(instant()))),
-                button('Look at the plan as it was', then(() => this.lookAt(instant()))),
+                button('Compare with current plan', then(() => this.compare(instant()))),
+                button('View past plan', then(() => this.lookAt(instant()))),
                 ...this.board.remote.asOf ? [button('Back to now', then(() => this.lookAt(null)))] : [],
             ];
         }).place;
@@ -167,14 +167,14 @@ export class Past {
         /** @param {string} instant */
         const named = instant => new Date(instant).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'short' });
         if (asOf) {
-            this.place.replaceChildren(make('b', {}, `The plan of ${named(asOf)}`), 'Nothing can be changed here.',
+            this.place.replaceChildren(make('b', {}, `Plan as of ${named(asOf)}`), 'Read-only.',
                 button('Back to now', () => void this.lookAt(null).catch(error => board.fail(error))));
         } else if (comparedWith) {
             const only = make('input', { type: 'checkbox' });
             only.checked = this.#isOnly;
             only.addEventListener('change', () => this.#showOnly(only.checked));
-            this.place.replaceChildren(make('b', {}, `Compared with ${named(comparedWith)}`), this.#isReading ? 'reading …' : this.#sum(),
-                make('label', { class: 'toggle' }, only, 'Only differences'), button('End', () => this.leave()));
+            this.place.replaceChildren(make('b', {}, `Compared with ${named(comparedWith)}`), this.#isReading ? 'loading …' : this.#sum(),
+                make('label', { class: 'toggle' }, only, 'Only differences'), button('End comparison', () => this.leave()));
         }
     }
 
@@ -191,16 +191,16 @@ export class Past {
         const hours = `${minutes < 0 ? '−' : '+'}${Math.abs(minutes / 60).toLocaleString('en', { maximumFractionDigits: 1 })} block hours`;
         const parts = [
             ...count('legs changed', it => it.effect === 'changed'),
-            ...count('legs new', it => it.effect === 'added'), ...count('legs gone', it => it.effect === 'removed'),
+            ...count('legs added', it => it.effect === 'added'), ...count('legs deleted', it => it.effect === 'removed'),
             ...count('re-timed', ({ before, after }) => Boolean(before && after && before.departure !== after.departure)),
-            ...count('to other airports', ({ before, after }) => Boolean(before && after && (before.from !== after.from || before.to !== after.to))),
-            ...count('on other lines', ({ before, after }) => Boolean(before && after && before.rotation !== after.rotation)),
+            ...count('rerouted', ({ before, after }) => Boolean(before && after && (before.from !== after.from || before.to !== after.to))),
+            ...count('reassigned', ({ before, after }) => Boolean(before && after && before.rotation !== after.rotation)),
             ...Math.abs(minutes) >= 3 ? [hours] : [],
-            ...said(come, come === 1 ? 'violation more' : 'violations more'), ...said(gone, gone === 1 ? 'violation ended' : 'violations ended'),
-            ...said(Math.abs(airplanes), `${Math.abs(airplanes) === 1 ? 'airplane' : 'airplanes'} ${airplanes > 0 ? 'more' : 'fewer'} flown`),
+            ...said(come, come === 1 ? 'new violation' : 'new violations'), ...said(gone, gone === 1 ? 'violation resolved' : 'violations resolved'),
+            ...said(Math.abs(airplanes), `${airplanes > 0 ? 'more' : 'fewer'} aircraft in use`),
         ];
-        if (this.#hasMore) parts.push('and more than can be shown here');
-        return parts.join(' · ') || 'nothing has changed';
+        if (this.#hasMore) parts.push('further changes not shown');
+        return parts.join(' · ') || 'no changes';
     }
 
     /**

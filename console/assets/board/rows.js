@@ -76,16 +76,16 @@ export class Rows {
         /** @type {string|null|undefined} */
         let type;
         for (const line of flying) {
-            const group = line.registration ? line.type ?? 'no type' : 'no airplane';
+            const group = line.registration ? line.type ?? 'no type' : 'no aircraft';
             if (isGrouped && group !== type) {
                 type = group;
-                const size = flying.filter(it => (it.registration ? it.type ?? 'no type' : 'no airplane') === group).length;
-                this.rows.push({ line: null, title: group, note: `${size} ${size === 1 ? 'line' : 'lines'}`, isFold: false });
+                const size = flying.filter(it => (it.registration ? it.type ?? 'no type' : 'no aircraft') === group).length;
+                this.rows.push({ line: null, title: group, note: `${size} ${size === 1 ? 'row' : 'rows'}`, isFold: false });
             }
             this.rows.push({ line, title: '', note: '', isFold: false });
         }
         if (count || this.isOpen) {
-            const title = this.isOpen ? 'Fold' : `+ ${count.toLocaleString('en')} ${count === 1 ? 'line' : 'lines'}`;
+            const title = this.isOpen ? 'Collapse' : `+ ${count.toLocaleString('en')} ${count === 1 ? 'row' : 'rows'}`;
             this.rows.push({ line: null, title, note: 'without legs in view', isFold: true });
         }
         this.#rowOf = new Map(this.rows.flatMap((row, index) => (row.line ? [[row.line.id, index]] : [])));

@@ -152,7 +152,7 @@ export class Scene {
         const name = rotationsIn(line, from, to);
         return {
             title: line.registration ?? name, type: line.type ?? '',
-            rotation: line.registration ? name : 'no airplane',
+            rotation: line.registration ? name : 'no aircraft',
             hours: minutes && days > 0 ? (minutes / 60 / days).toFixed(1) : '',
             worst: worst(board.findings.kinds(line.rotations, from, to)),
         };
@@ -191,9 +191,9 @@ export class Scene {
         const open = this.#countOpen();
         // Leave the titles blank until the schedule is loaded.
         this.titles = !board.isRead ? { lines: '', hours: '', pool: '' } : {
-            lines: `${count.toLocaleString('en')} ${count === 1 ? 'line' : 'lines'}`,
-            hours: count ? 'h/day' : '',
-            pool: !open && !board.findings.isRead ? 'open legs' : `${open.toLocaleString('en')} open ${open === 1 ? 'leg' : 'legs'}`,
+            lines: `${count.toLocaleString('en')} ${count === 1 ? 'row' : 'rows'}`,
+            hours: count ? 'BH/day' : '',
+            pool: !open && !board.findings.isRead ? 'unassigned' : `${open.toLocaleString('en')} unassigned`,
         };
     }
 

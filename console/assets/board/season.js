@@ -23,7 +23,7 @@ export class Season {
         this.window = document.createElement('div');
         this.window.className = 'window';
         season.append(this.canvas, this.window);
-        season.title = 'The whole season with its violations: drag to another day';
+        season.title = 'Season overview with violations. Drag to go to another day.';
         season.addEventListener('pointerdown', event => {
             if (event.button !== 0) return;
             event.preventDefault();

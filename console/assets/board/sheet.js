@@ -82,7 +82,7 @@ export class Sheet {
         const canvas = make('canvas');
         this.element.append(canvas);
         const context = canvas.getContext('2d', { alpha: isClear });
-        if (!context) throw new Error('This browser draws on no canvas.');
+        if (!context) throw new Error('This browser does not support canvas drawing.');
         return context;
     }
 

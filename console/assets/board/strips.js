@@ -265,7 +265,7 @@ export class Strips {
         canvas.style.height = `${this.lines * this.lineHeight}px`;
         // Software rendering is synchronous, which makes the frame's time budget enforceable.
         const context = canvas.getContext('2d', { alpha: false, willReadFrequently: true });
-        if (!context) throw new Error('This browser draws on no canvas.');
+        if (!context) throw new Error('This browser does not support canvas drawing.');
         context.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
         return context;
     }

@@ -44,7 +44,7 @@ export class Table {
         await board.reading.reader.settled();
         const body = make('tbody');
         for (const line of lines) {
-            for (const leg of board.legsOf(line, from, to)) body.append(this.#row(leg, line.registration ?? 'no airplane'));
+            for (const leg of board.legsOf(line, from, to)) body.append(this.#row(leg, line.registration ?? 'no aircraft'));
         }
         /** @param {number} step */
         const go = step => () => {
@@ -52,11 +52,11 @@ export class Table {
             this.#show().catch(error => board.fail(error));
         };
         const last = Math.min(board.lines.length, this.#first + LINES_MAX);
-        const names = ['Airplane', 'Rotation', 'Flight', 'From', 'To', 'Day', 'Departure', 'Arrival', 'Ground before', 'Type', 'Violations'];
+        const names = ['Aircraft', 'Rotation', 'Flight', 'From', 'To', 'Day', 'STD', 'STA', 'Ground time', 'Type', 'Violations'];
         place.replaceChildren(
             make('div', { class: 'row' }, make('h2', {}, `${daysInView(board)}, UTC`),
-                make('span', { class: 'quiet' }, `lines ${this.#first + 1} to ${last} of ${board.lines.length.toLocaleString('en')}`),
-                button('Lines above', go(-1)), button('Lines below', go(1)), button('Back to the board', () => this.toggle(), 'L')),
+                make('span', { class: 'quiet' }, `rows ${this.#first + 1} to ${last} of ${board.lines.length.toLocaleString('en')}`),
+                button('Previous rows', go(-1)), button('Next rows', go(1)), button('Back to the board', () => this.toggle(), 'L')),
             make('table', { class: 'rows' }, make('thead', {}, make('tr', {}, ...names.map(it => make('th', { scope: 'col' }, it)))), body));
         place.scrollTop = 0;
         place.focus();
@@ -66,14 +66,14 @@ export class Table {
     #row(leg, airplane) {
         const { board } = this;
         const { before } = staysOf(board, leg);
-        const signs = board.store.after(leg).map(it => `${KINDS[/** @type {import('./marks.js').Kind} */ (it.kind)]?.name ?? it.kind} after it`);
+        const signs = board.store.after(leg).map(it => `${KINDS[/** @type {import('./marks.js').Kind} */ (it.kind)]?.name ?? it.kind} after this leg`);
         if (leg.isShared) signs.push(KINDS.designator.name);
         const go = button(flightOf(leg), () => {
             this.toggle();
             void board.show({ leg });
         });
         go.className = 'plain';
-        const ground = before ? `${before.minutes}${before.minutes < before.needed ? ` of ${before.needed}` : ''}` : '';
+        const ground = before ? `${before.minutes}${before.minutes < before.needed ? `, minimum ${before.needed}` : ''}` : '';
         const rotation = board.schedule.rotations.get(leg.rotation ?? '')?.name ?? '';
         const cells = [airplane, rotation, go, leg.from, leg.to, dayName(dayOf(leg.departure)), timeOf(leg, leg.departure),
             timeOf(leg, leg.arrival), ground, leg.type, signs.join(', ')];

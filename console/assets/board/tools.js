@@ -30,10 +30,10 @@ export function daysInView(board) {
 export function attachTools(board) {
     const days = attachDays(board);
     const steps = make('span', { class: 'steps' },
-        button('−', () => zoom(board, 1 / 1.4), 'Farther (−)'),
+        button('−', () => zoom(board, 1 / 1.4), 'Zoom out (−)'),
         button('Day', () => showDays(board, 1), '1'), button('3 days', () => showDays(board, 3), '2'),
         button('Week', () => showDays(board, 7), '3'), button('Month', () => showMonth(board), '4'),
-        button('Season', () => showSeason(board), '5'), button('+', () => zoom(board, 1.4), 'Closer (+)'));
+        button('Season', () => showSeason(board), '5'), button('+', () => zoom(board, 1.4), 'Zoom in (+)'));
     board.parts.tools.append(...days, steps, attachZone(board), board.past.menu(), ...attachFilters(board),
         make('span', { class: 'space' }), attachFind(board), attachViews(board));
     board.parts.tools.after(board.past.place);
@@ -113,7 +113,7 @@ export function setZone(board, name) {
     try {
         look.zone = new Zone(name);
     } catch {
-        return board.say(`There is no time zone "${name}".`);
+        return board.say(`Unknown time zone "${name}".`);
     }
     if (isMidnight) board.scale.from = look.zone.start(day);
     board.sheet.clear();

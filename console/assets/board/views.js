@@ -27,7 +27,7 @@ function kept() {
 /** @param {Board} board */
 export function attachViews(board) {
     const colours = make('ul', { class: 'legend' });
-    const { place } = menu('View', 'Order, colours, views with names, paper', close => [
+    const { place } = menu('View', 'Sorting, colours, saved views and printing', close => [
         choice('Sort by', SORTINGS, board.sorting, value => {
             board.sorting = /** @type {Sorting} */ (value);
             void board.readLines();
@@ -36,7 +36,7 @@ export function attachViews(board) {
             board.isGrouped = isOn;
             board.arrange();
         }),
-        toggle('Narrow lines', board.isDense, isOn => {
+        toggle('Compact rows', board.isDense, isOn => {
             board.isDense = isOn;
             board.sheet.clear();
             board.moved();
@@ -99,19 +99,19 @@ async function load(board, file) {
     }
     if (!found.length) return board.say(`There are no views in ${file.name}.`);
     keep({ ...kept(), ...Object.fromEntries(/** @type {[string, string][]} */ (found)) });
-    board.say(`${found.length} ${found.length === 1 ? 'view' : 'views'} loaded: ${found.map(it => it[0]).join(', ')}`);
+    board.say(`${found.length} ${found.length === 1 ? 'view' : 'views'} imported: ${found.map(it => it[0]).join(', ')}`);
 }
 
 /** @param {Board} board @param {() => void} close */
 function named(board, close) {
     const views = kept();
-    const name = make('input', { placeholder: 'Name for this view', 'aria-label': 'Name for this view', maxlength: '60' });
-    const form = make('form', { class: 'row' }, name, make('button', { type: 'submit' }, 'Keep'));
+    const name = make('input', { placeholder: 'View name', 'aria-label': 'View name', maxlength: '60' });
+    const form = make('form', { class: 'row' }, name, make('button', { type: 'submit' }, 'Save view'));
     form.addEventListener('submit', event => {
         event.preventDefault();
         if (!name.value.trim()) return;
         keep({ ...kept(), [name.value.trim()]: currentView(board) });
-        board.say(`This view is kept as "${name.value.trim()}" in this browser.`);
+        board.say(`View saved as "${name.value.trim()}" in this browser.`);
         close();
     });
     const items = Object.entries(views).map(([title, view]) => make('span', { class: 'row' },
@@ -120,13 +120,13 @@ function named(board, close) {
             const { [title]: _, ...rest } = kept();
             keep(rest);
             close();
-        }, `Forget "${title}"`)));
+        }, `Delete "${title}"`)));
     const chosen = make('input', { type: 'file', accept: '.json,application/json', hidden: '' });
     chosen.addEventListener('change', () => {
         close();
         void load(board, chosen.files?.[0]);
     });
-    const files = make('span', { class: 'row' }, button('Load views', () => chosen.click(), 'From a file that was saved here or elsewhere'),
-        ...items.length ? [button('Save views', unload, 'As a file, for another browser')] : [], chosen);
+    const files = make('span', { class: 'row' }, button('Import views', () => chosen.click(), 'Import views from a file'),
+        ...items.length ? [button('Export views', unload, 'Export views to a file for another browser')] : [], chosen);
     return [...items, form, files];
 }

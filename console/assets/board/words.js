@@ -79,11 +79,11 @@ export function sentenceOf(board, leg) {
     const [number, from, to] = [flightOf(leg), leg.from, leg.to];
     const day = dayName(dayOf(leg.departure), true);
     const parts = [`${number}, ${from} to ${to}, ${day}, ${clock(leg.departure)} to ${clock(leg.arrival)} UTC`];
-    if (before) parts.push(`stood ${before.minutes} minutes`);
-    if (before && before.minutes < before.needed) parts.push(`needs ${before.needed}`);
-    if (leg.rotation === null) parts.push('open leg');
-    if (leg.isShared) parts.push('shares its designator');
-    if (board.picked.has(leg.id)) parts.push('picked');
+    if (before) parts.push(`ground time ${before.minutes} minutes`);
+    if (before && before.minutes < before.needed) parts.push(`minimum ${before.needed}`);
+    if (leg.rotation === null) parts.push('unassigned leg');
+    if (leg.isShared) parts.push('duplicate flight number');
+    if (board.picked.has(leg.id)) parts.push('selected');
     return parts.join(', ');
 }
 

@@ -31,7 +31,7 @@ document.addEventListener('click', event => {
     if (!button || !text) return;
     navigator.clipboard.writeText(text).then(
         () => { button.textContent = 'Copied'; },
-        () => { button.textContent = 'Select it to copy'; },
+        () => { button.textContent = 'Select the text to copy it'; },
     );
 });
 

@@ -13,8 +13,8 @@ const READ_MAX = 64 << 20;
  * @type {[number[], string][]}
  */
 const OTHERS = [
-    [[0x50, 0x4B], 'This is a workbook or a packed file. Save the sheet as CSV, or unpack the file.'],
-    [[0x1F, 0x8B], 'This file is packed. Unpack it first.'],
+    [[0x50, 0x4B], 'This is a workbook or a compressed file. Save the sheet as CSV, or extract the file.'],
+    [[0x1F, 0x8B], 'This file is compressed. Extract it first.'],
     [[0xD0, 0xCF], 'This is a workbook. Save the sheet as CSV.'],
     [[0x25, 0x50, 0x44, 0x46], 'This is a PDF. Ask for the schedule as an SSIM file.'],
 ];
@@ -35,7 +35,7 @@ function objection(bytes) {
     const [, advice] = OTHERS.find(([first]) => first.every((byte, at) => bytes[at] === byte)) ?? [];
     // UTF-16 text also contains zero bytes, but starts with a byte order mark.
     const isWide = (bytes[0] === 0xFF && bytes[1] === 0xFE) || (bytes[0] === 0xFE && bytes[1] === 0xFF);
-    return advice ?? (bytes.includes(0) && !isWide ? 'This is neither a schedule nor a table, but no text at all.' : '');
+    return advice ?? (bytes.includes(0) && !isWide ? 'This is not a text file. Choose an SSIM or CSV file.' : '');
 }
 
 /**
@@ -125,7 +125,7 @@ function attach(form) {
         if (!file) return;
         running?.abort();
         const mine = running = new AbortController();
-        const clock = tick(progress, preview ? 'Looking at it' : 'Loading');
+        const clock = tick(progress, preview ? 'Preparing the preview' : 'Importing');
         const isSchedule = table.value === 'ssim';
         form.querySelector('.for-ssim')?.toggleAttribute('hidden', !isSchedule);
         form.querySelector('.for-csv')?.toggleAttribute('hidden', isSchedule);
@@ -147,8 +147,8 @@ function attach(form) {
         } catch (error) {
             if (running !== mine) return;
             const isChanged = await file?.slice(0, 1).arrayBuffer().then(() => false, () => true);
-            if (mine.signal.aborted) outcome.replaceChildren(box('notice', 'Nothing was loaded.'));
-            else outcome.replaceChildren(box('error', isChanged ? 'The file has been changed since. Choose it again.' : String(error)));
+            if (mine.signal.aborted) outcome.replaceChildren(box('notice', 'Nothing was imported.'));
+            else outcome.replaceChildren(box('error', isChanged ? 'The file has changed since you chose it. Choose it again.' : String(error)));
         } finally {
             clearInterval(clock);
             if (running === mine) progress.hidden = true;

@@ -22,7 +22,7 @@ export function tellLost() {
     box.id = 'lost';
     box.className = 'error';
     box.setAttribute('role', 'alert');
-    box.textContent = 'The server does not answer: it was stopped, or cannot be reached. This page waits for it.';
+    box.textContent = 'The server is not responding: it is stopped or unreachable. This page will keep retrying.';
     document.body.append(box);
     const clock = setInterval(async () => {
         if (!await isThere()) return;
@@ -47,7 +47,7 @@ async function ask(address, options) {
     if (answer.status === 401) {
         const next = encodeURIComponent(location.pathname + location.search);
         location.assign(`/login?ended=yes&next=${next}`);
-        throw new Error('The login has ended.');
+        throw new Error('Your login has expired.');
     }
     return answer;
 }
@@ -61,7 +61,7 @@ export async function part(address, options) {
     const answer = await ask(address, options);
     const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
     const found = page.querySelector('[data-part]:not(a)') ?? page.querySelector('.error');
-    if (!found) throw new Error(`${address} has nothing to show`);
+    if (!found) throw new Error(`${address} returned no content`);
     const content = document.importNode(found, true);
     tellTimes(content);
     return content;

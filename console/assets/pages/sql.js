@@ -49,7 +49,7 @@ async function submit(submitter) {
         const place = answer instanceof HTMLElement ? answer.dataset['place'] : undefined;
         if (place !== undefined) mark(Number(place));
     } catch (error) {
-        state.textContent = mine.signal.aborted ? 'Cancelled' : `The server does not answer: ${error}`;
+        state.textContent = mine.signal.aborted ? 'Cancelled' : `The server is not responding: ${error}`;
     } finally {
         clearInterval(clock);
         if (running === mine) {
@@ -94,7 +94,7 @@ function showSaved() {
         remove.type = 'button';
         remove.className = 'plain';
         remove.textContent = '×';
-        remove.title = `Forget "${name}"`;
+        remove.title = `Delete "${name}"`;
         remove.addEventListener('click', () => keep(name, null));
         item.append(link, remove);
         return item;
@@ -128,7 +128,7 @@ text.addEventListener('keydown', event => {
 });
 cancel.addEventListener('click', () => running?.abort());
 save.addEventListener('click', () => {
-    const name = prompt('A name for this statement')?.trim();
+    const name = prompt('Statement name')?.trim();
     if (name) keep(name, text.value);
 });
 // Sidebar links fill in the editor and keep the previous result.

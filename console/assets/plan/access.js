@@ -19,10 +19,10 @@ export class Access {
     /** The reason that editing is unavailable, or an empty string if it is allowed. */
     get refusal() {
         const { me, remote } = this.board;
-        if (remote.asOf) return 'This is the schedule as it was, which nobody can change.';
-        if (!me) return 'The schedule is being read.';
-        if (me.read_only) return this.#ofNode || 'This node is a read replica: it takes no changes.';
-        return me.grants.update ? '' : `${me.user} may look at legs, but not change them.`;
+        if (remote.asOf) return 'A past schedule is read-only.';
+        if (!me) return 'The schedule is still loading.';
+        if (me.read_only) return this.#ofNode || 'This node is a read replica and does not accept changes.';
+        return me.grants.update ? '' : `${me.user} can view legs but cannot change them.`;
     }
 
     /** Returns whether editing is allowed. If not, shows the reason. */

@@ -102,11 +102,11 @@ export class Changes {
         const isOverlap = error.sqlstate === SQLSTATE.overlap;
         const isOpen = isLost(error) || error.sqlstate === SQLSTATE.unknown;
         const actions = error.status === 401 ? [{ name: 'Log in', run: () => location.reload() }] : isOverlap ? this.#pushing(change)
-            : isOpen ? [{ name: 'Send it again', run: () => void this.make(change, key) }] : [];
+            : isOpen ? [{ name: 'Retry', run: () => void this.make(change, key) }] : [];
         // For an overlap, the detail names the legs and the times.
         const said = isOverlap ? [error.detail ?? error.message, actions.length ? null : error.hint] : [error.message, error.detail, error.hint];
         const why = said.filter(Boolean).join(' · ');
-        this.board.say(`${change.title} · ${isOpen ? 'perhaps ' : ''}not stored: ${why}`, actions);
+        this.board.say(`${change.title} · ${isOpen ? 'possibly ' : ''}not saved: ${why}`, actions);
     }
 
     /**
@@ -117,8 +117,8 @@ export class Changes {
         const [move] = moves;
         if (!move || moves.length > 1 || move.rotation !== move.leg.rotation || move.departure <= move.leg.departure) return [];
         const statements = push(move.leg, Math.round((move.departure - move.leg.departure) / MINUTE));
-        const run = () => void this.make({ title: `${title}, later legs give way`, statements, rotations, moves: [] });
-        return [{ name: 'Have later legs give way', run }];
+        const run = () => void this.make({ title: `${title}, delay propagated`, statements, rotations, moves: [] });
+        return [{ name: 'Propagate the delay', run }];
     }
 
     /**
@@ -134,7 +134,7 @@ export class Changes {
         const until = Date.now() + SENT_FOR;
         let [isLostOnce, hasClashed] = [false, false];
         for (;;) {
-            const waiting = setTimeout(() => this.board.say(`${change.title} · not stored yet: the server has not answered.`), ANSWERED_WITHIN);
+            const waiting = setTimeout(() => this.board.say(`${change.title} · not saved yet: the server has not responded.`), ANSWERED_WITHIN);
             try {
                 const said = await this.board.remote.ask('change', body).finally(() => clearTimeout(waiting));
                 /** @type {Answer} */
@@ -144,7 +144,7 @@ export class Changes {
                 if (!isRefusal(error)) throw error;
                 if (isLost(error) && Date.now() < until) {
                     isLostOnce = true;
-                    this.board.say(`${change.title} · not stored yet: ${error.message}`);
+                    this.board.say(`${change.title} · not saved yet: ${error.message}`);
                     await new Promise(done => setTimeout(done, SENT_EVERY));
                     continue;
                 }
@@ -206,7 +206,7 @@ export class Changes {
         const effect = appeared.length || ended.length ? ` · ${effectOf(appeared, ended)}` : '';
         // The moved leg was up to date, but a neighbour may have changed since the preview.
         const surprise = change.expected && appeared.find(it => !change.expected?.includes(subject(it)));
-        const more = surprise ? `, which the preview did not say: ${surprise.detail}` : '';
+        const more = surprise ? `, not shown in the preview: ${surprise.detail}` : '';
         const actions = [
             { name: 'Undo', run: () => void this.journal.undo() }, ...change.actions ?? [],
             { name: 'SQL', run: () => showStatements(this.board, change) },

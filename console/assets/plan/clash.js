@@ -20,13 +20,13 @@ function placeOf(board, seen, is) {
     const parts = [];
     if (is.rotation !== seen.rotation) {
         const line = board.rows.lineOf(is.rotation);
-        parts.push(`to ${line ? nameOf(line) : is.rotation === null ? 'the open legs' : 'another line'}`);
+        parts.push(`to ${line ? nameOf(line) : is.rotation === null ? 'unassigned legs' : 'another aircraft'}`);
     }
     if (is.departure !== seen.departure || is.arrival !== seen.arrival) {
         const day = dayOf(is.departure) === dayOf(seen.departure) ? '' : `${dayName(dayOf(is.departure))} `;
         parts.push(`to ${day}${clock(is.departure)}${is.arrival - is.departure === seen.arrival - seen.departure ? '' : `–${clock(is.arrival)}`}`);
     }
-    return parts.join(', ') || 'nowhere else';
+    return parts.join(', ') || 'to the same position';
 }
 
 /**
@@ -42,21 +42,21 @@ export async function showClash(board, changes, change, states) {
         return !is || is.departure !== leg.departure || is.arrival !== leg.arrival || is.rotation !== leg.rotation;
     });
     const [move, is] = [change.moves[at], states[at]];
-    if (!move) return board.say(`${change.title} · not stored: others have changed these legs since. Try it once more.`);
+    if (!move) return board.say(`${change.title} · not saved: another user has changed these legs. Try again.`);
     const sql = `SELECT changed_by, extract(epoch FROM changed_at)::float8 FROM leg_history
         WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1`;
     const [row] = await board.remote.rows(sql, [move.leg.id]).catch(() => []);
-    const who = row?.[0] === board.me?.user ? 'You' : row?.[0] ?? 'Somebody';
+    const who = row?.[0] === board.me?.user ? 'You' : row?.[0] ?? 'Another user';
     const when = row?.[1] ? ` ${since(Number(row[1]) * 1e6)}` : '';
     const flight = flightOf(move.leg);
     const said = is ? `${who} moved ${flight} ${placeOf(board, move.leg, is)}${when}.` : `${who} deleted ${flight}${when}.`;
-    const others = change.moves.length > 1 ? ` With it you moved ${change.moves.length - 1} more.` : '';
-    const card = make('dialog', { class: 'planning clash', 'aria-label': 'Others were faster' },
-        make('p', {}, said), make('p', {}, is ? `Yours: ${placeOf(board, move.leg, move)}.${others}` : 'What you did is not stored.'));
-    const keep = button(!is ? 'Close' : who === 'You' ? 'Keep that' : `Keep ${who}’s`, () => card.close());
+    const others = change.moves.length > 1 ? ` Your change also moves ${change.moves.length - 1} more.` : '';
+    const card = make('dialog', { class: 'planning clash', 'aria-label': 'Edit conflict' },
+        make('p', {}, said), make('p', {}, is ? `Your change: ${placeOf(board, move.leg, move)}.${others}` : 'Your change was not saved.'));
+    const keep = button(!is ? 'Close' : who === 'You' ? 'Keep current' : `Keep ${who}’s`, () => card.close());
     const choices = make('menu', {}, keep);
     if (is) {
-        const take = button('Take yours', () => {
+        const take = button('Use mine', () => {
             card.close();
             void changes.insist(change);
         });

@@ -40,7 +40,7 @@ function change(board, changes, ids) {
     const legs = wholeFlights(board, late).filter(leg => leg.day === first.day);
     const rotations = [...new Set(legs.flatMap(leg => leg.rotation ?? []))];
     return changes.make({
-        title: `${flightOf(first)} of ${dayName(first.day)} is that of ${dayName(day)}`,
+        title: `${flightOf(first)} day of origin changed from ${dayName(first.day)} to ${dayName(day)}`,
         statements: changeDate(legs, day - first.day), rotations, legs: legs.map(leg => leg.id), moves: [],
     });
 }

@@ -92,7 +92,7 @@ export class Form {
         this.said = make('output', {});
         this.details = make('ul', {});
         this.sql = make('pre', {});
-        this.store = make('button', { type: 'submit', class: 'main' }, 'Store');
+        this.store = make('button', { type: 'submit', class: 'main' }, 'Save');
         const statements = make('details', {}, make('summary', {}, 'SQL'), this.sql);
         const form = make('form', {}, make('h2', {}, title), ...fields, this.said, this.details, statements,
             make('menu', {}, button('Cancel', () => this.close()), this.store));
@@ -162,7 +162,7 @@ export class Form {
     #show(tried, answer) {
         const sql = asText(tried.change.statements);
         if (answer.outdated !== null) {
-            return this.#say('Others have changed these legs since they were read.', [], sql, true);
+            return this.#say('Another user has changed these legs since they were loaded.', [], sql, true);
         }
         const { appeared, ended } = effectsOf(tried.change, answer);
         const named = appeared.slice(0, NAMED_MAX).map(it => `${signOf(it.kind)} ${it.detail}`);

@@ -193,10 +193,10 @@ export class Hand {
         const parts = [];
         if (this.shift) parts.push(shiftName(Math.round(this.shift / MINUTE)));
         if (this.moves.some(it => it.rotation !== it.leg.rotation)) {
-            const names = new Set(this.moves.map(({ line }) => (line ? nameOf(line) : 'the open legs')));
-            parts.push(names.size === 1 ? `to ${[...names][0]}` : 'to other lines');
+            const names = new Set(this.moves.map(({ line }) => (line ? nameOf(line) : 'unassigned legs')));
+            parts.push(names.size === 1 ? `to ${[...names][0]}` : 'to other aircraft');
         }
-        return `${what} ${parts.join(', ') || 'as before'}`;
+        return `${what} ${parts.join(', ') || 'unchanged'}`;
     }
 
     /**
@@ -221,4 +221,4 @@ export class Hand {
 }
 
 /** @param {Line} line */
-export const nameOf = line => line.registration ?? line.rotations[0]?.name ?? 'a rotation without a name';
+export const nameOf = line => line.registration ?? line.rotations[0]?.name ?? 'an unnamed rotation';

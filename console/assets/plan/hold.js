@@ -65,7 +65,7 @@ export class Hold {
         const free = (isWhole ? wholeFlights(this.board, legs) : legs).filter(leg => !this.draft.stateOf(leg.id));
         if (!free.length) {
             const isStored = this.draft.stateOf(held.id) === 'stored';
-            this.board.say(`${flightOf(held)} is ${isStored ? 'being read again: take it once more' : 'not stored yet'}.`);
+            this.board.say(`${flightOf(held)} is ${isStored ? 'reloading: try again' : 'not saved yet'}.`);
             return null;
         }
         this.hand = new Hand(this.board, free, held);
@@ -195,7 +195,7 @@ export class Hold {
             if (signal.aborted || this.hand !== hand) return;
             this.took.database = performance.now() - start;
             const said = answer.outdated === null ? this.#databaseSays(hand, answer)
-                : ['Others have changed this leg since it was read.'];
+                : ['Another user has changed this leg since it was loaded.'];
             this.#say(hand, said, false);
             this.board.say(`${hand.title} · ${said.join(' · ')}`);
         } catch (error) {
@@ -230,10 +230,10 @@ export class Hold {
         const own = hand.moves.find(it => it.leg.id === hand.held.id) ?? hand.moves[0];
         if (!own) return;
         const [late] = overMidnight(hand.moves);
-        const stays = late ? [`stays the flight of ${dayName(late.leg.day)}`] : [];
+        const stays = late ? [`day of origin remains ${dayName(late.leg.day)}`] : [];
         this.label.classList.toggle('refused', isRefusal);
         this.label.replaceChildren(
-            make('b', {}, hand.isMoved ? hand.title : 'as before'),
+            make('b', {}, hand.isMoved ? hand.title : 'unchanged'),
             make('span', {}, timesOf(moved(own))),
             ...[...stays, ...said].map(text => make('span', { class: 'said' }, text)),
         );
@@ -270,6 +270,6 @@ function summed(appeared, ended) {
     const more = appeared.length - NAMED_MAX;
     const said = appeared.slice(0, NAMED_MAX);
     if (more > 0) said.push(`and ${more} more`);
-    if (ended) said.push(`✓ ends ${ended === 1 ? 'a violation' : `${ended} violations`}`);
+    if (ended) said.push(`✓ resolves ${ended === 1 ? 'a violation' : `${ended} violations`}`);
     return said.length ? said : ['✓ no new violation'];
 }

@@ -76,7 +76,7 @@ export class Journal {
      */
     redo() {
         return this.#turn(entries => entries.filter(it => it.undone).sort((a, b) => a.undone - b.undone).at(-1),
-            'made again', 'Undo', () => this.undo());
+            'redone', 'Undo', () => this.undo());
     }
 
     /**
@@ -90,7 +90,7 @@ export class Journal {
     async #turn(choose, done, back, goBack, others = []) {
         if (this.#isBusy) return;
         const entry = choose(this.entries);
-        if (!entry) return this.board.say(`There is nothing to be ${done}.`);
+        if (!entry) return this.board.say(`No change can be ${done}.`);
         this.#isBusy = true;
         try {
             const said = await this.board.remote.ask('change', { statements: undo(entry.id, ...others) });
@@ -124,15 +124,15 @@ export class Journal {
             // The hint lists the later changes that would also have to be undone.
             const others = (/CALL undo\(([^)]*)\)/.exec(error?.hint ?? '')?.[1]?.match(/[0-9a-f-]{36}/g) ?? []).filter(it => it !== entry.id);
             const said = others.length ? error.detail ?? error.message : [error?.message, error?.detail, error?.hint].filter(Boolean).join(' · ');
-            return this.board.say(`${entry.title} stays as it is: ${said}`, [
-                ...others.length ? [{ name: 'Take that back as well', run: () => also(others) }] : [],
+            return this.board.say(`${entry.title} was not reverted: ${said}`, [
+                ...others.length ? [{ name: 'Also undo the later changes', run: () => also(others) }] : [],
                 // Allow skipping this entry so that it does not block undoing earlier changes.
-                { name: 'Leave it', run: () => this.#forget(entry) },
+                { name: 'Skip', run: () => this.#forget(entry) },
             ]);
         }
         // The entry belongs to a different database that was served at this address.
         this.#forget(entry);
-        this.board.say(`${entry.title} is not known to this database.`);
+        this.board.say(`${entry.title} was not found in this database.`);
     }
 
     /** @param {Entry} entry */

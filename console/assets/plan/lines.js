@@ -47,7 +47,7 @@ export function openMove(board, changes, legs) {
     const hand = new Hand(board, whole, first);
     const names = make('datalist', { id: 'planning-lines' }, ...lines.map(line => make('option', { value: nameOf(line) })));
     const input = make('input', { type: 'text', list: 'planning-lines', autofocus: '', autocomplete: 'off', spellcheck: 'false' });
-    const offers = make('p', { class: 'offers' }, 'Looking for airplanes that fit …');
+    const offers = make('p', { class: 'offers' }, 'Looking for available aircraft …');
     fittingLines(board, hand, lines).then(({ fitting, free }) => {
         const found = fitting.length ? fitting : free;
         const buttons = found.slice(0, OFFERED_MAX).map(line => button(nameOf(line), () => {
@@ -56,24 +56,24 @@ export function openMove(board, changes, legs) {
             form.changed();
         }));
         const more = found.length > OFFERED_MAX ? [`and ${found.length - OFFERED_MAX} more`] : [];
-        const said = fitting.length ? 'Fits:' : free.length ? 'Fits nowhere without a violation. Free then:' : 'No airplane of its type is free then.';
+        const said = fitting.length ? 'Available:' : free.length ? 'Available, but with a violation:' : 'No aircraft of this type is available.';
         offers.replaceChildren(said, ...buttons, ...more);
     }, () => offers.remove());
-    const behind = tick('and all legs behind it on its line');
+    const behind = tick('and all following legs of this aircraft');
     /** @type {Node[]} */
     const fields = [
         make('p', {}, whole.length === 1 ? nameOfLeg(first) : counted(whole.length, 'leg')),
-        field('To', input, 'a registration, or the name of a rotation'), names,
+        field('To', input, 'a registration or a rotation name'), names,
     ];
     fields.push(offers);
     if (first.rotation !== null) fields.push(behind.label);
-    const form = new Form(board, changes, 'Move to a line', fields, () => {
+    const form = new Form(board, changes, 'Assign to aircraft', fields, () => {
         const line = find(lines, input.value);
-        if (!line) return input.value.trim() ? 'No line, or more than one, has this name.' : 'Name a line.';
+        if (!line) return input.value.trim() ? 'This name does not identify exactly one aircraft or rotation.' : 'Choose an aircraft.';
         const shown = board.lines.find(it => it.id === line.id) ?? line;
         if (behind.input.checked && first.rotation !== null) return fromHere(board, first, shown);
         hand.aim(0, shown);
-        if (!hand.isMoved) return 'They are on this line.';
+        if (!hand.isMoved) return 'The legs are already assigned there.';
         return { change: hand.change, summary: () => counted(whole.length, 'leg') };
     });
     return form.open();
@@ -88,10 +88,10 @@ export function openMove(board, changes, legs) {
 function fromHere(board, leg, line) {
     const target = rotationFor(line, leg.departure);
     if (!target) return `${nameOf(line)} has no rotation at this time: move a leg there first.`;
-    if (target.id === leg.rotation) return 'They are on this line.';
+    if (target.id === leg.rotation) return 'The legs are already assigned there.';
     const later = line.registration ? laterRotations(board, leg) : [];
     const from = board.lineOf(leg)?.registration ?? null;
-    const title = `${flightOf(leg)} of ${dayName(leg.day)} and all behind it to ${nameOf(line)}`;
+    const title = `${flightOf(leg)} on ${dayName(leg.day)} and following legs to ${nameOf(line)}`;
     const statements = moveFrom({ leg, registration: from, later }, target.id, line.registration);
     const rotations = [leg.rotation ?? '', ...later, ...line.rotations.map(it => it.id)];
     const kinds = later.length ? ['airplanes'] : [];
@@ -115,13 +115,13 @@ export function openSwap(board, changes, legs) {
     }
     const [one, two] = [...firsts].map(([line, leg]) => ({ line, leg, registration: line.registration, later: laterRotations(board, leg) }));
     if (!one || !two || firsts.size !== 2) {
-        board.say('Pick a leg on each of two lines (with Ctrl): from there on they change places.');
+        board.say('Select one leg in each of two rows (Ctrl+click). The aircraft swap from those legs onward.');
         return null;
     }
     // Later rotations are swapped only if both lines have an aircraft.
     if (one.registration === null || two.registration === null) [one.later, two.later] = [[], []];
-    const from = [one, two].map(it => `${nameOf(it.line)} from ${nameOfLeg(it.leg)} on`);
-    const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(one.leg.day)} on`;
+    const from = [one, two].map(it => `${nameOf(it.line)} starting with ${nameOfLeg(it.leg)}`);
+    const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(one.leg.day)}`;
     const rotations = [one, two].flatMap(it => [it.leg.rotation ?? '', ...it.later]);
     const kinds = one.later.length + two.later.length ? ['airplanes'] : [];
     const change = { title, statements: swap(one, two), rotations, moves: [], kinds };
@@ -139,11 +139,11 @@ export function openBuild(board, changes) {
     const carrier = make('input', { type: 'text', size: '4', autocomplete: 'off', placeholder: 'all' });
     const from = make('input', { type: 'date', value: first ?? '' });
     const to = make('input', { type: 'date', value: last ?? '' });
-    const assign = tick('give them to airplanes that are free', true);
-    const fields = [field('Carrier', carrier), field('From', from), field('until', to), assign.label];
-    return new Form(board, changes, 'Build rotations of open legs', fields, () => {
+    const assign = tick('Assign to available aircraft', true);
+    const fields = [field('Carrier', carrier), field('Period from', from), field('Period to', to), assign.label];
+    return new Form(board, changes, 'Build rotations from unassigned legs', fields, () => {
         const statements = chain(carrier.value.trim().toUpperCase(), from.value, to.value, assign.input.checked);
-        const change = { title: 'Rotations built of open legs', statements, rotations: [], moves: [], kinds: ['airplanes', 'open'] };
+        const change = { title: 'Rotations built from unassigned legs', statements, rotations: [], moves: [], kinds: ['airplanes', 'open'] };
         return { change, summary: answer => answer.notices.flatMap(it => [it.message, it.detail ?? []].flat()).join('; ') };
     }).open();
 }

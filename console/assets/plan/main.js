@@ -49,7 +49,7 @@ export function attach(board) {
      */
     const withPicked = run => () => {
         const legs = pickedLegs(board);
-        if (!legs.length) board.say('Pick a leg first.');
+        if (!legs.length) board.say('Select a leg first.');
         else if (access.check()) {
             hold.release();
             run(legs);
@@ -62,10 +62,10 @@ export function attach(board) {
     const build = () => void (access.check() && openBuild(board, changes));
     attachKeys(board, hold, journal, access, { retime, move, swap, open, build }, draft);
     const actions = make('div', { class: 'planning-actions' },
-        button('Re-time', retime, 'To another time, on one day or for a season (T)'),
-        button('Move', move, 'To another airplane or rotation (M)'),
-        button('Swap', swap, 'Two lines change places from a leg of each on (X)'),
-        button('Open', open, 'To the open legs (O)'));
+        button('Re-time', retime, 'Change the time for one day or a period (T)'),
+        button('Move', move, 'Assign to another aircraft or rotation (M)'),
+        button('Swap', swap, 'Swap two aircraft, starting with the selected legs (X)'),
+        button('Unassign', open, 'Move to the unassigned legs (O)'));
     board.panelActions.append(actions);
     attachBuild(board, build, access);
     const reason = attachReason(board, changes);
@@ -92,7 +92,7 @@ function holdByKeys(board, hold, legs, isOpened) {
     const hand = hold.hand ?? hold.take(legs, first, isOpened);
     if (!hand) return;
     if (isOpened) hold.aim(0, null);
-    board.say(`${hand.title} · Enter stores it, Esc gives it up`);
+    board.say(`${hand.title} · Enter to save, Esc to cancel`);
 }
 
 /**
@@ -119,17 +119,17 @@ function attachKeys(board, hold, journal, access, run, draft) {
         holdByKeys(board, hold, legs, false);
         if (!hold.hand) return;
         hold.aim(hold.hand.shift + minutes * MINUTE, hold.hand.line);
-        board.say(`${hold.hand.title} · Enter stores it, Esc gives it up`);
+        board.say(`${hold.hand.title} · Enter to save, Esc to cancel`);
     };
     add('T', 're-time', run.retime);
-    add('M', 'move to a line', run.move);
-    add('X', 'swap two lines from here on', run.swap);
-    add('O', 'to the open legs', run.open);
-    board.key('B', 'build rotations of open legs', run.build);
-    add(',', '5 minutes earlier; Enter stores', shift(-STEP));
-    add('.', '5 minutes later; Enter stores', shift(STEP));
-    add('Enter', 'store what is moved', () => (hold.hand ? void hold.store() : false));
-    add('Escape', 'give up', () => (hold.hand ? hold.release() : false));
+    add('M', 'assign to aircraft', run.move);
+    add('X', 'swap aircraft from this leg', run.swap);
+    add('O', 'unassign', run.open);
+    board.key('B', 'build rotations from unassigned legs', run.build);
+    add(',', '5 minutes earlier; Enter saves', shift(-STEP));
+    add('.', '5 minutes later; Enter saves', shift(STEP));
+    add('Enter', 'save the move', () => (hold.hand ? void hold.store() : false));
+    add('Escape', 'cancel', () => (hold.hand ? hold.release() : false));
     board.key('Ctrl+Z', 'undo', () => void (access.check() && journal.undo()));
     board.key('Ctrl+Shift+Z', 'redo', () => void (access.check() && journal.redo()));
     board.key('Ctrl+Y', 'redo', () => void (access.check() && journal.redo()));
@@ -164,7 +164,7 @@ function attachBuild(board, build, access) {
  */
 function attachReason(board, changes) {
     const reason = make('input', { type: 'text', class: 'reason', placeholder: 'Reason for changes', 'aria-label': 'Reason for changes', maxlength: '200' });
-    reason.title = 'Is stored with each change, until it is cleared';
+    reason.title = 'Saved with every change until you clear it';
     reason.addEventListener('input', () => (changes.reason = reason.value.trim()));
     reason.addEventListener('keydown', event => {
         if (event.key === 'Enter' || event.key === 'Escape') board.surface.focus();

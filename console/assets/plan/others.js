@@ -83,12 +83,12 @@ export class Others {
         });
         socket.addEventListener('message', event => this.#note(JSON.parse(event.data)));
         socket.addEventListener('close', async () => {
-            state.textContent = 'no connection: what others change is not shown';
+            state.textContent = 'no connection: changes by other users are not shown';
             if (await this.#isLoggedOut()) {
                 state.textContent = 'logged out';
                 // Keep the more useful message about a change that failed because the login expired.
                 if (this.board.parts.saidActions.textContent?.includes('Log in')) return;
-                return this.board.say('You are not logged in any more. What you see may be old.', [{ name: 'Log in', run: () => location.reload() }]);
+                return this.board.say('Your login has expired. The board may be out of date.', [{ name: 'Log in', run: () => location.reload() }]);
             }
             setTimeout(() => this.listen(), this.#pause);
             this.#pause = Math.min(PAUSE_MAX, this.#pause * 2);

@@ -50,7 +50,7 @@ export function laterRotations(board, leg) {
 /** Builds the weekday checkboxes. Typing a digit toggles a day, and typing `1-5` selects a range. */
 function weekdayTicks() {
     const ticks = WEEKDAYS.map(name => tick(name));
-    const element = make('fieldset', { class: 'weekdays' }, make('legend', {}, 'On'), ...ticks.map(it => it.label));
+    const element = make('fieldset', { class: 'weekdays' }, make('legend', {}, 'Days of operation'), ...ticks.map(it => it.label));
     let [last, isRange] = [0, false];
     element.addEventListener('keydown', event => {
         if (event.key === '-') isRange = last > 0;
@@ -83,15 +83,15 @@ export function openRetime(board, changes, legs) {
     const time = make('input', { type: 'text', autofocus: '', autocomplete: 'off', spellcheck: 'false', size: '8', value: '' });
     const days = weekdayTicks();
     const until = make('input', { type: 'date', value: isoDay(dayOf(board.season[1])), min: isoDay(first.day) });
-    const behind = tick('and all legs behind it on its line');
-    const giveWay = tick('later legs give way as far as they have to');
+    const behind = tick('and all following legs of this aircraft');
+    const giveWay = tick('Propagate the delay');
     const isOne = legs.length === 1;
     /** @type {Node[]} */
     const fields = [
         make('p', {}, isOne ? nameOfLeg(first) : counted(legs.length, 'leg')),
-        field('Departs', time, '+10, -1h, 0945 (local) or 0945Z'),
+        field('STD', time, '+10, -1h, 0945 (local) or 0945Z'),
     ];
-    if (isOne) fields.push(days.element, field('until', until));
+    if (isOne) fields.push(days.element, field('Period to', until));
     if (isOne && first.rotation !== null) fields.push(behind.label, giveWay.label);
     const title = isOne ? `Re-time ${flightOf(first)}` : `Re-time ${counted(legs.length, 'leg')}`;
     return new Form(board, changes, title, fields, () => {
@@ -100,8 +100,8 @@ export function openRetime(board, changes, legs) {
         behind.input.disabled = isSeason || giveWay.input.checked;
         giveWay.input.disabled = isSeason || behind.input.checked;
         const moment = readMoment(time.value);
-        if (!moment) return time.value.trim() ? `“${time.value}” is neither a time nor a number of minutes with + or -.` : 'Type a time.';
-        if ('by' in moment && moment.by === 0) return 'Nothing would move.';
+        if (!moment) return time.value.trim() ? `“${time.value}” is neither a time nor a number of minutes with + or -.` : 'Enter a time.';
+        if ('by' in moment && moment.by === 0) return 'No legs would move.';
         if (isOne && isSeason) return season(board, first, moment, days.days, until.value);
         if (isOne && behind.input.checked) return fromHere(board, first, moment);
         if (isOne && giveWay.input.checked) return pushed(board, first, moment);
@@ -128,7 +128,7 @@ function those(board, changes, legs, moment) {
     const statements = place(moves);
     return {
         change: { title, statements, rotations: rotationsAround(board, moves), moves, actions: dateActions(board, changes, moves) },
-        summary: () => (statements.length ? times(moves[0]) : 'nothing would move'),
+        summary: () => (statements.length ? times(moves[0]) : 'no legs would move'),
     };
 }
 
@@ -152,7 +152,7 @@ const minutesTo = (board, leg, moment) =>
  */
 function pushed(board, leg, moment) {
     const minutes = minutesTo(board, leg, moment);
-    const title = `${flightOf(leg)} ${shiftName(minutes)}, later legs give way`;
+    const title = `${flightOf(leg)} ${shiftName(minutes)}, delay propagated`;
     const rotations = [leg.rotation ?? '', ...laterRotations(board, leg)];
     return {
         change: { title, statements: push(leg, minutes), rotations, moves: [] },
@@ -169,7 +169,7 @@ function pushed(board, leg, moment) {
 function fromHere(board, leg, moment) {
     const minutes = minutesTo(board, leg, moment);
     const rotations = [leg.rotation ?? '', ...laterRotations(board, leg)];
-    const title = `${flightOf(leg)} of ${dayName(leg.day)} and all behind it ${shiftName(minutes)}`;
+    const title = `${flightOf(leg)} on ${dayName(leg.day)} and following legs ${shiftName(minutes)}`;
     return {
         change: { title, statements: retimeFrom(leg, rotations, minutes), rotations, moves: [] },
         summary: legsOfAnswer,
@@ -196,7 +196,7 @@ export const legsOfAnswer = answer => {
  */
 async function season(board, leg, moment, weekdays, until) {
     const lastDay = Math.round(Date.parse(until) / (DAY / 1000));
-    if (Number.isNaN(lastDay)) return 'Say until which day.';
+    if (Number.isNaN(lastDay)) return 'Enter the last day of the period.';
     if (lastDay < leg.day) return `${until} is before ${isoDay(leg.day)}.`;
     const { carrier, number, suffix, from, to, day: firstDay } = leg;
     const days = { carrier, number, suffix, from, to, firstDay, lastDay, weekdays };

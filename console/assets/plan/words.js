@@ -2,7 +2,7 @@
 
 import { flightOf } from '../board/bar.js';
 import { KINDS } from '../board/marks.js';
-import { clock, dayName, dayOf } from '../board/time.js';
+import { clock, dayName, dayOf, duration } from '../board/time.js';
 
 /** @typedef {import('./rules.js').Leg} Leg */
 /** @typedef {import('./rules.js').Finding} Finding */
@@ -14,9 +14,9 @@ import { clock, dayName, dayOf } from '../board/time.js';
 /** @type {Record<string, [string, string]>} */
 const COUNTED = {
     ground_time: ['short turn', 'short turns'],
-    continuity: ['break in continuity', 'breaks in continuity'],
-    designator: ['leg with a shared designator', 'legs with a shared designator'],
-    airplane: ['overlap of rotations', 'overlaps of rotations'],
+    continuity: ['station mismatch', 'station mismatches'],
+    designator: ['duplicate flight number', 'duplicate flight numbers'],
+    airplane: ['rotation overlap', 'rotation overlaps'],
 };
 
 /**
@@ -37,7 +37,7 @@ export function effectOf(appeared, ended) {
     for (const [kind, [one, many]] of Object.entries(COUNTED)) {
         const [more, less] = [appeared, ended].map(list => list.filter(it => it.kind === kind).length);
         if (more) parts.push(counted(more, `new ${one}`, `new ${many}`));
-        if (less) parts.push(`${counted(less, one, many)} ended`);
+        if (less) parts.push(`${counted(less, one, many)} resolved`);
     }
     return parts.join(', ') || 'no new violation';
 }
@@ -58,13 +58,13 @@ export function describe(finding, legs) {
     const sign = signOf(finding.kind);
     if (finding.kind === 'ground_time') {
         const [stood, needed] = [finding.stood, finding.needed].map(it => Math.round(it ?? 0));
-        return `${sign} ${leg?.to}: ${stood} of ${needed} minutes before ${other ? flightOf(other) : 'the next leg'}`;
+        return `${sign} Ground time at ${leg?.to} ${duration(stood)} before ${other ? flightOf(other) : 'the next leg'}, minimum ${duration(needed)}`;
     }
     if (finding.kind === 'continuity') {
-        return `${sign} ${leg ? flightOf(leg) : 'a leg'} ends at ${leg?.to}, ${other ? flightOf(other) : 'the next'} begins at ${other?.from}`;
+        return `${sign} Station mismatch: ${leg ? flightOf(leg) : 'a leg'} arrives ${leg?.to}, ${other ? flightOf(other) : 'next leg'} departs ${other?.from}`;
     }
-    if (finding.kind === 'airplane') return `${sign} the airplane flies another rotation at this time`;
-    return `${sign} another leg has this designator`;
+    if (finding.kind === 'airplane') return `${sign} Overlapping rotations`;
+    return `${sign} Duplicate flight number`;
 }
 
 /**
@@ -80,7 +80,7 @@ export function timesOf(leg) {
  * Formats a leg's flight number, route and day of origin.
  * @param {Leg} leg
  */
-export const nameOfLeg = leg => `${flightOf(leg)} ${leg.from}–${leg.to} of ${dayName(leg.day)}`;
+export const nameOfLeg = leg => `${flightOf(leg)} ${leg.from}–${leg.to} on ${dayName(leg.day)}`;
 
 /**
  * Formats a past timestamp relative to now, such as `a minute ago`.

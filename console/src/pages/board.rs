@@ -24,7 +24,7 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
     };
     let body = html! {
         @if is_empty { p.note { (no_legs()) } }
-        main #board data-position=(visit.console.shared.live.positions()) { noscript { p.note { "The board needs scripts; the other pages do not." } } }
+        main #board data-position=(visit.console.shared.live.positions()) { noscript { p.note { "The board requires JavaScript. The other pages work without it." } } }
     };
     frame::page(&visit, "/", "Board", more, body).await
 }

@@ -35,9 +35,7 @@ async fn find(visit: &Visit, id: &str) -> Result<Change> {
         [Vec::new()]
     };
     let change = rows.into_iter().next().map(Change::new);
-    change.ok_or_else(|| {
-        Refusal::new(StatusCode::NOT_FOUND, SqlState("P0002"), "there is no such change")
-    })
+    change.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, SqlState("P0002"), "change not found"))
 }
 
 async fn body(visit: &Visit, id: &str) -> Result<Markup> {
@@ -51,9 +49,9 @@ async fn body(visit: &Visit, id: &str) -> Result<Markup> {
             @if change.undone_by.is_empty() && may_undo == "t" {
                 p.actions { a.button href={ "/changes/" (change.id) "/undo" } { "Undo this change…" } }
             }
-            section { h2 { "Violations that came and went" } p { (change.more("violations", "Show them")) } }
+            section { h2 { "New and resolved violations" } p { (change.more("violations", "Show violations")) } }
             @if change.legs > 0 {
-                section { h2 { "Legs" } p { (change.more("legs", "Show what was changed")) } }
+                section { h2 { "Legs" } p { (change.more("legs", "Show changed legs")) } }
             }
         }
     })
@@ -64,7 +62,7 @@ fn facts(change: &Change) -> Markup {
         h1 { (change.extent()) }
         p.facts {
             b { (change.by) } ", " (time::done(&change.at))
-            @if !change.application.is_empty() { " through " (change.application) }
+            @if !change.application.is_empty() { " via " (change.application) }
             @if !change.note.is_empty() { ": " q { (change.note) } }
             " " (standing(change))
         }
@@ -107,7 +105,7 @@ async fn read_legs(visit: &Visit, id: &str) -> Result<Markup> {
     Ok(html! {
         div data-part {
             table.rows {
-                thead { tr { th { "Leg" } th { "Day" } th { "From–to" } th { "What was changed, times in UTC" } } }
+                thead { tr { th { "Leg" } th { "Day" } th { "From–to" } th { "Changes (times in UTC)" } } }
                 tbody {
                     @for (id, effect, before, after) in rows.iter().take(LEGS_MAX) { (row(id, effect, before, after, &names)) }
                 }
@@ -153,8 +151,8 @@ fn row(
 /// The editable columns of a leg, with their display names.
 const FIELDS: [(&str, &str); 15] = [
     ("rotation_id", "rotation"),
-    ("departure_time", "departs"),
-    ("arrival_time", "arrives"),
+    ("departure_time", "STD"),
+    ("arrival_time", "STA"),
     ("day_of_origin", "day"),
     ("departure_airport", "from"),
     ("arrival_airport", "to"),
@@ -180,12 +178,12 @@ fn difference(field: &str, values: [&Value; 2], names: &BTreeMap<String, String>
 
 fn shown(field: &str, value: &Value, names: &BTreeMap<String, String>) -> String {
     match (field, value) {
-        ("rotation_id", Value::Null) => "open".to_owned(),
+        ("rotation_id", Value::Null) => "unassigned".to_owned(),
         ("rotation_id", Value::String(id)) => names
             .get(id)
             .filter(|name| !name.is_empty())
             .cloned()
-            .unwrap_or_else(|| "one without a name".to_owned()),
+            .unwrap_or_else(|| "unnamed rotation".to_owned()),
         ("departure_time" | "arrival_time", Value::String(at)) => {
             format!("{} {}", time::day(at), time::clock(at))
         }
@@ -222,7 +220,7 @@ async fn preview(visit: &Visit, id: &str) -> Result<Markup> {
         Ok(told) => told.value,
         Err(refusal) => {
             return Ok(
-                html! { main.page { (facts(&change)) h2 { "It cannot be undone now" } (frame::error(&refusal.error)) } },
+                html! { main.page { (facts(&change)) h2 { "This change cannot be undone now" } (frame::error(&refusal.error)) } },
             );
         }
     };
@@ -230,14 +228,14 @@ async fn preview(visit: &Visit, id: &str) -> Result<Markup> {
         main.page {
             (facts(&change))
             section {
-                h2 { "Undoing it takes this back: " (change.extent()) }
-                p { "What others have made of other legs since, or of other fields of these, stays. The undo is a change itself, and can be undone." }
+                h2 { "The undo reverts " (change.extent()) }
+                p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
                 (effects.told())
             }
             form.actions method="post" {
-                label { "Why? " input name="note" maxlength="200" placeholder="optional"; }
+                label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
                 " " button.main type="submit" { "Undo this change" }
-                " " a.button href={ "/changes/" (change.id) } { "Leave it" }
+                " " a.button href={ "/changes/" (change.id) } { "Cancel" }
             }
         }
     })
@@ -262,7 +260,7 @@ pub(super) async fn undo(
                 main.page {
                     h1 { "The change was not undone" }
                     (frame::error(&refusal.error))
-                    p.actions { a.button href={ "/changes/" (id) } { "The change" } }
+                    p.actions { a.button href={ "/changes/" (id) } { "View change" } }
                 }
             };
             let mut response = frame::page(&visit, "/changes", "Undo", html! {}, back).await;

@@ -110,7 +110,7 @@ impl Change {
         };
         html! {
             @if fits(1) { a href={ "/changes/" (self.id) "/" (what) } data-part=(if fits(0) { "view" } else { "click" }) { (text) } }
-            @else { span.quiet title="The page Violations has all that there are now." { "too many to tell apart" } }
+            @else { span.quiet title="The Violations page lists all current violations." { "too many to list" } }
         }
     }
 
@@ -120,7 +120,7 @@ impl Change {
         let all = [
             (self.legs, "leg"),
             (rotations, "rotation"),
-            (airplanes, "airplane"),
+            (airplanes, "aircraft"),
             (airports, "airport"),
         ];
         let some: Vec<String> = all
@@ -128,7 +128,7 @@ impl Change {
             .filter(|(count, _)| *count > 0)
             .map(|(count, one)| counted(count, one))
             .collect();
-        if some.is_empty() { "nothing that is still known".to_owned() } else { some.join(", ") }
+        if some.is_empty() { "no details available".to_owned() } else { some.join(", ") }
     }
 }
 
@@ -164,12 +164,12 @@ async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
         main.page {
             h1.unseen { "Changes" }
             (bar(filter))
-            p.note #news hidden { span {} " " a href=(Address::new("/changes", [("who", "others")])) { "Only these" } }
+            p.note #news hidden { span {} " " a href=(Address::new("/changes", [("who", "others")])) { "Show only these" } }
             @if changes.is_empty() {
-                p.empty { @if filter.is_any() { "Nothing has been changed yet." } @else { "No change is like that." } }
+                p.empty { @if filter.is_any() { "No changes yet." } @else { "No changes match the filter." } }
             } @else {
                 table.rows {
-                    thead { tr { th { "When" } th { "Who" } th { "What" } th { "Why" } th { "Violations" } th {} } }
+                    thead { tr { th { "When" } th { "User" } th { "Change" } th { "Reason" } th { "Violations" } th {} } }
                     tbody { @for change in &changes { (row(change, filter, role)) } }
                 }
             }
@@ -183,7 +183,7 @@ async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
 fn bar(filter: &Filter) -> Markup {
     html! {
         div.bar {
-            nav.tabs aria-label="By whom" {
+            nav.tabs aria-label="Filter by user" {
                 @for (who, name) in [("", "All"), ("others", "By others"), ("me", "Mine")] {
                     a href=(filter.address().with("who", who)) aria-current=[(filter.who == who).then_some("true")] { (name) }
                 }
@@ -198,7 +198,7 @@ fn bar(filter: &Filter) -> Markup {
                 @for (name, value) in [("who", &filter.who), ("by", &filter.by), ("since", &filter.since)] {
                     @if !value.is_empty() { input type="hidden" name=(name) value=(value); }
                 }
-                input type="search" name="find" value=(filter.find) placeholder="reason" aria-label="Find a reason";
+                input type="search" name="find" value=(filter.find) placeholder="reason" aria-label="Search reasons";
             }
         }
     }
@@ -212,7 +212,7 @@ fn row(change: &Change, filter: &Filter, role: &str) -> Markup {
             td { a href=(filter.address().with("by", &change.by)) { (change.by) } " " span.quiet { (change.application) } }
             td { a.whole href={ "/changes/" (change.id) } { (change.extent()) } }
             td { (change.note) }
-            td.quiet { (change.more("violations", "Which came and went?")) }
+            td.quiet { (change.more("violations", "Show")) }
             td { (standing(change)) }
         }
     }
@@ -222,7 +222,7 @@ fn row(change: &Change, filter: &Filter, role: &str) -> Markup {
 pub(super) fn standing(change: &Change) -> Markup {
     html! {
         @if !change.undone_by.is_empty() { a href={ "/changes/" (change.undone_by) } { "undone" } " " }
-        @for other in &change.undoes { a href={ "/changes/" (other) } { "undoes another" } " " }
+        @for other in &change.undoes { a href={ "/changes/" (other) } { "undo of an earlier change" } " " }
     }
 }
 
@@ -232,7 +232,7 @@ pub(super) async fn violations(
     headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Response {
-    let body = effects(&visit, &id).await.map(|effects| html! { main.page { p { (effects) } p { a href={ "/changes/" (id) } { "The change" } } } });
+    let body = effects(&visit, &id).await.map(|effects| html! { main.page { p { (effects) } p { a href={ "/changes/" (id) } { "View change" } } } });
     frame::part(&visit, &headers, "/changes", "Violations of a change", body).await
 }
 

@@ -66,7 +66,7 @@ async fn body(visit: &Visit) -> Result<Markup> {
             section { h2 { "Sessions" } (self::sessions(sessions)) }
             section { h2 { "Nodes" } (self::nodes(&nodes)) }
             section { h2 { "Shards" } (self::shards(&shards, &nodes)) }
-            section { h2 { "Storage of this node" } (self::storage(storage)) }
+            section { h2 { "Storage on this node" } (self::storage(storage)) }
             section { h2 { "Settings" } (self::settings_of(all_settings)) }
         }
     })
@@ -105,13 +105,13 @@ fn shard(row: Texts) -> Shard {
 
 fn said(troubles: &[Trouble], nodes: &[Node]) -> Markup {
     let well = if is_replica(nodes) {
-        "this read replica follows its database, where changes are made.".to_owned()
+        "this read replica follows its upstream database, which accepts the writes.".to_owned()
     } else {
         let nodes = counted(u64::try_from(nodes.len()).unwrap_or(u64::MAX), "node");
         format!("{nodes}, and every shard has a leader.")
     };
     html! {
-        @if !troubles.iter().any(|it| it.is_bad) { p.well { b.good { "●" } " All is well: " (well) } }
+        @if !troubles.iter().any(|it| it.is_bad) { p.well { b.good { "●" } " Healthy: " (well) } }
         @for trouble in troubles {
             div class=(if trouble.is_bad { "error" } else { "notice" }) role=[trouble.is_bad.then_some("alert")] {
                 p { (trouble.text) }
@@ -129,7 +129,7 @@ fn sessions(rows: Vec<Texts>) -> Markup {
     let (idle, busy): (Vec<_>, Vec<_>) =
         rows.into_iter().map(values).partition(|row: &[String; 8]| row[4] == "idle");
     html! {
-        @if busy.is_empty() { p.quiet { "No other statement runs on this node." } } @else { (session_rows(&busy)) }
+        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (session_rows(&busy)) }
         @if !idle.is_empty() {
             details { summary { (idle.len()) " idle" } (session_rows(&idle)) }
         }
@@ -139,7 +139,7 @@ fn sessions(rows: Vec<Texts>) -> Markup {
 fn session_rows(rows: &[[String; 8]]) -> Markup {
     html! {
         table.rows.sessions {
-            thead { tr { th { "Who" } th { "Through" } th { "From" } th { "For" } th { "Statement" } th {} } }
+            thead { tr { th { "User" } th { "Application" } th { "Client" } th { "Duration" } th { "Statement" } th {} } }
             tbody {
                 @for [pid, user, application, client, state, seconds, query, may_cancel] in rows {
                     @let is_active = state == "active";
@@ -176,15 +176,15 @@ fn duration(seconds: &str) -> String {
 fn nodes(nodes: &[Node]) -> Markup {
     html! {
         table.rows {
-            thead { tr { th { "Node" } th { "Address" } th { "State" } th.number { "Leads" } th.number { "Votes in" } th { @if nodes.len() > 1 { "Commands" } } } }
+            thead { tr { th { "Node" } th { "Address" } th { "State" } th.number { "Leader of" } th.number { "Voter in" } th { @if nodes.len() > 1 { "Commands" } } } }
             tbody {
                 @for node in nodes {
                     tr {
-                        td { b { (node.id) } @if node.is_this { " this one" } }
+                        td { b { (node.id) } @if node.is_this { " this node" } }
                         td { code { (node.address) } }
                         td {
-                            @if node.is_connected { span.good { "●" } " connected" } @else { span.bad { "▲" } b { " not reached" } }
-                            @if node.is_draining { ", being drained" }
+                            @if node.is_connected { span.good { "●" } " connected" } @else { span.bad { "▲" } b { " unreachable" } }
+                            @if node.is_draining { ", draining" }
                             @if node.role != "voter" { ", " (node.role) }
                         }
                         td.number { (counted(node.led, "shard")) }
@@ -201,7 +201,7 @@ fn commands(node: &Node) -> Markup {
     let drain = if node.is_draining { "undrain" } else { "drain" };
     html! {
         details {
-            summary { "to copy" }
+            summary { "Show" }
             @for command in [drain, "remove"] { (self::command(&format!("rotabase cluster {command} {} --peer {}", node.id, node.address))) }
         }
     }
@@ -211,14 +211,14 @@ fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
     let is_lost = |id: &str| nodes.iter().any(|node| node.id == id && !node.is_connected);
     html! {
         table.rows {
-            thead { tr { th { "Shard" } th { "Leader" } th { "Voters" } th { "Learners" } th.number { "Entries" } th.number { "Size" } th { "Shown here" } } }
+            thead { tr { th { "Shard" } th { "Leader" } th { "Voters" } th { "Learners" } th.number { "Entries" } th.number { "Size" } th { "Applied" } } }
             tbody {
                 @for shard in shards {
                     tr {
                         td { (shard.id) }
-                        td { @if is_replica(nodes) { "elsewhere" } @else if shard.leader.is_empty() { b.bad { "none" } } @else { "node " (shard.leader) @if is_lost(&shard.leader) { b.bad { ", not reached" } } } }
+                        td { @if is_replica(nodes) { "upstream" } @else if shard.leader.is_empty() { b.bad { "none" } } @else { "node " (shard.leader) @if is_lost(&shard.leader) { b.bad { ", unreachable" } } } }
                         td { (shard.voters) }
-                        td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " is to vote)" } }
+                        td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " will become a voter)" } }
                         td.number { (grouped(shard.last)) }
                         td.number { (size(shard.bytes)) }
                         td { @if shard.behind == 0 { "all" } @else { "all but " (counted(shard.behind, "event")) } }
@@ -237,7 +237,7 @@ fn storage(rows: Vec<Texts>) -> Markup {
         table.rows.narrow {
             tbody {
                 @for row in &rows { tr { td { (row[0]) } td.number { (size(bytes(&row[1]))) } } }
-                tr { td { b { "all" } } td.number { b { (size(total)) } } }
+                tr { td { b { "Total" } } td.number { b { (size(total)) } } }
             }
         }
     }
@@ -265,8 +265,8 @@ fn settings_of(rows: Vec<Texts>) -> Markup {
                     @for [name, setting, unit, usual, description, needs_restart] in rows {
                         tr {
                             td { code { (name) } }
-                            td { b { (setting) } " " (unit) @if setting != usual && !usual.is_empty() { span.quiet { " instead of " (usual) } } }
-                            td.quiet { (description) @if needs_restart == "t" { " A change needs a restart." } }
+                            td { b { (setting) } " " (unit) @if setting != usual && !usual.is_empty() { span.quiet { " default: " (usual) } } }
+                            td.quiet { (description) @if needs_restart == "t" { " Changing it requires a restart." } }
                         }
                     }
                 }
@@ -275,7 +275,7 @@ fn settings_of(rows: Vec<Texts>) -> Markup {
     };
     html! {
         (table(&other))
-        details #usual { summary { (usual.len()) " are as usual" } (table(&usual)) }
+        details #usual { summary { (usual.len()) " at default" } (table(&usual)) }
     }
 }
 

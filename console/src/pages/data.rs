@@ -61,7 +61,7 @@ pub(super) async fn page(
 }
 
 fn no_table(name: &str) -> Refusal {
-    let message = format!("there is no table \"{name}\" on this page");
+    let message = format!("table \"{name}\" is not available on this page");
     Refusal::new(StatusCode::NOT_FOUND, SqlState("42P01"), message)
 }
 
@@ -120,7 +120,7 @@ async fn body(
                     @for row in rows { (self::row(table, row, asked, &rights)) }
                 }
             }
-            @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "There are none yet." } @else { "None has " b { (asked.find) } " in its name." } } }
+            @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "No rows yet." } @else { "No rows match " b { (asked.find) } "." } } }
             @if !rows.is_empty() { (pages(table, asked, rows.len(), has_more)) }
         }
     })
@@ -131,7 +131,7 @@ fn pages(table: &Table, asked: &Asked, count: usize, has_more: bool) -> Markup {
     let total = u64::try_from(asked.page * ROWS + count).unwrap_or(u64::MAX);
     html! {
         nav.pages aria-label="Rows" {
-            @if asked.page > 0 { a rel="prev" href=(address.with("page", asked.page - 1)) { "‹ Before" } }
+            @if asked.page > 0 { a rel="prev" href=(address.with("page", asked.page - 1)) { "‹ Previous" } }
             span { @if has_more { "more than " } (counted(total, "row")) }
             @if has_more { a rel="next" href=(address.with("page", asked.page + 1)) { "Next ›" } }
         }
@@ -181,14 +181,14 @@ fn row(table: &Table, row: &Texts, asked: &Asked, rights: &Rights) -> Markup {
                     form #edit method="post" {
                         (hidden(&key, &revision))
                         button.main type="submit" name="do" value="update" { "Save" } " "
-                        a.button href=(asked.address(table)) { "Leave it" } " "
+                        a.button href=(asked.address(table)) { "Cancel" } " "
                         @if rights.delete { button.danger type="submit" name="do" value="delete" { "Delete" } }
                     }
                 } @else {
                     @if rights.update { a href=(changes) { "edit" } " " }
                     @if let Some((path, name)) = table.link { a href={ (path) (super::address::encoded(&key)) } { (name) } }
                     @if rights.delete && table.update.is_empty() {
-                        form method="post" { (hidden(&key, &revision)) button.danger type="submit" name="do" value="delete" { "Take away" } }
+                        form method="post" { (hidden(&key, &revision)) button.danger type="submit" name="do" value="delete" { "Unassign" } }
                     }
                 }
             }
@@ -197,7 +197,7 @@ fn row(table: &Table, row: &Texts, asked: &Asked, rights: &Rights) -> Markup {
 }
 
 fn named(name: &str) -> &str {
-    if name.is_empty() { "without a name" } else { name }
+    if name.is_empty() { "unnamed" } else { name }
 }
 
 fn hidden(key: &str, revision: &str) -> Markup {
@@ -243,7 +243,7 @@ async fn store(visit: &Visit, table: &'static Table, fields: &Fields) -> Result<
         "insert" => (table.insert, table.fields().map(value).collect()),
         "update" => (table.update, seen.into_iter().chain(table.changing().map(value)).collect()),
         "delete" => (table.delete, seen.into()),
-        other => return Err(Refusal::malformed(format!("\"{other}\" cannot be done with a row"))),
+        other => return Err(Refusal::malformed(format!("unknown row action \"{other}\""))),
     };
     let told = visit
         .work(super::settings(), move |session| {
@@ -254,9 +254,9 @@ async fn store(visit: &Visit, table: &'static Table, fields: &Fields) -> Result<
     if tag.ends_with(" 0") {
         let error = SqlError::new(
             SqlState::SERIALIZATION_FAILURE,
-            "somebody else has changed or deleted this row meanwhile",
+            "another user has changed or deleted this row",
         );
-        return Err(error.with_hint("Below it is as it is now.").into());
+        return Err(error.with_hint("The current values are shown below.").into());
     }
     Ok(())
 }

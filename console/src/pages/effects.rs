@@ -39,9 +39,9 @@ impl Effects {
     /// Renders both lists, or a message if both are empty.
     pub(super) fn told(&self) -> Markup {
         html! {
-            (list("would appear", &self.appear))
-            (list("would end", &self.end))
-            @if self.is_none() { p { "No violation would appear or end." } }
+            (list("would be added", &self.appear))
+            (list("would be resolved", &self.end))
+            @if self.is_none() { p { "No violations would be added or resolved." } }
         }
     }
 }

@@ -18,7 +18,7 @@ pub(super) const KINDS: [(&str, &str, &str); 4] = [
     ("ground_time", "▲", "Ground time"),
     ("continuity", "≠", "Continuity"),
     ("designator", "=", "Designator"),
-    ("airplane", "‖", "Airplane"),
+    ("airplane", "‖", "Overlap"),
 ];
 
 /// The time filters: the URL value, the display name and the range of days until the leg departs.
@@ -158,7 +158,7 @@ type Value = fn(&Finding) -> (&str, &str);
 pub(super) fn groups(findings: &[Finding], filter: &Filter) -> Vec<Group> {
     let all: [(&str, &str, Value); 3] = [
         ("airport", "Airports", |it| (&it.airport, &it.airport)),
-        ("airplane", "Airplanes", |it| (&it.registration, &it.registration)),
+        ("airplane", "Aircraft", |it| (&it.registration, &it.registration)),
         ("rotation", "Rotations", |it| (&it.rotation, &it.rotation_name)),
     ];
     all.into_iter()

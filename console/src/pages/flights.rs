@@ -95,7 +95,7 @@ pub(super) fn told(before: &Flights, after: &Flights) -> Markup {
     html! {
         @if !changes.is_empty() {
             table.rows.flights {
-                thead { tr { th { "Flight" } th { "From–to" } th { "Now, UTC" } th { "With the file" } } }
+                thead { tr { th { "Flight" } th { "From–to" } th { "Current (UTC)" } th { "New" } } }
                 tbody {
                     @for ([flight, from, to], before, after) in changes.iter().take(FLIGHTS_MAX) {
                         tr {

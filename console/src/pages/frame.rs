@@ -109,15 +109,15 @@ pub(super) async fn part(
 fn refused(refusal: &Refusal, role: &str) -> Markup {
     let (title, advice) = match refusal.status {
         _ if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => (
-            format!("{role} may not see this"),
-            "Whoever looks after the database can grant it, or you log in as another role.",
+            format!("{role} does not have access to this page"),
+            "Ask an administrator to grant the privilege, or log in as another user.",
         ),
         StatusCode::NOT_FOUND => {
-            ("There is no such page".to_owned(), "If a link led here, it is wrong or was cut off.")
+            ("Page not found".to_owned(), "The link may be wrong or incomplete.")
         }
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => (
-            "The database cannot answer now".to_owned(),
-            "Nothing is lost. Load the page again in a moment; the page Cluster says what is wrong.",
+            "The database is unavailable".to_owned(),
+            "No data was lost. Reload the page in a moment, or check the Cluster page for problems.",
         ),
         _ => return error(&refusal.error),
     };
@@ -132,14 +132,14 @@ fn header(head: &Head, role: &str, path: &str) -> Markup {
                     a href=(other) aria-current=[(*other == path).then_some("page")] {
                         (name)
                         @if *name == "Violations" && head.violations > 0 { " " b.count { (grouped(head.violations)) } }
-                        @if *name == "Changes" { " " b.count.news hidden title="by others since you were last there" {} }
+                        @if *name == "Changes" { " " b.count.news hidden title="Changes by other users since your last visit" {} }
                     }
                 }
             }
             @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
             span.role { (role) }
             form method="post" action="/logout" { button.plain type="submit" { "Log out" } }
-            a.help href="/keys" data-dialog title="All keys" { "?" }
+            a.help href="/keys" data-dialog title="Keyboard shortcuts" { "?" }
         }
     }
 }

@@ -9,35 +9,35 @@ type Keys = &'static [(&'static [&'static str], &'static str)];
 
 const BOARD: [(&str, Keys); 3] = [
     (
-        "Go",
+        "Navigate",
         &[
-            (&["←", "→"], "next leg of the line"),
-            (&["↑", "↓"], "nearest leg of the next line"),
+            (&["←", "→"], "previous, next leg in the row"),
+            (&["↑", "↓"], "nearest leg in the adjacent row"),
             (&["N", "P"], "next, previous violation"),
-            (&["/"], "find a flight, airport, airplane, rotation, or day"),
+            (&["/"], "find a flight, airport, aircraft, rotation or day"),
             (&["F"], "filter"),
             (&["G"], "go to a day"),
-            (&["PgUp", "PgDn"], "lines"),
+            (&["PgUp", "PgDn"], "scroll rows"),
             (&["Home"], "today"),
             (&["1", "…", "5"], "a day, three days, a week, a month, the season"),
-            (&["0"], "all that is picked"),
-            (&["+", "−"], "closer, farther"),
+            (&["0"], "fit the selection"),
+            (&["+", "−"], "zoom in, out"),
             (&["Z"], "time zone"),
-            (&["L"], "the same as a table"),
+            (&["L"], "show as a table"),
         ],
     ),
     (
-        "Change",
+        "Edit",
         &[
-            (&["Shift ←", "Shift →"], "pick a range"),
+            (&["Shift ←", "Shift →"], "select a range"),
             (&[",", "."], "5 minutes earlier, later"),
-            (&["Enter"], "store; open the card"),
-            (&["Esc"], "give up"),
+            (&["Enter"], "save; open leg details"),
+            (&["Esc"], "cancel"),
             (&["T"], "re-time"),
-            (&["M"], "move to a line"),
-            (&["X"], "swap from here"),
-            (&["O"], "to the open legs"),
-            (&["H"], "history of the leg"),
+            (&["M"], "assign to aircraft"),
+            (&["X"], "swap aircraft from this leg"),
+            (&["O"], "unassign"),
+            (&["H"], "leg history"),
             (&["Ctrl Z"], "undo"),
             (&["Ctrl Shift Z"], "redo"),
         ],
@@ -45,9 +45,9 @@ const BOARD: [(&str, Keys); 3] = [
     (
         "Drag",
         &[
-            (&["Ctrl"], "change time and line together"),
-            (&["Alt"], "by single minutes"),
-            (&["Esc"], "put it back"),
+            (&["Ctrl"], "change time and aircraft together"),
+            (&["Alt"], "snap to single minutes"),
+            (&["Esc"], "cancel the drag"),
         ],
     ),
 ];
@@ -56,17 +56,17 @@ const PAGES: (&str, Keys) = (
     "Other pages",
     &[
         (&["N", "P"], "next, previous row"),
-        (&["Enter"], "open it"),
+        (&["Enter"], "open the row"),
         (&["/"], "find"),
         (&["Ctrl Enter"], "run the statement"),
-        (&["?"], "these keys"),
+        (&["?"], "keyboard shortcuts"),
     ],
 );
 
 pub(super) async fn page(Reader(visit): Reader) -> Response {
     let body = html! {
         main.page.keys data-part {
-            h1 { "Keys" }
+            h1 { "Keyboard shortcuts" }
             div.columns {
                 @for (title, keys) in BOARD.into_iter().chain([PAGES]) {
                     section {
@@ -81,5 +81,5 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
             }
         }
     };
-    frame::page(&visit, "/keys", "Keys", html! {}, body).await
+    frame::page(&visit, "/keys", "Keyboard shortcuts", html! {}, body).await
 }

@@ -52,10 +52,10 @@ pub(super) async fn answer(
     body: Body,
 ) -> Response {
     match load(&visit, file, seen, body).await {
-        Ok(answer) => frame::bare("Load", answer).into_response(),
+        Ok(answer) => frame::bare("Import", answer).into_response(),
         Err(refusal) => {
             let answer = html! { section data-part data-state="refused" { (frame::error(&advised(refusal.error))) } };
-            (refusal.status, frame::bare("Load", answer)).into_response()
+            (refusal.status, frame::bare("Import", answer)).into_response()
         }
     }
 }
@@ -63,8 +63,7 @@ pub(super) async fn answer(
 /// Replaces a hint about SQL syntax with one that refers to the upload form.
 fn advised(mut error: SqlError) -> SqlError {
     if error.state == SqlState::UNIQUE_VIOLATION && error.hint.is_some() {
-        let hint =
-            "Have rows that are there already get the file's values, or take them out of the file.";
+        let hint = "Select \"Update existing rows\", or remove those rows from the file.";
         error.hint = Some(hint.into());
     }
     error
@@ -140,24 +139,24 @@ fn shown(loaded: &Loaded, table: Option<&str>, notices: &[Notice]) -> Markup {
     let remarks: Vec<&Notice> = notices.iter().filter(is_remark).collect();
     html! {
         section data-part data-state=(if loaded.trial.is_some() { "tried" } else { "loaded" }) {
-            h2 { @if loaded.trial.is_some() { "Nothing has been changed yet. This is what the file would do:" } @else { "The file is loaded" } }
+            h2 { @if loaded.trial.is_some() { "Preview: nothing has been changed yet" } @else { "The file was imported" } }
             ul.figures {
                 @match (&figures, loaded.new) {
                     (Some(figures), _) => @for (number, what) in figures { (figure(number, what)) },
                     (None, Some(new)) => {
                         (rows(loaded.rows, "row"))
                         (figure(&grouped(new), "new"))
-                        (figure(&grouped(loaded.rows.saturating_sub(new)), "there already"))
+                        (figure(&grouped(loaded.rows.saturating_sub(new)), "existing"))
                     }
                     (None, None) => (rows(loaded.rows, if table.is_some() { "row" } else { "leg" })),
                 }
             }
             @for it in notices.iter().filter(|it| !is_remark(it)) {
                 @if self::figures(&it.error.message).is_none() { (notice(it)) }
-                @else if let Some(detail) = &it.error.detail { details { summary { "Which legs are open then" } p.detail { (detail) } } }
+                @else if let Some(detail) = &it.error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
             }
             @if !remarks.is_empty() {
-                details { summary { (counted(u64::try_from(remarks.len()).unwrap_or(0), "remark")) " on the file" } @for it in remarks { (notice(it)) } }
+                details { summary { (counted(u64::try_from(remarks.len()).unwrap_or(0), "warning")) } @for it in remarks { (notice(it)) } }
             }
             @match &loaded.trial {
                 Some(Trial { effects, flights }) => {
@@ -166,8 +165,8 @@ fn shown(loaded: &Loaded, table: Option<&str>, notices: &[Notice]) -> Markup {
                     @if let Some((before, after)) = flights { (flights::told(before, after)) }
                 }
                 None => p {
-                    @if loaded.change.is_empty() { "It says what was there already." }
-                    @else { a href={ "/changes/" (loaded.change) } { "See the change, or take it back" } }
+                    @if loaded.change.is_empty() { "The file contained no changes." }
+                    @else { a href={ "/changes/" (loaded.change) } { "View or undo the change" } }
                 }
             }
         }

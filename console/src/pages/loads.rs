@@ -18,13 +18,13 @@ const CSV: [(&str, &str, &str); 6] = [
     ),
     (
         "leg_rotations",
-        "Legs of rotations",
+        "Rotation legs",
         "rotation,carrier,flight_number,suffix,departure_airport,day_of_origin",
     ),
     ("airports", "Airports", "code,minimum_ground_time,time_zone"),
-    ("airplanes", "Airplanes", "registration,aircraft_type,minimum_ground_time"),
+    ("airplanes", "Fleet", "registration,aircraft_type,minimum_ground_time"),
     ("rotations", "Rotations", "name"),
-    ("airplane_rotations", "Who flies what", "registration,rotation"),
+    ("airplane_rotations", "Tail assignment", "registration,rotation"),
 ];
 
 pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response {
@@ -52,26 +52,26 @@ async fn body(visit: &Visit, host: &str) -> Result<Markup> {
             div.bar { (tabs("")) }
             div.halves {
                 section {
-                    h2 { @if legs == 0 { "There are no legs yet: load a schedule" } @else { "Load" } }
+                    h2 { @if legs == 0 { "No legs yet: import a schedule" } @else { "Import" } }
                     @if is_replica == "t" {
-                        p.quiet { "This node is a read replica: files are loaded at one that takes changes." }
+                        p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
                     } @else if may_load == "t" {
                         (load_form())
-                        p.quiet { "The same by psql, which also takes files that are larger than a browser likes:" }
+                        p.quiet { "For very large files use psql:" }
                         pre.plan { "psql \"" (connection) "\" -c \"\\copy ssim FROM 'schedule.ssim'\"" }
                     } @else {
-                        p.quiet { (visit.login.role) " may look at legs, but not add or change any, so there is nothing to load." }
+                        p.quiet { (visit.login.role) " can read legs but cannot add or change them, so importing is disabled." }
                     }
                 }
                 @if legs > 0 { section {
-                    h2 { "Unload" }
+                    h2 { "Export" }
                     p { a.button href="/api/unload?format=ssim" download { "Schedule as SSIM" } }
                     ul.unloads {
                         @for (table, title, _) in CSV.into_iter().filter(|it| it.0 != "leg_rotations") {
                             li { a href={ "/api/unload?format=csv&table=" (table) } download { (title) } " as CSV" }
                         }
                     }
-                    p.quiet { (grouped(legs)) " legs. What is unloaded loads again with the same result." }
+                    p.quiet { (grouped(legs)) " legs. Importing an exported file reproduces the same data." }
                 } }
             }
         }
@@ -84,24 +84,24 @@ fn load_form() -> Markup {
             label.drop hidden {
                 input type="file" name="file" accept=".ssim,.ssm,.txt,.csv,.tsv,text/*";
                 b { "Drop a file here, or choose one" }
-                span.quiet { "an SSIM file, or a table as CSV; first you see what it would change" }
+                span.quiet { "An SSIM file or a CSV table. You see a preview before anything changes." }
             }
-            noscript { p.notice { "To load files from here, the browser has to allow scripts." } }
+            noscript { p.notice { "Importing files requires JavaScript." } }
             fieldset #choices hidden {
                 p {
-                    label { "It is " select name="table" {
-                        option value="ssim" { "a schedule (SSIM)" }
+                    label { "File type " select name="table" {
+                        option value="ssim" { "Schedule (SSIM)" }
                         @for (table, title, columns) in CSV { option value=(table) data-columns=(columns) { (title) " (CSV)" } }
                     } }
                 }
-                p.for-ssim { label { input type="checkbox" name="replace"; " It is the whole schedule of its carriers: what it lacks is cancelled" } }
-                p.for-csv hidden { label { input type="checkbox" name="update" checked; " Rows that are there already get the file's values" } }
+                p.for-ssim { label { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" } }
+                p.for-csv hidden { label { input type="checkbox" name="update" checked; " Update existing rows" } }
             }
             div #outcome aria-live="polite" {}
             p.actions #decision hidden {
-                button.main #accept type="submit" { "Load it" } " "
-                button #leave type="button" { "Leave it" } " "
-                label { "Why? " input name="note" maxlength="200" placeholder="optional"; }
+                button.main #accept type="submit" { "Import" } " "
+                button #leave type="button" { "Cancel" } " "
+                label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
             }
             p #progress.quiet role="status" hidden { span {} " " button #stop type="button" { "Cancel" } }
         }

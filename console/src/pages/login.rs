@@ -35,16 +35,16 @@ pub(super) async fn page(State(console): State<Console>, Query(asked): Query<Ask
                 input type="hidden" name="user" value=(OWNER);
                 input type="hidden" name="key" value=(asked.key);
                 input type="hidden" name="next" value=(asked.next);
-                button.main type="submit" autofocus { "Go on as " (OWNER) }
+                button.main type="submit" autofocus { "Continue as " (OWNER) }
             }
-            p.or { "or with a password" }
+            p.or { "or log in with a password" }
         }
     };
     let ended = html! {
-        @if !asked.ended.is_empty() { p.note { "Your login has ended. Log in again, and go on where you were." } }
+        @if !asked.ended.is_empty() { p.note { "Your login has expired. Log in again to continue." } }
     };
     let advice = html! {
-        @if trusts && !may_go_on { p.or { "Roles without a password come in by the address that the server printed when it started." } }
+        @if trusts && !may_go_on { p.or { "No password? Use the link printed at startup." } }
     };
     let body = card(&html! { (ended) (go_on) (form("", &asked.key, &asked.next)) (advice) });
     frame::bare(TITLE, body).into_response()
@@ -62,7 +62,7 @@ fn card(body: &Markup) -> Markup {
 fn form(user: &str, key: &str, next: &str) -> Markup {
     html! {
         form method="post" action="/login" {
-            label { "Role" input name="user" value=(user) autocomplete="username" autocapitalize="none" spellcheck="false" required
+            label { "User" input name="user" value=(user) autocomplete="username" autocapitalize="none" spellcheck="false" required
                 autofocus[user.is_empty() && key.is_empty()]; }
             label { "Password" input name="password" type="password" autocomplete="current-password" autofocus[!user.is_empty()]; }
             input type="hidden" name="key" value=(key);
@@ -78,7 +78,7 @@ pub(crate) fn login_again(refusal: &Refusal, user: &str, key: &str, next: &str) 
     let body = card(&html! {
         (frame::error(&refusal.error))
         (form(user, key, next))
-        @if !key.is_empty() { p.or { a href=(back) { "Go on without a password" } } }
+        @if !key.is_empty() { p.or { a href=(back) { "Continue without a password" } } }
     });
     (refusal.status, frame::bare(TITLE, body)).into_response()
 }

@@ -14,7 +14,7 @@ pub(super) async fn page(State(console): State<Console>, request: Request) -> Re
     let (mut parts, _) = request.into_parts();
     let path = parts.uri.path().to_owned();
     if !is_wanted(&parts.method, &parts.headers) {
-        let message = format!("there is nothing at {} {path}", parts.method);
+        let message = format!("no route for {} {path}", parts.method);
         return Refusal::new(StatusCode::NOT_FOUND, SqlState::PROTOCOL_VIOLATION, message)
             .into_response();
     }
@@ -24,12 +24,12 @@ pub(super) async fn page(State(console): State<Console>, request: Request) -> Re
     };
     let body = html! {
         main.page.message {
-            h1 { "There is no such page" }
-            p { "Nothing is at " code { (path) } ". If a link led here, it is wrong or was cut off." }
-            p.actions { a.button.main href="/" { "To the board" } }
+            h1 { "Page not found" }
+            p { "There is no page at " code { (path) } ". The link may be wrong or incomplete." }
+            p.actions { a.button.main href="/" { "Go to the board" } }
         }
     };
-    let mut response = frame::page(&visit, "", "No such page", html! {}, body).await;
+    let mut response = frame::page(&visit, "", "Page not found", html! {}, body).await;
     *response.status_mut() = StatusCode::NOT_FOUND;
     response
 }

@@ -134,7 +134,7 @@ fn failed(refusal: &Refusal) -> Response {
     let body = html! {
         main.page {
             (frame::error(&refusal.error))
-            p.actions { a.button href="/" { "Try the board" } " " a.button href="/login" { "Log in" } }
+            p.actions { a.button href="/" { "Go to the board" } " " a.button href="/login" { "Log in" } }
         }
     };
     (refusal.status, frame::bare("Rotabase", body)).into_response()
@@ -180,7 +180,7 @@ async fn is_empty(visit: &Visit) -> Result<bool> {
 
 /// Renders the message that pages show for an empty schedule.
 fn no_legs() -> Markup {
-    html! { "There are no legs yet. " a href="/data" { "Load a schedule" } ", as an SSIM file or from a table." }
+    html! { "No legs yet. " a href="/data" { "Import a schedule" } " from an SSIM or CSV file." }
 }
 
 /// Converts a row to `N` strings. NULL and missing values become empty strings.
@@ -210,7 +210,7 @@ fn grouped(number: u64) -> String {
 
 /// Formats a count with its noun, as in `1 leg` or `2 legs`.
 fn counted(number: u64, one: &str) -> String {
-    let end = if number == 1 { "" } else { "s" };
+    let end = if number == 1 || one == "aircraft" { "" } else { "s" };
     format!("{} {one}{end}", grouped(number))
 }
 

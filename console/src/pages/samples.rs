@@ -96,10 +96,10 @@ impl Samples {
             |value: fn(&Sample) -> f64| -> Vec<f64> { samples.iter().skip(1).map(value).collect() };
         html! {
             div.charts {
-                (chart("Transactions a second", &rate(|it| it.transactions)))
-                (chart("Log entries a second", &rate(|it| it.entries)))
+                (chart("Transactions/s", &rate(|it| it.transactions)))
+                (chart("Log entries/s", &rate(|it| it.entries)))
                 (chart("Sessions", &level(|it| it.sessions)))
-                (chart("Seconds behind the log", &level(|it| it.lag)))
+                (chart("Lag (s)", &level(|it| it.lag)))
             }
         }
     }
@@ -113,10 +113,10 @@ fn chart(title: &str, values: &[f64]) -> Markup {
     html! {
         figure.chart {
             figcaption { (title) " " b { @match values.last() { Some(value) => (shown(*value)), None => "–" } } }
-            svg viewBox={ "0 0 " (SAMPLES_MAX) " " (HEIGHT) } preserveAspectRatio="none" role="img" aria-label={ "at most " (shown(most)) } {
+            svg viewBox={ "0 0 " (SAMPLES_MAX) " " (HEIGHT) } preserveAspectRatio="none" role="img" aria-label={ "max " (shown(most)) } {
                 polyline points=(points(values, most)) {}
             }
-            small { span { "15 minutes" } span { "at most " (shown(most)) } }
+            small { span { "15 minutes" } span { "max " (shown(most)) } }
         }
     }
 }

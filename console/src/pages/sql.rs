@@ -29,18 +29,18 @@ const EXPLAIN: &str = "EXPLAIN ANALYZE ";
 /// Example queries, with their titles.
 const EXAMPLES: [(&str, &str); 6] = [
     (
-        "Short turns, and who brought them",
+        "Ground time violations by shortfall",
         "SELECT airport, ground_time, required, r.name AS rotation, g.registration, leg_id\nFROM ground_time_violations g \
          JOIN rotations r ON r.id = g.rotation_id\nORDER BY required - ground_time DESC\nLIMIT 100",
     ),
     (
-        "Block hours of each airplane this week",
+        "Block hours per aircraft this week",
         "SELECT registration, sum(legs) AS legs, sum(block_time) AS block_time\nFROM block_hours\n\
          WHERE day BETWEEN date_trunc('week', now())::date AND date_trunc('week', now())::date + 6\n\
          GROUP BY registration\nORDER BY block_time DESC",
     ),
     (
-        "Open legs of the next 30 days",
+        "Unassigned legs in the next 30 days",
         "SELECT carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, aircraft_type, id AS leg_id\n\
          FROM open_legs\nWHERE departure_time BETWEEN now() AND now() + interval '30 days'\nORDER BY departure_time\nLIMIT 100",
     ),
@@ -50,11 +50,11 @@ const EXAMPLES: [(&str, &str); 6] = [
          WHERE departure_time BETWEEN now() AND now() + interval '7 days'\nGROUP BY 1, 2\nORDER BY departures DESC\nLIMIT 100",
     ),
     (
-        "What has changed since yesterday",
+        "Changes since yesterday",
         "SELECT effect, changed_by, count(*)\nFROM changes_since(now() - interval '1 day')\nGROUP BY 1, 2\nORDER BY 3 DESC",
     ),
     (
-        "Legs on another type than planned",
+        "Aircraft type mismatches",
         "SELECT registration, airplane_type, aircraft_type AS wanted, carrier, flight_number, day_of_origin, id AS leg_id\n\
          FROM type_mismatches\nORDER BY departure_time\nLIMIT 100",
     ),
@@ -168,8 +168,8 @@ fn form(asked: &Asked) -> Markup {
                 placeholder="SELECT … FROM legs" { (asked.sql) }
             div.bar {
                 button.main type="submit" name="give" value="rows" title="Ctrl+Enter" { "Run" }
-                button type="submit" name="give" value="plan" title="Runs it, and says how: EXPLAIN ANALYZE" { "Plan" }
-                button type="submit" name="give" value="csv" title="All rows of a query, as a file" { "CSV" }
+                button type="submit" name="give" value="plan" title="Run the statement and show its plan (EXPLAIN ANALYZE)" { "Plan" }
+                button type="submit" name="give" value="csv" title="Download all rows as CSV" { "CSV" }
                 button #cancel type="button" hidden { "Cancel" }
                 button #save type="button" hidden { "Save…" }
                 label.switch { input type="checkbox" name="write" value="on" checked[asked.write.is_some()]; " Allow changes" }
@@ -205,7 +205,7 @@ fn given(given: &Given) -> Markup {
     html! {
         section #answer data-part {
             @for notice in &given.notices { (self::notice(notice)) }
-            @if given.is_open { p.notice { "The block was not committed, and has come to nothing. Add COMMIT, or leave BEGIN out." } }
+            @if given.is_open { p.notice { "The transaction was not committed and has been rolled back. Add COMMIT, or remove BEGIN." } }
             @for (reply, rows) in &given.results { (result(reply, rows)) }
             p.quiet.took { (took(given.took)) }
         }
@@ -246,7 +246,7 @@ fn result(reply: &Reply, rows: &[Texts]) -> Markup {
         } @else {
             div.scroll { (table(&reply.columns, rows)) }
             p.pages {
-                @if reply.has_more { "The first " (grouped_len(rows)) " rows; as CSV there are all." }
+                @if reply.has_more { "The first " (grouped_len(rows)) " rows. Download the CSV for all rows." }
                 @else if rows.len() == 1 { "1 row" } @else { (grouped_len(rows)) " rows" }
                 @if !reply.tag.starts_with("SELECT") { " · " code { (reply.tag) } }
             }
@@ -276,7 +276,7 @@ fn table(columns: &[OutputColumn], rows: &[Texts]) -> Markup {
                             td.number[is_number(at)] {
                                 @match value {
                                     None => span.null { "null" },
-                                    Some(id) if columns[at].name == "leg_id" => a href={ "/?leg=" (id) } title="Show it on the board" { (id) },
+                                    Some(id) if columns[at].name == "leg_id" => a href={ "/?leg=" (id) } title="Show on the board" { (id) },
                                     Some(text) => (text),
                                 }
                             }

@@ -85,7 +85,7 @@ pub(super) static TABLES: [Table; 4] = [
     },
     Table {
         name: "airplanes",
-        title: "Airplanes",
+        title: "Fleet",
         columns: &[
             column("registration", "Registration", Kind::Key, "D-RBAA"),
             column("aircraft_type", "Type", Kind::Text, "359"),
@@ -120,9 +120,9 @@ pub(super) static TABLES: [Table; 4] = [
     },
     Table {
         name: "airplane_rotations",
-        title: "Who flies what",
+        title: "Tail assignment",
         columns: &[
-            column("registration", "Airplane", Kind::Key, "D-RBAA"),
+            column("registration", "Aircraft", Kind::Key, "D-RBAA"),
             column("rotation", "Rotation", Kind::Key, "Asia 1"),
             column("first_departure", "First departure, UTC", Kind::Instant, ""),
             column("last_arrival", "Last arrival, UTC", Kind::Instant, ""),

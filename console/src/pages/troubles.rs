@@ -65,7 +65,7 @@ pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
         shards.iter().filter(|it| it.leader.is_empty()).map(|it| it.id.as_str()).collect();
     if !leaderless.is_empty() && !is_replica(nodes) {
         let text = format!(
-            "{} without a leader: {}. What is stored there can be read, but not changed, until a majority of the voters answers.",
+            "{} without a leader: {}. The affected data is read-only until a quorum of voters is reachable.",
             number(leaderless.len(), "shard"),
             leaderless.join(", ")
         );
@@ -73,8 +73,8 @@ pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
     }
     for node in nodes.iter().filter(|node| !node.is_connected) {
         let text = format!(
-            "Node {} at {} is not reached. Start it again as it was started, and it catches up. If its disk is lost, \
-             remove it, and let a new node join.",
+            "Node {} at {} is unreachable. Restart it with the same options and it will catch up. If its disk is \
+             lost, remove the node and add a new one.",
             node.id, node.address
         );
         let commands = vec![command(format!("remove {}", node.id)), command("add".to_owned())];
@@ -82,15 +82,15 @@ pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
     }
     let lag = shards.iter().map(|shard| shard.lag).fold(0.0, f64::max);
     if lag > LAG_MAX {
-        let text = format!("This node shows what was stored {lag:.0} s ago.");
+        let text = format!("This node lags {lag:.0} s behind the log.");
         troubles.push(Trouble { is_bad: true, text, commands: Vec::new() });
     }
     for node in nodes.iter().filter(|node| node.is_draining) {
         let (text, more) = if node.voted == 0 && node.led == 0 {
-            (format!("Node {} is drained. It can be stopped, and then removed.", node.id), "remove")
+            (format!("Node {} is drained. You can stop and remove it.", node.id), "remove")
         } else {
             let left = counted(node.voted, "shard");
-            (format!("Node {} is being drained, and still votes in {left}.", node.id), "undrain")
+            (format!("Node {} is draining and is still a voter in {left}.", node.id), "undrain")
         };
         troubles.push(Trouble {
             is_bad: false,
@@ -101,7 +101,7 @@ pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
     let moving = shards.iter().filter(|shard| !shard.to_vote.is_empty()).count();
     if moving > 0 {
         let text = format!(
-            "{} on the way to another node, which votes once it has caught up.",
+            "{} moving to another node, which becomes a voter after it catches up.",
             number(moving, "shard")
         );
         troubles.push(Trouble {
@@ -111,7 +111,8 @@ pub(super) fn troubles(nodes: &[Node], shards: &[Shard]) -> Vec<Trouble> {
         });
     }
     if nodes.len() == 2 {
-        let text = "With two nodes none may be lost. Let a third one join.".to_owned();
+        let text =
+            "A two-node cluster cannot tolerate the loss of a node. Add a third node.".to_owned();
         troubles.push(Trouble { is_bad: false, text, commands: vec![command("add".to_owned())] });
     }
     troubles
@@ -128,8 +129,9 @@ fn without_majority(nodes: &[Node]) -> Option<Trouble> {
     let named: Vec<String> =
         lost.iter().map(|node| format!("{} at {}", node.id, node.address)).collect();
     let text = format!(
-        "{} of {} nodes are not reached: {}. Without a majority everything can be read here, but nothing changed. Start \
-         them again as they were started. Only if their disks are lost for good, stop this node, and make a database of it.",
+        "{} of {} nodes are unreachable: {}. Without a quorum, this node serves reads but rejects writes. Restart \
+         those nodes with the same options. Only if their disks are permanently lost, stop this node and recover it \
+         as a single-node database.",
         lost.len(),
         there.len() + lost.len(),
         named.join(", ")
@@ -170,7 +172,7 @@ mod tests {
         let found = troubles(&nodes, &[shard("2")]);
         assert_eq!(found.len(), 1);
         assert!(
-            found[0].is_bad && found[0].text.starts_with("Node 1 at 10.0.0.1:7433 is not reached.")
+            found[0].is_bad && found[0].text.starts_with("Node 1 at 10.0.0.1:7433 is unreachable.")
         );
         assert_eq!(found[0].commands[0], "rotabase cluster remove 1 --peer 10.0.0.2:7433");
         let found = troubles(&nodes, &[shard("")]);
@@ -182,7 +184,7 @@ mod tests {
         let nodes = [node("1", true), node("2", false), node("3", false)];
         let found = troubles(&nodes, &[]);
         assert_eq!(found.len(), 1);
-        assert!(found[0].text.starts_with("2 of 3 nodes are not reached: 2 at 10.0.0.2:7433, 3"));
+        assert!(found[0].text.starts_with("2 of 3 nodes are unreachable: 2 at 10.0.0.2:7433, 3"));
         assert_eq!(found[0].commands, ["rotabase recover"]);
     }
 

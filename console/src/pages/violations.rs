@@ -36,11 +36,11 @@ async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
             h1.unseen { "Violations" }
             (kinds(&all, filter))
             @if all.is_empty() {
-                p.empty { @if super::is_empty(visit).await? { (super::no_legs()) } @else { "Nothing is wrong with the schedule." } }
+                p.empty { @if super::is_empty(visit).await? { (super::no_legs()) } @else { "The schedule has no violations." } }
             } @else {
                 aside { (times(&all, filter)) @for group in &groups { (self::group(group, filter)) } }
                 section.main {
-                    @if shown.is_empty() { p.empty { "No violation is like that." } } @else { (rows(&shown, &details)) }
+                    @if shown.is_empty() { p.empty { "No violations match the filter." } } @else { (rows(&shown, &details)) }
                     (pages(wanted.len(), first, filter))
                 }
             }
@@ -74,12 +74,12 @@ fn kinds(all: &[Finding], filter: &Filter) -> Markup {
                 }
             }
             @for (name, value) in picked.iter().filter(|(_, value)| !value.is_empty()) {
-                a.chip href=(filter.address().with(name, "")) title="Take this filter away" { (name) " " b { (value) } " ×" }
+                a.chip href=(filter.address().with(name, "")) title="Remove this filter" { (name) " " b { (value) } " ×" }
             }
             form.find method="get" action="/violations" {
                 @if !filter.kind.is_empty() { input type="hidden" name="kind" value=(filter.kind); }
                 @if !filter.time.is_empty() { input type="hidden" name="time" value=(filter.time); }
-                input type="search" name="find" value=(filter.find) placeholder="airport, airplane, rotation" aria-label="Find";
+                input type="search" name="find" value=(filter.find) placeholder="airport, aircraft, rotation" aria-label="Find";
             }
         }
     }
@@ -96,7 +96,7 @@ fn sign(kind: &str, sign: &str) -> Markup {
 fn times(all: &[Finding], filter: &Filter) -> Markup {
     html! {
         section.group {
-            h2 { "Times" }
+            h2 { "Period" }
             ul {
                 @for (name, title, _) in TIMES {
                     @let is_picked = filter.time == name;
@@ -146,7 +146,7 @@ fn group(group: &Group, filter: &Filter) -> Markup {
 fn rows(findings: &[&Finding], details: &[Details]) -> Markup {
     html! {
         table.rows.violations {
-            thead { tr { th {} th { "What is wrong" } th { "Legs" } th { "Departs, UTC" } th { "Airplane" } th { "Rotation" } th { "Since" } } }
+            thead { tr { th {} th { "Violation" } th { "Legs" } th { "STD (UTC)" } th { "Aircraft" } th { "Rotation" } th { "Since" } } }
             tbody {
                 @for (finding, details) in findings.iter().zip(details) { (row(finding, details)) }
             }
@@ -175,7 +175,7 @@ fn row(finding: &Finding, details: &Details) -> Markup {
             td.number title=(time::day(&finding.departure)) { (time::weekday(&finding.departure)) " " (time::clock(&finding.departure)) }
             td { (finding.registration) }
             td { (finding.rotation_name) }
-            td.quiet { a href=(cause) data-part="view" { "Since when?" } }
+            td.quiet { a href=(cause) data-part="view" { "Show cause" } }
         }
     }
 }
@@ -196,20 +196,28 @@ fn legs(leg: &Leg, other: Option<&Leg>) -> Markup {
     }
 }
 
+/// Formats a number of minutes as `1:45`.
+fn hours_and_minutes(minutes: &str) -> String {
+    match minutes.parse::<u64>() {
+        Ok(minutes) => format!("{}:{:02}", minutes / 60, minutes % 60),
+        Err(_) => format!("{minutes} min"),
+    }
+}
+
 /// Describes a violation in a planner's terms.
 fn what(finding: &Finding, details: &Details) -> Markup {
     let Details { leg, other, ground } = details;
     html! {
         @match (finding.kind.as_str(), ground) {
             ("ground_time", Some([stands, needs, by])) => {
-                "Stands " b { (stands) " min" } " at " b { (finding.airport) } ", needs "
-                span title={ "The " (by) " needs that." } { (needs) }
+                "Ground time at " b { (finding.airport) " " (hours_and_minutes(stands)) } ", minimum "
+                span title={ "Required by the " (by.replace("airplane", "aircraft")) } { (hours_and_minutes(needs)) }
             }
-            ("continuity", _) => { "Arrives at " b { (leg.to) } ", goes on from " b { (other.from) } }
-            ("designator", _) => { "Two legs are " b { (leg.designator) " " (leg.from) } " that day" }
-            ("airplane", _) => { "Flies " b { "two rotations" } " at once" }
+            ("continuity", _) => { "Station mismatch: arrives " b { (leg.to) } ", next leg departs " b { (other.from) } }
+            ("designator", _) => { "Duplicate flight number: " b { (leg.designator) " ex " (leg.from) } }
+            ("airplane", _) => { b { "Overlapping rotations" } }
             // The violation was resolved between the two queries.
-            _ => { "Stood too short at " b { (finding.airport) } }
+            _ => { "Below minimum ground time at " b { (finding.airport) } }
         }
     }
 }
@@ -219,7 +227,7 @@ fn pages(count: usize, first: usize, filter: &Filter) -> Markup {
     html! {
         @if count > ROWS {
             nav.pages aria-label="Rows" {
-                @if filter.page > 0 { a rel="prev" href=(filter.address().with("page", filter.page - 1)) { "‹ Before" } }
+                @if filter.page > 0 { a rel="prev" href=(filter.address().with("page", filter.page - 1)) { "‹ Previous" } }
                 span { (grouped_count(first + 1)) "–" (grouped_count(last)) " of " (grouped_count(count)) }
                 @if last < count { a rel="next" href=(filter.address().with("page", filter.page + 1)) { "Next ›" } }
             }
@@ -247,8 +255,8 @@ pub(super) async fn cause(
     Query(asked): Query<Asked>,
 ) -> Response {
     let body = cause_of(&visit, &asked).await;
-    let body = body.map(|cause| html! { main.page { p { span data-part { (cause) } } p { a href={ "/?leg=" (asked.leg) } { "Show it on the board" } } } });
-    frame::part(&visit, &headers, "/violations", "Since when?", body).await
+    let body = body.map(|cause| html! { main.page { p { span data-part { (cause) } } p { a href={ "/?leg=" (asked.leg) } { "Show on the board" } } } });
+    frame::part(&visit, &headers, "/violations", "Show cause", body).await
 }
 
 async fn cause_of(visit: &Visit, asked: &Asked) -> Result<Markup> {
@@ -272,7 +280,7 @@ async fn cause_of(visit: &Visit, asked: &Asked) -> Result<Markup> {
     let [rows] = read(visit, [statement]).await?;
     let [change, at, by, note] = values(rows.into_iter().next().unwrap_or_default());
     Ok(html! {
-        @if change.is_empty() { "not known" } @else {
+        @if change.is_empty() { "unknown" } @else {
             a href={ "/changes/" (change) } { (time::done(&at)) } " " (by)
             @if !note.is_empty() { ", " q title=(note) { (note) } }
         }

@@ -37,7 +37,7 @@ fn planners_continue_when_a_node_is_killed() {
         let by = minutes * minute(&anna);
         anna.grab(&[(x, y), (x + by / 2.0, y), (x + by, y)]);
         anna.drop();
-        said(&anna, "saved");
+        said(&anna, "· saved");
     };
     drag(30.0);
     cluster.kill(3);

@@ -38,7 +38,7 @@ fn login_requires_the_key_or_a_password() {
     let base = format!("http://127.0.0.1:{}", server.http);
     browser.open(&format!("{base}/?from=2026-11-02"));
     browser.wait("document.querySelector('input[name=user]')");
-    assert!(!browser.text().contains("Go on as"), "{}", browser.text());
+    assert!(!browser.text().contains("Continue as"), "{}", browser.text());
     log_in(&browser, "anna", "legs and rotation");
     browser.wait_for_text("password authentication failed for user \"anna\"");
     log_in(&browser, "anna", "legs and rotations");
@@ -244,7 +244,7 @@ fn abandoned_request_cancels_its_statement() {
     .unwrap();
     let running = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE '%pg_sleep(25)%' AND pid <> pg_backend_pid()";
     let count = || client.value(running);
-    eventually("it runs", || if count() == "1" { Ok(()) } else { Err(count()) });
+    eventually("Python runs", || if count() == "1" { Ok(()) } else { Err(count()) });
     drop(socket);
     eventually("it has ended", || if count() == "0" { Ok(()) } else { Err(count()) });
 }

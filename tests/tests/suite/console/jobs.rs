@@ -32,7 +32,7 @@ fn planner_reviews_violations_and_recent_changes() {
         let said = browser.wait(&format!("{tab}.innerText"));
         assert!(said.as_str().unwrap().trim_end().ends_with(&count), "{said}: {count}");
     }
-    browser.wait_for_text("Stands 105 min at DEL, needs 120");
+    browser.wait_for_text("Ground time at DEL 1:45, minimum 2:00");
     browser.press("Changes");
     browser.wait_for_text("gate at DEL closes earlier");
     // Another planner makes a change.
@@ -47,7 +47,7 @@ fn planner_reviews_violations_and_recent_changes() {
         "1"
     );
     browser.press("Changes");
-    browser.wait_for_text("1 by others since you were last here");
+    browser.wait_for_text("1 by other users since your last visit");
     browser.wait_for_text("fog");
 }
 
@@ -61,7 +61,7 @@ pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
     let next = leg(server, SHORT);
     let before = asked(server, &format!("SELECT departure_time FROM legs WHERE id = '{next}'"));
     browser.press("Violations");
-    browser.press("Stands 105 min at DEL");
+    browser.press("Ground time at DEL 1:45");
     let from = bar(browser, &next).middle();
     let short = format!("{BOARD}.drawn().marks.some(it => it.kind === 'ground_time')");
     browser.wait(&short);
@@ -72,7 +72,7 @@ pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
     browser.chord(&[], key::ENTER);
     browser.grab(&[from, (from.0 + minutes / 2.0, from.1), (from.0 + minutes, from.1 + 2.0)]);
     browser.drop();
-    said(browser, "saved");
+    said(browser, "· saved");
     browser.wait(&format!("{marks} === {}", count - 1));
     let moved = format!("SELECT departure_time - '{before}' FROM legs WHERE id = '{next}'");
     assert_eq!(asked(server, &moved), "00:20:00");
@@ -86,7 +86,7 @@ pub(super) fn mend_short_turn(server: &Server, browser: &Browser) {
     said(browser, "undone");
     assert_eq!(asked(server, &moved), "00:00:00");
     browser.chord(&[key::CONTROL, key::SHIFT], 'Z');
-    said(browser, "made again");
+    said(browser, "redone");
     assert_eq!(asked(server, &moved), "00:20:00");
     // The undo history survives a reload.
     browser.open(&browser.address());
@@ -126,7 +126,7 @@ pub(super) fn follow_slot(server: &Server, browser: &Browser) {
         "document.querySelector('dialog output').innerText.startsWith('{count} legs')"
     ));
     browser.chord(&[], key::ENTER);
-    said(browser, "saved");
+    said(browser, "· saved");
     let after = asked(server, &times);
     let changed =
         before.lines().zip(after.lines()).filter(|(before, after)| before != after).count();
@@ -163,7 +163,7 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
     browser.keys("x");
     browser.wait("/^\\d+ legs/.test(document.querySelector('dialog output').innerText)");
     browser.chord(&[], key::ENTER);
-    said(browser, "saved");
+    said(browser, "· saved");
     let after = asked(server, flown);
     // The airplanes have swapped their legs, starting with the two selected ones.
     let legs = |text: &str, place: usize, from: &str| {
@@ -203,7 +203,7 @@ pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
         let to = line(browser, &free);
         browser.grab(&[from, (from.0, from.1 - 20.0), (from.0 + 5.0, to)]);
         browser.drop();
-        said(browser, "saved");
+        said(browser, "· saved");
         let flown = format!("SELECT registration FROM airplane_legs WHERE id = '{leg}'");
         assert_eq!(asked(server, &flown), free);
     }
@@ -242,14 +242,14 @@ fn legs_can_be_edited_by_keyboard() {
     browser.keys(".");
     browser.keys(".");
     browser.chord(&[], key::ENTER);
-    said(&browser, "saved");
+    said(&browser, "· saved");
     assert_eq!(asked(&server, &moved), "10:10");
     // A move that is cancelled with Escape is not stored.
     browser.keys(",");
     browser.chord(&[], key::ESCAPE);
     browser.keys("o");
     browser.chord(&[], key::ENTER);
-    said(&browser, "saved");
+    said(&browser, "· saved");
     let open = format!("SELECT count(*) FROM open_legs WHERE id = '{leg}'");
     assert_eq!(
         (asked(&server, &moved), asked(&server, &open)),

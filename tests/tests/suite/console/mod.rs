@@ -88,7 +88,7 @@ fn key(server: &Server) -> String {
 fn enter(server: &Server) -> Browser {
     let browser = Browser::start();
     browser.open(&server.console().0);
-    browser.press("Go on as rotabase");
+    browser.press("Continue as rotabase");
     browser.wait("document.querySelector('nav')");
     browser
 }

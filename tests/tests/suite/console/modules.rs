@@ -11,7 +11,7 @@ use super::enter;
 
 #[test]
 fn javascript_module_tests_pass() {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     let tests = Path::new(&tests);
     let assets = tests.with_file_name("console/assets");
     let directory = tempfile::tempdir().unwrap();

@@ -38,14 +38,14 @@ fn two_planners_drag_the_same_leg() {
     lift(&anna, before, 60.0);
     lift(&ben, bar(&ben, &leg), 30.0);
     ben.drop();
-    said(&ben, "saved");
+    said(&ben, "· saved");
     assert_eq!(departure(&server, &leg), "10:30");
     // Anna's drop conflicts with Ben's change instead of overwriting it.
     anna.drop();
     anna.wait_for_text("ben moved RB870 to 10:30");
     assert_eq!(departure(&server, &leg), "10:30");
-    anna.press("Take yours");
-    said(&anna, "saved");
+    anna.press("Use mine");
+    said(&anna, "· saved");
     assert_eq!(departure(&server, &leg), "11:00");
     // Ben's board updates without a reload.
     let place = format!("{BOARD}.drawn().legs.find(it => it.id === '{leg}').x");
@@ -61,7 +61,7 @@ fn guests_cannot_move_legs() {
     let before = bar(&browser, &leg);
     lift(&browser, before, 60.0);
     browser.drop();
-    said(&browser, "guest may look at legs, but not change them");
+    said(&browser, "guest can view legs but cannot change them");
     assert_eq!((bar(&browser, &leg), departure(&server, &leg)), (before, "10:00".to_owned()));
 }
 
@@ -75,7 +75,7 @@ fn a_change_waits_for_a_server_that_does_not_answer() {
     browser.drop();
     std::thread::sleep(std::time::Duration::from_millis(500));
     server.hold(false);
-    said(&browser, "saved");
+    said(&browser, "· saved");
     assert_eq!(departure(&server, &leg), "10:30");
     // If the server is down, the page reports it and the board stays visible.
     server.kill();
@@ -83,7 +83,7 @@ fn a_change_waits_for_a_server_that_does_not_answer() {
     let before = bar(&browser, &leg);
     lift(&browser, before, 30.0);
     browser.drop();
-    said(&browser, "not stored yet");
+    said(&browser, "not saved yet");
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn planner_previews_loads_and_undoes_an_ssim_file() {
 }
 
 pub(super) fn load_schedule(server: &Server, browser: &Browser) {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     let file = Path::new(&tests).join("data/ssim/me_2022_netline.ssim");
     let times = "SELECT count(*), min(departure_time)::time FROM legs WHERE carrier = 'ME' AND flight_number = 501
         AND departure_airport = 'EVN' AND extract(isodow FROM day_of_origin) = 7";
@@ -30,8 +30,8 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     browser.choose("input[type=file]", &file);
     browser.wait_for_text("168 new");
     assert_eq!(asked(server, times), "0|");
-    browser.press("Load it");
-    browser.wait_for_text("The file is loaded");
+    browser.press("Import");
+    browser.wait_for_text("The file was imported");
     assert_eq!(asked(server, times), "17|03:00:00");
 
     // The next version of the file delays one flight by 15 minutes and omits one leg.
@@ -47,22 +47,22 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     browser.wait_for_text("03:15–06:55");
     browser.click("input[name=replace]");
     browser.wait_for_text("1 cancelled");
-    browser.press("Leave it");
+    browser.press("Cancel");
     assert_eq!(asked(server, times), "17|03:00:00");
     browser.choose("input[type=file]", &file);
     browser.wait_for_text("17 re-timed");
     browser.fill("input[name=note]", "slots at EVN");
-    browser.press("Load it");
-    browser.wait_for_text("The file is loaded");
+    browser.press("Import");
+    browser.wait_for_text("The file was imported");
     assert_eq!(asked(server, times), "17|03:15:00");
     let change = "SELECT changed_by FROM changes WHERE note = 'slots at EVN'";
     assert_eq!(asked(server, change), role(browser));
 
-    browser.press("See the change, or take it back");
+    browser.press("View or undo the change");
     browser.press("Undo this change");
-    browser.wait_for_text("Undoing it takes this back: 17 legs");
+    browser.wait_for_text("The undo reverts 17 legs");
     browser.press("Undo this change");
-    browser.wait_for_text("undoes another");
+    browser.wait_for_text("undo of an earlier change");
     assert_eq!(asked(server, times), "17|03:00:00");
 }
 
@@ -80,18 +80,18 @@ fn import_rejects_invalid_files_and_accepts_spreadsheet_csv() {
     choose("empty.ssim", b"");
     browser.wait_for_text("This file is empty.");
     choose("picture.ssim", b"\x89PNG\r\n\x1a\n\0\0\0\x0dIHDR");
-    browser.wait_for_text("no text at all");
+    browser.wait_for_text("not a text file");
     choose("cut.ssim", b"1AIRLINE STANDARD SCHEDULE DATA SET     1\n");
     browser.wait_for_text("there is no carrier record");
     // A single-byte encoding and semicolons, as a German spreadsheet program writes them.
     choose("rotations.csv", b"Name\r\n\xC4thiopien 1\r\n");
     browser.wait_for_text("1 new");
-    browser.press("Load it");
-    browser.wait_for_text("The file is loaded");
+    browser.press("Import");
+    browser.wait_for_text("The file was imported");
     choose("airports.csv", b"code;minimum_ground_time\r\nFRA;00:45\r\nADD;01:00\r\n");
     browser.wait_for_text("2 new");
-    browser.press("Load it");
-    browser.wait_for_text("The file is loaded");
+    browser.press("Import");
+    browser.wait_for_text("The file was imported");
     let stored = "SELECT (SELECT string_agg(name, ' ') FROM rotations), (SELECT string_agg(code, ' ' ORDER BY code) FROM airports)";
     assert_eq!(asked(&server, stored), "Äthiopien 1|ADD FRA");
 }
@@ -101,13 +101,13 @@ fn pages_report_errors() {
     let mut server = Server::start();
     server.psql("CREATE ROLE crew LOGIN").expect_success();
     let browser = enter_as(&server, "crew", "");
-    browser.wait_for_text("crew may not see this");
+    browser.wait_for_text("crew does not have access to this page");
     let (address, _) = server.console();
     let base = address.split("/?").next().unwrap_or_default();
     browser.open(&format!("{base}/nowhere"));
-    browser.wait_for_text("There is no such page");
+    browser.wait_for_text("Page not found");
     browser.press("Cluster");
-    browser.wait_for_text("All is well");
+    browser.wait_for_text("Healthy");
     server.kill();
     // Hold the mouse button for a moment, as a person does.
     let link = browser.run(
@@ -117,8 +117,8 @@ fn pages_report_errors() {
     browser.grab(&[(link[0].as_f64().unwrap(), link[1].as_f64().unwrap())]);
     std::thread::sleep(std::time::Duration::from_millis(200));
     browser.drop();
-    browser.wait_for_text("The server does not answer");
-    browser.wait_for_text("All is well");
+    browser.wait_for_text("The server is not responding");
+    browser.wait_for_text("Healthy");
 }
 
 #[test]
@@ -198,11 +198,11 @@ fn cluster_page_shows_a_down_node_and_cancels_a_statement() {
     let mut cluster = Cluster::start(3);
     let browser = enter(cluster.node(1));
     browser.press("Cluster");
-    browser.wait_for_text("All is well: 3 nodes");
+    browser.wait_for_text("Healthy: 3 nodes");
     cluster.kill(3);
     // The page updates without a reload.
     browser.wait_for_text("Node 3 at");
-    browser.wait_for_text("is not reached");
+    browser.wait_for_text("is unreachable");
     browser.wait_for_text("rotabase cluster remove 3");
 
     let slow = Client::with_key(cluster.node(1), "rotabase");

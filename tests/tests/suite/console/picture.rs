@@ -45,7 +45,7 @@ fn the_readme_shows_the_board() {
     browser.run(&format!("return {BOARD}.settled()"));
     let picture = browser.picture();
     assert_eq!(size(&picture), SIZE);
-    let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     let root = Path::new(&root).join("..");
     if let Some(folder) = std::env::var_os("ROTABASE_PICTURES") {
         std::fs::write(root.join(folder).join("board.png"), &picture).expect("it is written");

@@ -30,7 +30,7 @@ fn a_season_is_retimed_once_though_the_answer_is_lost() {
     browser.keys("t");
     browser.wait("document.querySelector('dialog[open]')");
     browser.keys(&format!("+10{}1-5{}", key::TAB, key::ENTER));
-    said(&browser, "saved");
+    said(&browser, "· saved");
     assert_eq!(departure(&server), "10:10");
     browser.chord(&[key::CONTROL], 'z');
     said(&browser, "undone");
