@@ -11,7 +11,7 @@ x-node: &node
   stop_grace_period: 90s
   secrets: [rotabase-password]
   environment:
-    # Browsers on this machine come through the networks that Docker makes.
+    # Browsers on this host connect through Docker's bridge networks.
     ROTABASE_CONSOLE_PLAIN_NETWORKS: 172.16.0.0/12,192.168.0.0/16
 
 services:

@@ -61,7 +61,9 @@ fn rotation(legs: u32) -> (AggregateState, Vec<Event>) {
     let mut history = Vec::new();
     let adds = (0..legs).map(|number| Command::AddLeg(Box::new(leg(number))));
     for command in std::iter::once(Command::CreateRotation(None)).chain(adds) {
-        for event in Schedule::decide(&id, &state, &command).expect("nothing is in its way") {
+        for event in
+            Schedule::decide(&id, &state, &command).expect("the leg conflicts with no other leg")
+        {
             Schedule::evolve(&mut state, &event);
             history.push(event);
         }
@@ -113,7 +115,9 @@ fn encoded(events: u32) -> Bytes {
     for number in 0..events {
         let event = Event::LegAdded(Box::new(leg(number)));
         let version = Version(u64::from(number) + 1);
-        entry.push_event::<Schedule>(&aggregate, version, &event, metadata).expect("there is room");
+        entry
+            .push_event::<Schedule>(&aggregate, version, &event, metadata)
+            .expect("the entry has capacity");
     }
     entry.finish(Timestamp::from_microseconds(1), 1)
 }
@@ -132,7 +136,7 @@ fn encode_entry(bencher: Bencher<'_, '_>, events: u32) {
 fn decode_entry(bencher: Bencher<'_, '_>, events: u32) {
     let bytes = encoded(events);
     bencher.counter(ItemsCount::new(events)).bench_local(|| {
-        let entry = Entry::decode(black_box(&bytes).clone()).expect("as it was written");
+        let entry = Entry::decode(black_box(&bytes).clone()).expect("the entry decodes");
         for event in entry.events.iter() {
             black_box(Schedule::decode_event(event.kind, event.payload).expect("an event"));
         }

@@ -37,7 +37,7 @@ const INSERT: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, day
 static CATALOG: LazyLock<(Catalog, Database, tempfile::TempDir)> = LazyLock::new(|| {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let database = runtime.block_on(Database::open(directory.path())).expect("it opens");
+    let database = runtime.block_on(Database::open(directory.path())).expect("the database opens");
     // The database's tasks must run until the program exits.
     std::mem::forget(runtime);
     let catalog =
@@ -54,8 +54,8 @@ fn names() -> impl Iterator<Item = &'static str> {
 }
 
 fn bind(text: &str) -> Bound {
-    let statements = sql::parse(black_box(text)).expect("it parses");
-    sql::bind(&CATALOG.0, &Settings::default(), &statements[0], &[]).expect("it binds")
+    let statements = sql::parse(black_box(text)).expect("the statement parses");
+    sql::bind(&CATALOG.0, &Settings::default(), &statements[0], &[]).expect("the statement binds")
 }
 
 fn plan(text: &str) -> Plan {

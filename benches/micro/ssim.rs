@@ -9,9 +9,11 @@ use rotabase_engine::schedule::Leg;
 const PIECE_BYTES: usize = 64 << 10;
 
 fn file(name: &str) -> Vec<u8> {
-    let path = std::path::Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../tests/data/ssim")
-        .join(name);
+    let path = std::path::Path::new(
+        &std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"),
+    )
+    .join("../tests/data/ssim")
+    .join(name);
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
@@ -20,7 +22,7 @@ fn read(file: &[u8], sink: &mut impl FnMut(Leg)) -> u64 {
     for piece in file.chunks(PIECE_BYTES) {
         reader.feed(piece, sink);
     }
-    reader.finish(sink).expect("a file without faults").legs
+    reader.finish(sink).expect("the file is valid").legs
 }
 
 /// Parses a file and expands it into dated legs.

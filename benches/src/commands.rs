@@ -15,7 +15,7 @@ const COMMANDS: [u32; 3] = [1, 16, 64];
 const LOOK_UPS: [u32; 4] = [1, 8, 16, 32];
 
 /// The report label for the figures of [`Bare`].
-pub(crate) const MOST: &str = "  the most that any server could do";
+pub(crate) const MOST: &str = "  upper bound for any server";
 
 /// The number of rotations per client.
 const ROTATIONS: u64 = 1000;
@@ -23,7 +23,7 @@ const ROTATIONS: u64 = 1000;
 /// Runs the selected command and lookup benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     if !pgbench::is_installed() {
-        report.note("commands and look-ups", "left out: no pgbench");
+        report.note("commands and look-ups", "skipped: no pgbench");
         return;
     }
     let (server, postgres) = (options.start_server(), Postgres::find());
@@ -84,11 +84,7 @@ fn commands(
             &[("slot", *slot)],
         );
         let after = legs(&server.psql("SELECT count(*) FROM legs").expect_success());
-        assert_eq!(
-            after - before,
-            run.transactions,
-            "every acknowledged leg is there, and no other"
-        );
+        assert_eq!(after - before, run.transactions, "exactly the acknowledged legs are stored");
         *slot += run.transactions + 1;
         ours.push(run.tps);
         let script = own_file("pgbench/add_leg.sql");

@@ -24,7 +24,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let schedule = directory.path().join("schedule");
     if !generate(options, &schedule) {
-        report.note("a season", "left out: no schedule generator (see --generator)");
+        report.note("a season", "skipped: no schedule generator (see --generator)");
         return;
     }
     report.note("legs of the season", &options.legs.to_string());
@@ -147,7 +147,7 @@ fn replay(options: &Options, report: &mut Report, server: &mut Server) {
             tool::run(rebuild.args(["rebuild", "--data"]).arg(server.data()), "").expect_success();
             let start = Instant::now();
             let mut rebuilt = Server::start_on(server.data(), &[]);
-            assert_eq!(count(&rebuilt, "legs"), legs, "all of it is folded");
+            assert_eq!(count(&rebuilt, "legs"), legs, "all events are applied");
             let rate = f64::from(events) / start.elapsed().as_secs_f64();
             per_core.push(f64::from(events) / process::cpu_seconds(rebuilt.pid()));
             rebuilt.terminate();
@@ -155,7 +155,7 @@ fn replay(options: &Options, report: &mut Report, server: &mut Server) {
         })
         .collect();
     report.rate("replay of all projections", "events/s", rates, None);
-    report.rate("replay for each second of CPU", "events/s", per_core, None);
+    report.rate("replay per CPU second", "events/s", per_core, None);
 }
 
 /// Returns the seconds that PostgreSQL needs to COPY the legs into a table with one index. Then fills `legs` for the

@@ -35,7 +35,7 @@ impl DuckDb {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("it ran a moment ago");
+            .expect("Python ran a moment ago");
         let queries = process.stdin.take().expect("piped");
         let answers = BufReader::new(process.stdout.take().expect("piped"));
         let mut duckdb = Self { process, queries, answers, version: String::new() };
@@ -45,7 +45,7 @@ impl DuckDb {
 
     /// Runs a query and returns its duration in milliseconds and its rows in psql's format.
     pub(crate) fn query(&mut self, query: &str) -> (f64, Vec<String>) {
-        writeln!(self.queries, "{query}").expect("it runs");
+        writeln!(self.queries, "{query}").expect("Python runs");
         let answer = self.answer();
         let rows = answer["rows"].as_array().expect("rows");
         let rows = rows.iter().map(|row| row.as_str().expect("a row").to_owned()).collect();
@@ -54,8 +54,8 @@ impl DuckDb {
 
     fn answer(&mut self) -> Value {
         let mut line = String::new();
-        self.answers.read_line(&mut line).expect("it runs");
-        serde_json::from_str(&line).expect("what it failed with is on the standard error output")
+        self.answers.read_line(&mut line).expect("Python runs");
+        serde_json::from_str(&line).expect("DuckDB succeeds; see its standard error output")
     }
 }
 

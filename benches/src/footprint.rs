@@ -31,13 +31,12 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     });
     report.define(
         "cold start",
-        "from starting the process to accepting connections, without the time of initdb for PostgreSQL, which is not \
-         measured; memory is what is resident a second later, for PostgreSQL the sum over its processes with what \
-         they share counted once",
+        "time from starting the process to accepting connections, excluding PostgreSQL's initdb; memory is the \
+         resident size a second later, for PostgreSQL summed over its processes with shared pages counted once",
     );
     report.cost("cold start, new directory", "ms", first, None);
     report.cost("cold start", "ms", again, None);
-    report.cost("memory at rest", "MiB", memory, postgres);
+    report.cost("idle memory", "MiB", memory, postgres);
 }
 
 /// Starts a server and returns it with the milliseconds until it was listening.

@@ -22,10 +22,9 @@ fn rotation(number: u32) -> String {
 pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.define(
         "growth",
-        "one client adds 1,000 legs one by one, to a rotation of its own; memory per leg is what is resident after \
-         the load, once nothing is left to do, beyond what a server with 1,000 legs has, and beside it the same \
-         without what the caches of the log, of projections and of aggregates hold; disk is the data directory \
-         against the bytes of the log's entries and the projections",
+        "one client adds 1,000 legs one by one to its own rotation; memory per leg is the idle resident size after \
+         the load minus that of a server with 1,000 legs, with and without the log, projection and aggregate caches; \
+         disk compares the data directory with the bytes of the log entries and the projections",
     );
     let small = Server::start();
     load::run(&[small.conninfo()], (1, 1), u32::MAX, fill);

@@ -12,7 +12,7 @@
 //! The report gives ratios, because hosts differ and are noisy, along with the current fsync latency and load average.
 //! Written rows are counted after each run, and a mismatch is an error.
 
-#![expect(clippy::print_stdout, reason = "the table is what it is for")]
+#![expect(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 mod bare;
 mod baseline;
@@ -61,47 +61,46 @@ const PARTS: [&str; 17] = [
     "failover",
 ];
 
-/// What to measure.
+/// Measures Rotabase and compares it with PostgreSQL.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Seconds of each run.
+    /// Duration of each run, in seconds.
     #[arg(long, default_value_t = 5)]
     seconds: u32,
-    /// Runs of each kind; the median and the worst are shown.
+    /// Number of runs per benchmark. The median and the worst run are shown.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// Dated legs of the SSIM file.
+    /// Number of dated legs in the generated SSIM file.
     #[arg(long, default_value_t = 1_500_000)]
     legs: u32,
-    /// Nodes of the clusters of the part `cluster`.
+    /// Number of nodes in the `cluster` benchmark.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     nodes: Vec<usize>,
-    /// Read replicas that they have.
+    /// Number of read replicas in the `cluster` benchmark.
     #[arg(long, value_delimiter = ',', default_value = "0,1,2,4")]
     replicas: Vec<usize>,
-    /// Legs of the schedule that they begin with.
+    /// Number of legs in the initial schedule of the `cluster` benchmark.
     #[arg(long, default_value_t = 100_000)]
     schedule: u32,
-    /// Only what shows that all of it works: a run of a second of each kind, on small schedules.
+    /// Smoke test: run each benchmark for one second on a small schedule.
     #[arg(long)]
     quick: bool,
-    /// Which parts; all of them unless said.
+    /// The benchmarks to run, separated by commas.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
-    /// The program that makes an SSIM file and its rotations.
+    /// The program that generates an SSIM file and its rotations.
     #[arg(long, default_value = "../shared/tools/make_ssim.py")]
     generator: PathBuf,
-    /// The Python whose DuckDB is asked what the part `scans` asks.
+    /// The Python interpreter with DuckDB for the `scans` comparison.
     #[arg(long, default_value = "python3")]
     duckdb: PathBuf,
-    /// Whether clients of the parts `commands` to `validate` connect through TCP, as those of other machines do, instead
-    /// of through sockets in the file system.
+    /// Connect over TCP instead of Unix sockets in the benchmarks from `commands` to `validate`.
     #[arg(long)]
     tcp: bool,
     /// Compares commands, lookups and SSIM loads with this other Rotabase binary, instead of running the parts.
     #[arg(long, conflicts_with = "only")]
     baseline: Option<PathBuf>,
-    /// Where to write the figures as JSON.
+    /// File to which the results are written as JSON.
     #[arg(long)]
     json: Option<PathBuf>,
 }

@@ -21,9 +21,9 @@ const CONSISTENCIES: [&str; 3] = ["eventual", "session", "strong"];
 /// Measures the consistency levels in turn within each round.
 pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
     report.define(
-        "questions while others plan",
-        "8 users ask in turn for the number of all violations and for a leg by its key, while 16 users add 2,000 legs \
-         in a second; with each consistency of those who ask, in turn",
+        "queries during planning",
+        "8 users alternately query the number of violations and a leg by its key, while 16 users add 2,000 legs per \
+         second; repeated for each read consistency",
     );
     let mut figures = CONSISTENCIES.map(|_| (Vec::new(), Vec::new()));
     for round in 0..options.rounds {
@@ -44,7 +44,7 @@ pub(crate) fn run(options: &Options, report: &mut Report, server: &Server) {
         }
     }
     for (consistency, (rates, tails)) in CONSISTENCIES.into_iter().zip(figures) {
-        report.rate(&format!("questions, {consistency}"), "queries/s", rates, None);
+        report.rate(&format!("queries, {consistency}"), "queries/s", rates, None);
         report.cost("  p99", "ms", tails, None);
     }
 }

@@ -79,7 +79,7 @@ const DEFINITIONS: [(&str, &str, &str); 4] = [
     (
         "pipelined",
         "pipelined one-leg commands",
-        "4 connections with 32 statements under way on each, each of which adds a leg and is a transaction of its own",
+        "4 connections with 32 statements in flight on each; each statement adds a leg in its own transaction",
     ),
     (
         "plan",
@@ -167,7 +167,7 @@ where
             let servers = std::slice::from_ref(conninfo);
             let load = load::run(servers, clients, options.seconds, |it| work(it, *side, run));
             let added = count() - before;
-            assert_eq!(added, load.legs(), "every acknowledged leg is there, and no other");
+            assert_eq!(added, load.legs(), "exactly the acknowledged legs are stored");
             rates[place].push(load.rate() * f64::from(legs_of_step));
             latencies[0][place].push(load.percentile(50));
             latencies[1][place].push(load.percentile(99));

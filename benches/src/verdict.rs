@@ -42,15 +42,19 @@ pub(crate) fn run(
 ) {
     report.define(
         "verdict",
-        "one client asks for the counts of the three checks over the whole schedule, another for the violations of \
-         one rotation of 1,000 in turn, while 16 users add 2,000 legs in a second; PostgreSQL is asked the same of \
-         its views, and nobody writes meanwhile",
+        "one client queries the counts of the three checks over the whole schedule, and another queries the \
+         violations of each of 1,000 rotations in turn, while 16 users add 2,000 legs per second; PostgreSQL runs \
+         the same queries on its views, without concurrent writes",
     );
     if let Some(postgres) = postgres {
         // Skip designators: Rotabase has one row per leg, and PostgreSQL's view has one per designator.
         let pairs = "SELECT (SELECT count(*) FROM continuity_violations), (SELECT count(*) FROM ground_time_violations)";
         let counts = (server.psql(pairs), postgres.psql(pairs));
-        assert_eq!(counts.0.expect_success(), counts.1.expect_success(), "both find the same");
+        assert_eq!(
+            counts.0.expect_success(),
+            counts.1.expect_success(),
+            "both databases find the same violations"
+        );
     }
     let mut rates = Vec::new();
     for (what, query, of_rotation) in [

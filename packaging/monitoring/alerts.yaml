@@ -7,13 +7,13 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down"
       - alert: RotabaseRestarts
         expr: changes(process_start_time_seconds{job="rotabase"}[1h]) > 2
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has started {{ $value }} times within an hour"
-          description: The end of its log before each start says why.
+          description: Check the last log lines before each restart for the cause.
       # The number of leaderless shards on the best-connected cluster member. Read replicas always report 0 and must not
       # count, so members are selected by a metric that only they export. The second term covers a single-node database.
       - record: job:leaderless_shards:min
@@ -27,20 +27,20 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} shards have no leader"
-          description: A majority of their voters is down or cannot be reached; `rotabase cluster status` names them.
+          description: These shards have lost their quorum. `rotabase cluster status` lists the unreachable voters.
       - alert: RotabaseCutOff
         expr: rotabase_leaderless_shards > 0 and on (job) job:leaderless_shards:min == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is cut off from the leaders of {{ $value }} shards"
-          description: Others reach them. Writes and strong reads on this node are refused (57P03).
+          description: Other nodes can reach the leaders. This node rejects writes and strong reads (57P03).
       - alert: RotabaseLag
         expr: rotabase_projection_lag_seconds > 30
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} shows the schedule as it was {{ $value | humanizeDuration }} ago"
+          summary: "{{ $labels.instance }} has a projection lag of {{ $value | humanizeDuration }}"
       - alert: RotabaseDiskFillsUp
         expr: predict_linear(rotabase_disk_free_bytes[6h], 24 * 3600) < 0
         for: 30m
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
       - alert: RotabaseDiskNearlyFull
-        # Writes are refused (53100) from disk_reserve on, which is 1 GB.
+        # Writes are rejected (53100) when free space falls below disk_reserve, by default 1 GiB.
         expr: rotabase_disk_free_bytes < 3e9
         for: 1m
         labels: { severity: critical }
@@ -80,5 +80,5 @@ groups:
         expr: min_over_time(rotabase_open_prepares[10m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} holds transactions whose outcome it cannot learn"
-          description: A shard that decides them has no leader.
+          summary: "{{ $labels.instance }} has in-doubt transactions"
+          description: The shard that decides their outcome has no leader.

@@ -2,7 +2,7 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: All is well
+  - name: A healthy cluster fires no alert
     interval: 1m
     input_series:
       - { series: 'up{job="rotabase", instance="a"}', values: "1x180" }
@@ -18,7 +18,7 @@ tests:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: [] }
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 3h, exp_samples: [] }
 
-  - name: All is broken
+  - name: Several faults occur at once
     interval: 1m
     input_series:
       - { series: 'up{job="rotabase", instance="b"}', values: "0x180" }

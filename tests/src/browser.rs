@@ -82,7 +82,7 @@ impl Browser {
     /// Starts a browser with the given viewport size in pixels.
     pub fn start_sized(width: u32, height: u32) -> Self {
         let started = (0..DRIVER_STARTS_MAX).find_map(|_| start_driver());
-        let (driver, port) = started.expect("chromedriver says its port");
+        let (driver, port) = started.expect("chromedriver prints its port");
         let mut arguments: Vec<String> = ARGUMENTS.map(str::to_owned).to_vec();
         arguments.push(format!("--window-size={width},{height}"));
         // Chromium's sandbox does not work as root.

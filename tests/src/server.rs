@@ -262,7 +262,7 @@ impl Server {
 
     /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
-        self.child.kill().expect("it runs");
+        self.child.kill().expect("Python runs");
         self.child.wait().expect("it was started");
     }
 

@@ -3,7 +3,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::too_many_lines,
-    reason = "a test that cannot go on fails, and a story is told in one piece"
+    reason = "a panic fails the test, and a scenario reads best as one function"
 )]
 
 mod suite;

@@ -55,11 +55,11 @@ pub(super) fn run(options: &Options, report: &mut Report, nodes: usize) {
     let (stored, unknown) = (told.acknowledged.len(), told.unknown.len());
     let place = format!("{nodes} nodes, {} kills", gaps.len());
     let what = format!(
-        "{stored} acknowledged and there, {unknown} unknown, {} refused",
+        "{stored} acknowledged and stored, {unknown} unknown, {} refused",
         told.refused.len()
     );
     report.note(&format!("{place}: writes"), &what);
-    report.cost(&format!("{place}: longest gap of writes"), "s", gaps, None);
+    report.cost(&format!("{place}: longest gap between writes"), "s", gaps, None);
     report.cost("  the same without a kill", "s", calm, None);
-    report.cost("  started again, to a strong SELECT", "s", serves, None);
+    report.cost("  restart to the first strong SELECT", "s", serves, None);
 }

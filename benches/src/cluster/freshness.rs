@@ -54,8 +54,8 @@ pub(super) fn measure(options: &Options, report: &mut Report, stage: &mut Stage,
     }
     report.cost(&format!("{place}: freshness, p50"), "ms", halves, None);
     report.cost("  p99", "ms", tails, None);
-    report.cost("  p99 of the lag that replicas say", "ms", said, None);
-    let what = format!("{place}: writes that a replica did not show and said to be newer");
+    report.cost("  p99 of the lag that replicas report", "ms", said, None);
+    let what = format!("{place}: writes missing from a replica that reported a later time");
     report.note(&what, &format!("{boasted} of {all}"));
 }
 
@@ -72,7 +72,7 @@ fn observe(options: &Options, stage: &Stage) -> Vec<Seen> {
     // Use a quarter of the users, so that the host is not overloaded.
     load::run(&writable, (PLANNERS / 4, 1), options.seconds, |worker| plan(worker, ROTABASE, run));
     ended.store(true, Ordering::Release);
-    observer.join().expect("it ends")
+    observer.join().expect("the observer thread finishes")
 }
 
 async fn write_and_watch(
@@ -99,7 +99,7 @@ async fn write_and_watch(
             .map(|replica| tokio::spawn(watch(Arc::clone(replica), id.clone(), acknowledged)));
         let watching: Vec<_> = watching.collect();
         for seen in watching {
-            all.push(seen.await.expect("it is shown"));
+            all.push(seen.await.expect("the write becomes visible"));
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -54,7 +54,7 @@ const ADD_LEGS: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, d
 /// Runs the selected cluster and failover benchmarks.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
-    report.note("cores, which all processes share", &cores.to_string());
+    report.note("cores, shared by all processes", &cores.to_string());
     if options.wants("cluster") {
         for nodes in &options.nodes {
             measure(options, report, *nodes);
@@ -82,7 +82,7 @@ fn measure(options: &Options, report: &mut Report, nodes: usize) {
     stage.load(options.schedule);
     let counted = |relation: &str| stage.first().psql(&format!("SELECT count(*) FROM {relation}"));
     let (legs, events) = (counted("legs").expect_success(), counted("events").expect_success());
-    let what = format!("schedule that new replicas of {nodes} nodes copy, at least");
+    let what = format!("minimum schedule that new replicas of {nodes} nodes copy");
     report.note(&what, &format!("{} legs, {} events", legs.trim(), events.trim()));
     let mut replicas = options.replicas.clone();
     replicas.sort_unstable();
@@ -91,7 +91,7 @@ fn measure(options: &Options, report: &mut Report, nodes: usize) {
             (stage.replicas.len()..replicas).map(|number| stage.add_replica(number)).collect();
         let place = format!("{nodes} nodes, {replicas} replicas");
         if !ready.is_empty() {
-            report.cost(&format!("{place}: from nothing to ready"), "s", ready, None);
+            report.cost(&format!("{place}: from empty to ready"), "s", ready, None);
         }
         planning(options, report, &mut stage, &place);
         validating(options, report, &stage, &place);
@@ -149,7 +149,7 @@ impl Stage {
         assert_eq!(
             load::number(&eventual(&replica.conninfo()), "SELECT count(*) FROM legs"),
             load::number(&self.first().conninfo(), "SELECT count(*) FROM legs"),
-            "what is there when it is ready"
+            "a ready replica has the whole schedule"
         );
         self.replicas.push(replica);
         seconds
@@ -195,7 +195,7 @@ fn planning(options: &Options, report: &mut Report, stage: &mut Stage, place: &s
             plan(worker, ROTABASE, run)
         });
         let added = count(stage) - before;
-        assert_eq!(added, load.legs(), "every acknowledged leg is there, and no other");
+        assert_eq!(added, load.legs(), "exactly the acknowledged legs are stored");
         rates.push(load.rate());
         halves.push(load.percentile(50));
         tails.push(load.percentile(99));

@@ -1,18 +1,18 @@
 image:
   repository: rotabase
-  # The chart's appVersion, if empty.
+  # The image tag. Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 
-# How many nodes the cluster has. Shards have three voters, or five after `rotabase cluster voters 5`.
+# The number of cluster nodes. Shards have three voters, or five after `rotabase cluster voters 5`.
 nodes: 3
 
-# The password of the role `rotabase`: a Secret with the key `password`. Without one a password is made, and kept.
+# A Secret whose key `password` holds the password of the role `rotabase`. If empty, a password is generated and kept.
 existingSecret: ""
 
 storage:
   size: 50Gi
-  # The cluster's default class, if empty.
+  # The storage class. If empty, the cluster's default class is used.
   className: ""
 
 resources:
@@ -26,7 +26,7 @@ settings:
   # network of its pods to `console_trusted_proxies`.
   console_plain_networks: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16]
 
-# A Secret whose files are mounted at /etc/rotabase/certificates, for settings as
+# A Secret whose files are mounted at /etc/rotabase/certificates, for settings such as
 # `tls_certificate: /etc/rotabase/certificates/tls.crt`. Use absolute paths. A peer certificate must be valid for the
 # nodes' names, `*.RELEASE-rotabase-nodes.NAMESPACE.svc`. Read replicas and the backup job present it too.
 certificatesSecret: ""
@@ -35,22 +35,22 @@ logArchive:
   # A Secret whose keys are environment variables, with the credentials for `settings.log_archive`.
   credentialsSecret: ""
 
-# Where Rotabase's pods run.
+# Scheduling constraints for Rotabase's pods.
 nodeSelector: {}
 tolerations: []
 
-# Read replicas, which answer at the service RELEASE-rotabase-replicas.
+# Read replicas, reachable through the service RELEASE-rotabase-replicas.
 replicas:
   count: 0
-  # One that is further behind gets no connections.
+  # A replica with a larger lag receives no new connections.
   maxLag: 10s
 
 backup:
   enabled: false
   schedule: "7 * * * *"
-  # A URL as s3://bucket/prefix, gs://… or az://…
+  # The backup location, such as s3://bucket/prefix, gs://… or az://…
   to: ""
-  # What older restores need is deleted.
+  # The retention period. Files that only older restore points need are deleted.
   keep: 90 days
   # A Secret whose keys are environment variables, with the credentials for the URL.
   credentialsSecret: ""

@@ -153,7 +153,7 @@ pub(crate) struct Shown {
 impl Shown {
     /// Returns the position of the last received event in each shard.
     pub(crate) fn positions(&self) -> Positions {
-        let state = self.state.lock().expect("nothing panics while it holds what was shown");
+        let state = self.state.lock().expect("no thread panics while it holds the lock");
         let mut positions = Positions::default();
         for (shard, events) in &*state {
             if let Some(last) = events.last() {
@@ -165,7 +165,7 @@ impl Shown {
 
     /// Records events, skipping duplicates by position.
     fn take(&self, events: Vec<Happened>) {
-        let mut state = self.state.lock().expect("nothing panics while it holds what was shown");
+        let mut state = self.state.lock().expect("no thread panics while it holds the lock");
         for event in events {
             let shown = state.entry(event.shard).or_default();
             if shown.last().is_none_or(|last| last.position < event.position) {
@@ -176,7 +176,7 @@ impl Shown {
 
     /// Compares a shard's received events with `events`, up to the last one received. Returns the first difference.
     pub(crate) fn compare(&self, shard: ShardId, events: &[Happened]) -> Option<String> {
-        let state = self.state.lock().expect("nothing panics while it holds what was shown");
+        let state = self.state.lock().expect("no thread panics while it holds the lock");
         let shown = state.get(&shard).map_or(&[][..], Vec::as_slice);
         let newest = shown.last().map_or(Position::START, |event| event.position);
         let expected = events.iter().filter(|it| it.shard == shard && it.position <= newest);

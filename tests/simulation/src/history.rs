@@ -148,7 +148,7 @@ impl History {
             wrong.extend(check_statement(asked, &found));
         }
         if let Some((transaction, _)) = of_transaction.first_key_value() {
-            wrong.push(format!("nobody has asked for {transaction}"));
+            wrong.push(format!("no client requested {transaction}"));
         }
         wrong.extend(check_order(&asked));
         self.state().wrong.extend(wrong);
@@ -195,7 +195,7 @@ fn check_statement(asked: &Asked, found: &[&Happened]) -> Vec<String> {
                 let versions = asked.aggregates.iter().zip(versions);
                 let told = versions.filter(|(id, _)| **id == event.aggregate).map(|it| it.1);
                 if told.max().is_some_and(|told| *told < event.version) {
-                    wrong.push(format!("another version was told of {event:?}"));
+                    wrong.push(format!("a different version was acknowledged for {event:?}"));
                 }
             }
         }

@@ -169,7 +169,7 @@ pub fn run(options: Options) -> Report {
         .name(format!("seed {}", options.seed))
         .stack_size(64 << 20)
         .spawn(move || run_here(options));
-    thread.expect("there are threads").join().expect("what panics is caught")
+    thread.expect("there are threads").join().expect("panics are caught")
 }
 
 fn run_here(options: Options) -> Report {

@@ -192,7 +192,7 @@ impl Machine {
         let site = Site { network, is_lone: true, ..site.clone() };
         let machine = Self::new((FOUNDER, Role::Member), Members::new(), &site, random);
         let Some(left) = left else { return machine };
-        let mut machine = Arc::into_inner(machine).expect("nobody else has it yet");
+        let mut machine = Arc::into_inner(machine).expect("the machine has no other owner yet");
         machine.disk = Arc::clone(&left.disk);
         machine.home.clone_from(&left.home);
         Arc::new(machine)

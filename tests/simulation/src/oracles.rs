@@ -94,7 +94,7 @@ pub(crate) fn check(world: &World, shown: &[Arc<Shown>], damaged: Option<Machine
         if let Some(cluster) = &process.cluster {
             match self::entries(&*cluster.feed()) {
                 Ok(told) if *system.get_or_insert_with(|| told.clone()) == told => {}
-                Ok(_) => history.wrong(format!("machine {id} tells other events of the cluster")),
+                Ok(_) => history.wrong(format!("machine {id} reports different cluster events")),
                 Err(error) => history.wrong(format!("machine {id} cannot read them: {error}")),
             }
         }
@@ -103,7 +103,7 @@ pub(crate) fn check(world: &World, shown: &[Arc<Shown>], damaged: Option<Machine
             None => first = Some((id, entries, rows)),
             Some((other, expected, expected_rows)) => {
                 if *expected != entries {
-                    history.wrong(format!("machines {id} and {other} tell different events"));
+                    history.wrong(format!("machines {id} and {other} report different events"));
                 }
                 if *expected_rows != rows {
                     let differs = difference(expected_rows, &rows);
@@ -181,7 +181,9 @@ fn check_damaged(world: &World, machine: &Machine, entries: &[CommittedEntry]) {
             after = looked_at;
         }
         if let Some(entry) = told.iter().find(|entry| !entries.contains(entry)) {
-            history.wrong(format!("the damaged machine {id} tells what did not happen: {entry:?}"));
+            history.wrong(format!(
+                "the corrupt machine {id} reports an entry that was never committed: {entry:?}"
+            ));
         }
     }
     if !machine.is_damaged() {
@@ -189,7 +191,9 @@ fn check_damaged(world: &World, machine: &Machine, entries: &[CommittedEntry]) {
     }
     process.store.writer().shutdown();
     if verify_log::<Schedule>(process.store.log_store(), 5).is_ok_and(|report| report.is_sound()) {
-        history.wrong(format!("the log of machine {id} is damaged, and nobody sees it"));
+        history.wrong(format!(
+            "the log of machine {id} is corrupt, but the corruption was not detected"
+        ));
     }
 }
 

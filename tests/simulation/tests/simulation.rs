@@ -25,7 +25,10 @@ fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<
     let threads = std::thread::available_parallelism().map_or(2, usize::from);
     let mut done: Vec<(usize, O)> = std::thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().flat_map(|worker| worker.join().expect("it ends")).collect()
+        workers
+            .into_iter()
+            .flat_map(|worker| worker.join().expect("the observer thread finishes"))
+            .collect()
     });
     done.sort_by_key(|(at, _)| *at);
     done.into_iter().map(|(_, output)| output).collect()
@@ -61,7 +64,7 @@ fn nodes_converge_without_data_loss_under_all_faults() {
         assert!(times > 0, "{fault:?} never came");
     }
     let lone = (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_lone());
-    assert!(lone.count() >= 48, "one seed in four is a lone node");
+    assert!(lone.count() >= 48, "one seed in four simulates a single node");
     let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
     assert!(stored > 5000, "clients are served: {stored}");
 }

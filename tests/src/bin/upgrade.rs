@@ -48,14 +48,14 @@ impl Node {
     }
 
     fn stop(&mut self) {
-        let status = self.server.take().expect("it runs").terminate();
+        let status = self.server.take().expect("Python runs").terminate();
         assert!(status.success(), "a node stopped with {status}");
     }
 }
 
 /// Returns the root directory of the workspace.
 fn workspace() -> PathBuf {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     Path::new(&tests).parent().expect("a crate of the workspace").to_owned()
 }
 

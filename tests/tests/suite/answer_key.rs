@@ -39,8 +39,9 @@ fn expected(key: &Value, kind: &str, line: impl Fn(&Value) -> Vec<String>) -> BT
 
 #[test]
 fn planted_violations_are_found_and_no_others() {
-    let generator = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../../shared/tools/make_ssim.py");
+    let generator =
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
+            .join("../../shared/tools/make_ssim.py");
     if !generator.exists() {
         return;
     }

@@ -240,7 +240,7 @@ fn recovered_database_rejects_old_members_and_replicas() {
         log.lines().map_while(Result::ok).find(|line| line.contains("could not stream the log"));
     old.kill().unwrap();
     old.wait().unwrap();
-    let refused = refused.expect("it says so");
+    let refused = refused.expect("the command reports an error");
     assert!(refused.contains("another cluster"), "{refused}");
     assert!(recovered.terminate().success());
 }

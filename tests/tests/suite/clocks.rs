@@ -107,7 +107,7 @@ fn timestamps_recover_after_the_clock_is_corrected() {
             );
             one(&server, &sql)
         };
-        assert_eq!(as_of("now()"), "1", "what has just happened is there now");
+        assert_eq!(as_of("now()"), "1", "the latest change is visible as of now()");
         assert_eq!(as_of(&format!("'{before}'")), "0", "and was not before");
         // An aggregate changed under the wrong clock keeps future timestamps, because its timestamps never decrease.
         one(&server, "UPDATE airports SET minimum_ground_time = '40 minutes' WHERE code = 'FRA';");

@@ -156,7 +156,10 @@ fn acknowledged_writes_survive_a_kill_and_refused_ones_never_appear() {
             "round {round}: a refused leg is there"
         );
         // Each client had at most one leg in flight.
-        assert!(found.len() <= known.len() + CLIENTS, "round {round}: legs that nobody added");
+        assert!(
+            found.len() <= known.len() + CLIENTS,
+            "round {round}: found legs that no client added"
+        );
         known = found;
     }
 

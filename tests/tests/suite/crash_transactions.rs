@@ -101,7 +101,7 @@ fn cut_copies_short(data: &Path) {
     create_rotations(&server);
     let began = Instant::now();
     let client = runtime.block_on(server.connect());
-    assert!(runtime.block_on(copy(client, rows(0))), "a COPY that nobody disturbs succeeds");
+    assert!(runtime.block_on(copy(client, rows(0))), "an uninterrupted COPY succeeds");
     let whole = began.elapsed();
     assert_eq!(legs_of(&server, 0), LEGS);
     for round in 1..=ROUNDS {

@@ -54,7 +54,7 @@ fn corrupt_log_is_repaired_from_other_members() {
         cluster.stop(3);
         damage(&tables(&cluster.data(3).join("log"))[0]);
         cluster.restart(3);
-        eventually("it gives what the others do", || {
+        eventually("the node returns the same data as the others", || {
             let told = cluster.node(3).psql(EVENTS);
             assert!(!told.success || told.out == events, "served damaged: {told:?}");
             if told.success { Ok(()) } else { Err(told.err) }
@@ -77,7 +77,7 @@ fn corruption_found_while_serving_is_repaired() {
     damage_middle(&tables(&cluster.data(3).join("log"))[0]);
     cluster.restart(3);
     let (port, pid) = (cluster.node(3).port, cluster.node(3).pid());
-    eventually("it gives what the others do", || {
+    eventually("the node returns the same data as the others", || {
         let told = cluster.node(3).psql(EVENTS);
         assert!(!told.success || told.out == events, "served damaged: {told:?}");
         if told.success { Ok(()) } else { Err(told.err) }

@@ -95,7 +95,7 @@ fn writes_stop_before_the_disk_is_full_and_resume_with_space() {
     assert!(stored > 0 && refused.contains("53100"), "{stored} rows, then {refused}");
     assert!(refused.contains("HINT:"), "{refused}");
     stored += fill_up(&disk, &server);
-    assert_eq!(count(&server), stored, "reading goes on");
+    assert_eq!(count(&server), stored, "reads continue");
     let events = server.psql("SELECT count(*) FROM events;").expect_success();
     assert_eq!(events.trim(), stored.to_string());
     // The remaining space suffices for a restart.
@@ -177,11 +177,11 @@ fn node_with_full_disk_gives_up_leadership() {
         assert!(nodes[number].terminate().success());
         nodes[number] = launch(number, full);
     }
-    eventually("writes are refused where nobody has room", || {
+    eventually("writes are refused when every disk is full", || {
         let printed = insert(&nodes[1], "MUC");
         if printed.err.contains("53100") { Ok(()) } else { Err(format!("{printed:?}")) }
     });
-    eventually("all have what was stored", || {
+    eventually("every node has the stored data", || {
         let all = nodes.iter().all(|node| node.psql("TABLE airports;").out.contains("FRA"));
         if all { Ok(()) } else { Err("not yet".to_owned()) }
     });

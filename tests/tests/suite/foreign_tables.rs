@@ -12,7 +12,7 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
 
 /// Returns the SQL code blocks of the page, in order.
 fn blocks(server: &Server) -> Vec<String> {
-    let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let root = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     let page =
         std::fs::read_to_string(Path::new(&root).join("../docs/guide/foreign-tables.md")).unwrap();
     let port = format!("port '{}'", server.port);

@@ -156,7 +156,7 @@ async fn history_of(servers: &[&Server], begin: &'static str) -> History {
     }
     let mut history = History::default();
     for session in sessions {
-        history.transactions.extend(session.await.expect("a session that goes on"));
+        history.transactions.extend(session.await.expect("the session does not panic"));
     }
     main.run("SET rotabase.consistency = 'strong'").await;
     for list in 0..LISTS {

@@ -25,8 +25,9 @@ impl Copied {
     fn client(self: &Arc<Self>, server: &Server) -> JoinHandle<Vec<String>> {
         let (copied, conninfo) = (Arc::clone(self), server.conninfo());
         tokio::spawn(async move {
-            let (client, connection) =
-                tokio_postgres::connect(&conninfo, tokio_postgres::NoTls).await.expect("it runs");
+            let (client, connection) = tokio_postgres::connect(&conninfo, tokio_postgres::NoTls)
+                .await
+                .expect("Python runs");
             tokio::spawn(connection);
             let mut refused = Vec::new();
             while !copied.stop.load(Ordering::Relaxed) {

@@ -11,7 +11,7 @@ use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
 
 fn package(path: &str) -> PathBuf {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     Path::new(&tests).join("../packaging").join(path)
 }
 
@@ -101,7 +101,7 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
         "INSERT 0 1",
         "rotabase.toml",
         "FRA",
-        "The database in /var/lib/rotabase and its user are left. To delete them for ever:",
+        "The database in /var/lib/rotabase and its user were kept. To delete them permanently:",
         "/var/lib/rotabase/log",
     ] {
         assert!(told.lines().any(|it| it == line), "no {line:?} in\n{told}");
@@ -145,7 +145,7 @@ fn container_sets_its_password_and_reports_readiness() {
         let mut check = script("is-ready", directory.path(), ports);
         check.stderr(Stdio::null()).status().expect("bash is there").success()
     };
-    assert!(!is_ready(), "nobody listens yet");
+    assert!(!is_ready(), "no server is listening yet");
     let ask = |password: &str| {
         let conninfo = format!("host=127.0.0.1 port={} user=rotabase dbname=rotabase", ports.0);
         let mut psql = Command::new("psql");
@@ -184,7 +184,7 @@ fn alerts_and_dashboard_use_only_existing_metrics() {
     let mut told = BTreeSet::new();
     for line in page.lines().filter(|line| !line.starts_with('#')) {
         let (series, _) = line.rsplit_once(' ').expect("a value");
-        assert!(told.insert(series), "{series} is told twice");
+        assert!(told.insert(series), "{series} is exported twice");
     }
     let mut asked = 0;
     for name in ["alerts.yaml", "grafana.json"] {

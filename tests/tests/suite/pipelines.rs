@@ -160,7 +160,7 @@ fn kill_leaves_a_prefix_of_pipelined_statements() {
         let there: Vec<i64> = there.lines().map(|minute| minute.parse().unwrap()).collect();
         let count = i64::try_from(there.len()).unwrap();
         assert_eq!(there, (0..count).collect::<Vec<_>>(), "one is missing before a later one");
-        assert!(count >= stored + acknowledged, "what was acknowledged is there");
+        assert!(count >= stored + acknowledged, "acknowledged writes are stored");
         stored = count;
     }
 }

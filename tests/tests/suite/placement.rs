@@ -38,7 +38,7 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
     let hint = "-v VERBOSITY=verbose".split(' ').chain(["-v", "ON_ERROR_STOP=1", "-At"]);
     let arguments: Vec<&str> = hint.collect();
     for sql in ["SELECT count(*) FROM rotations;", "INSERT INTO airports (code) VALUES ('XXX');"] {
-        eventually("it says that it was removed", || {
+        eventually("the node reports that it was removed", || {
             let refused = cluster.node(1).psql_with(&arguments, sql);
             let told = refused.err.contains("57P03") && refused.err.contains("was removed");
             if told { Ok(()) } else { Err(format!("{refused:?}")) }

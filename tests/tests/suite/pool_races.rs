@@ -138,7 +138,12 @@ impl Place {
                 race(&inserting[2], &skipping),
                 race(&inserting[3], &skipping)
             );
-            assert_eq!(found, (true, true, true, true), "{} {round}: said to be there", self.name);
+            assert_eq!(
+                found,
+                (true, true, true, true),
+                "{} {round}: acknowledged writes are missing",
+                self.name
+            );
             assert!(value(&reader, &look).await.is_some(), "{} {round}: nor for others", self.name);
         }
     }

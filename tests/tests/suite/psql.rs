@@ -36,7 +36,8 @@ fn assert_same(ours: &[&str], theirs: &[&str], script: &str) {
 fn psql_output_matches_postgresql() {
     let postgres = Postgres::start();
     let directory =
-        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).join("psql");
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
+            .join("psql");
     for script in ["cursors", "truncate", "definitions"] {
         let text = std::fs::read_to_string(directory.join(script).with_extension("sql")).unwrap();
         let text = format!("{SETTINGS}{text}");

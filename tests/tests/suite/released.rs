@@ -9,7 +9,7 @@ use futures::TryStreamExt as _;
 use rotabase_tests::server::Server;
 
 fn archives() -> std::path::PathBuf {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it");
+    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
     Path::new(&tests).join("data/released")
 }
 

@@ -128,7 +128,8 @@ impl Connection {
 
 fn files(directory: &str) -> Vec<PathBuf> {
     let directory =
-        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).join(directory);
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
+            .join(directory);
     let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut files: Vec<PathBuf> =
         entries.filter(|path| path.extension().is_some_and(|it| it == "slt")).collect();
@@ -158,7 +159,7 @@ async fn slt_files_pass() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn shared_slt_files_pass_on_both_servers() {
     let postgres = Postgres::start();
-    let schema = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
+    let schema = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
         .join("slt/postgres/schema.sql");
     let schema = std::fs::read_to_string(schema).unwrap();
     let mut failures = Vec::new();

@@ -35,7 +35,7 @@ fn settings_change_while_the_server_runs() {
     assert!(log.contains("parameter \"connections_max\" changed to \"77\""), "{log}");
     assert!(
         !log.contains("parameter \"keepalive_seconds\""),
-        "what the command line says counts: {log}"
+        "command-line flags take precedence: {log}"
     );
     eventually("new sessions have it", || {
         let shown =
@@ -134,7 +134,8 @@ fn startup_logs_the_state_of_the_data_directory() {
 fn directory_with_unrelated_files_is_rejected() {
     let documents = tempfile::tempdir().expect("a directory");
     fs::write(documents.path().join("letter.txt"), "Dear").expect("written");
-    let refused = Server::try_start_on(documents.path(), &[]).expect_err("it is somebody's");
+    let refused = Server::try_start_on(documents.path(), &[])
+        .expect_err("the directory contains unrelated files");
     assert!(refused.contains("not empty") && refused.contains("letter.txt"), "{refused}");
     let mut init = Command::new(rotabase_tests::server::binary());
     let refused = tool::run(init.args(["init", "--data"]).arg(documents.path()), "");
@@ -176,13 +177,13 @@ fn short_addresses_work_and_invalid_ones_are_rejected() {
         .stdout(std::process::Stdio::null())
         .stderr(std::process::Stdio::null())
         .spawn()
-        .expect("it runs");
+        .expect("Python runs");
     eventually("it listens there", || {
         let conninfo = format!("host=127.0.0.1 port={port} user=rotabase dbname=rotabase");
         let printed = psql(&conninfo, "SELECT 1");
         if printed.success { Ok(()) } else { Err(format!("{printed:?}")) }
     });
-    child.kill().expect("it runs");
+    child.kill().expect("Python runs");
     child.wait().expect("it was started");
 }
 

@@ -314,8 +314,10 @@ fn psql_copies_until_it_is_interrupted() {
 fn psycopg_reads_row_by_row() {
     let server = Server::start();
     server.psql(&schedule::insert_script(1, 4, 0)).expect_success();
-    let script = std::path::Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("drivers/subscribe.py");
+    let script = std::path::Path::new(
+        &std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"),
+    )
+    .join("drivers/subscribe.py");
     let mut python = Command::new(tool::python());
     tool::run(python.arg(script).arg(server.conninfo()), "").expect_success();
 }

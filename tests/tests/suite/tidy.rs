@@ -72,7 +72,7 @@ const MARKUP: &[&str] =
     &["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", " eval(", "new Function"];
 
 fn root() -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable"))
         .parent()
         .expect("a crate of the workspace")
         .to_owned()
@@ -274,7 +274,7 @@ fn manifest_directory_is_read_at_run_time() {
     let word = concat!("env!(\"CARGO_MANIFEST", "_DIR\")");
     for path in found {
         let text = std::fs::read_to_string(&path).expect("UTF-8");
-        assert!(!text.contains(word), "{} is told where it was compiled", path.display());
+        assert!(!text.contains(word), "{} depends on its compile-time path", path.display());
     }
 }
 

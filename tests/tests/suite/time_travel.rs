@@ -198,7 +198,7 @@ fn as_of_queries_reproduce_past_results() {
     });
     let tells = |question: &usize| remembered.iter().any(|it| !it.answers[*question].is_empty());
     let telling = (0..QUESTIONS.len()).filter(tells).count();
-    assert!(telling + 2 >= QUESTIONS.len(), "only {telling} questions tell anything");
+    assert!(telling + 2 >= QUESTIONS.len(), "only {telling} queries have informative results");
 
     server.kill();
     server = Server::start_on(&data, &[]);

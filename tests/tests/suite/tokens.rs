@@ -12,7 +12,7 @@ fn a_token_covers_the_one_that_its_session_was_given() {
         let told = server.psql(&format!("{given}{script} SHOW rotabase.position;"));
         told.expect_success().lines().last().expect("a token").to_owned()
     };
-    assert_eq!(shown(""), first, "who has written nothing hands on what it was given");
+    assert_eq!(shown(""), first, "a session without writes returns the token that it was given");
     let second = shown("INSERT INTO airports (code) VALUES ('MUC'), ('HAM'), ('DEL'), ('BKK');");
     let position_in = |token: &str, shard: &str| -> u64 {
         let mut parts = token.split(',').filter_map(|part| part.split_once(':'));
@@ -22,5 +22,5 @@ fn a_token_covers_the_one_that_its_session_was_given() {
         let (shard, position) = part.split_once(':').expect("a shard and a position");
         assert!(position_in(&second, shard) >= position.parse().expect("a number"), "{second}");
     }
-    assert!(second.len() > first.len(), "{second} has what was written as well as {first}");
+    assert!(second.len() > first.len(), "{second} covers the new write as well as {first}");
 }

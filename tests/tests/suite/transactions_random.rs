@@ -197,7 +197,10 @@ async fn client(talk: Talk, own: u64) -> Vec<Touches> {
                     let now = talk
                         .one(&format!("SELECT version FROM airports WHERE code = '{name}'"))
                         .await;
-                    assert!(now.parse::<i64>().unwrap() >= written, "a session sees what it wrote");
+                    assert!(
+                        now.parse::<i64>().unwrap() >= written,
+                        "a session sees its own writes"
+                    );
                 }
                 committed.push(touches);
             }
@@ -207,7 +210,7 @@ async fn client(talk: Talk, own: u64) -> Vec<Touches> {
             continue;
         }
         if let Err(state) = &ended {
-            assert_eq!(state, "40001", "only clashes refuse these statements");
+            assert_eq!(state, "40001", "only conflicts reject these statements");
         }
         talk.run("ROLLBACK").await;
     }
@@ -249,7 +252,7 @@ fn check(committed: &[Touches], first: &BTreeMap<String, i64>, last: &BTreeMap<S
         for version in first[name] + 1..=*last {
             assert!(
                 writers.contains_key(&(name.as_str(), version)),
-                "nobody wrote {name} {version}"
+                "no client wrote {name} {version}"
             );
         }
         let beyond = writers.keys().filter(|(of, version)| of == name && version > last).count();

@@ -111,7 +111,7 @@ async fn others_see_all_of_a_transaction_or_nothing() {
     ended.store(true, Ordering::Release);
     for reader in readers {
         let states = reader.await.unwrap();
-        assert!(states > 10, "what is shown moves on while others write: {states} states");
+        assert!(states > 10, "reads advance during concurrent writes: {states} states");
     }
     written.unwrap();
 }

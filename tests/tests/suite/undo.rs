@@ -295,7 +295,7 @@ fn notes_and_undo_need_no_more_than_a_majority() {
     cluster.kill(3);
     for code in ["FRA", "MUC"] {
         let ask = |sql: &str| cluster.node(1).psql(sql);
-        eventually("two nodes go on", || {
+        eventually("the two remaining nodes continue", || {
             let printed =
                 ask("SET rotabase.consistency = 'strong'; SELECT count(*) + 7 FROM airports");
             if printed.out.contains('7') { Ok(()) } else { Err(printed.out) }

@@ -11,7 +11,7 @@
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
 
-{{/* Which pods: those of one part of a release. */}}
+{{/* The labels that select the pods of one component of a release. */}}
 {{- define "rotabase.selector" -}}
 app.kubernetes.io/name: rotabase
 app.kubernetes.io/instance: {{ .root.Release.Name }}
@@ -101,7 +101,7 @@ securityContext:
     drop: [ALL]
 {{- end }}
 
-{{/* What serves clients, be it a node or a replica. */}}
+{{/* The container settings that nodes and replicas share. */}}
 {{- define "rotabase.server" -}}
 {{ include "rotabase.containerSettings" . }}
 {{- with (.Values.logArchive).credentialsSecret }}
@@ -110,7 +110,7 @@ envFrom:
 {{- end }}
 resources:
   {{- toYaml .Values.resources | nindent 2 }}
-# A server that comes to a large schedule, or to a cluster, takes its time before it answers.
+# A server that opens a large schedule or joins a cluster can take a long time to respond.
 startupProbe:
   httpGet: { path: /healthz, port: http }
   periodSeconds: 5

@@ -9,7 +9,7 @@ metadata:
     {{- include "rotabase.labels" $part | nindent 4 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
-  # Each takes what is new since the last.
+  # Each backup is incremental.
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:

@@ -6,7 +6,7 @@ metadata:
   labels:
     {{- include "rotabase.labels" $part | nindent 4 }}
 spec:
-  # Every shard keeps a majority of its three voters.
+  # Every shard keeps a quorum of its three voters.
   maxUnavailable: 1
   selector:
     matchLabels:

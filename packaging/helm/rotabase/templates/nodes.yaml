@@ -9,7 +9,7 @@ metadata:
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.nodes }}
-  # One after the other, the first would wait for a majority that is not started before it is ready.
+  # With ordered startup, the first pod would wait for a quorum of pods that start only after it is ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels:

@@ -43,7 +43,7 @@ spec:
             timeoutSeconds: 2
       volumes:
         {{- include "rotabase.volumes" . | nindent 8 }}
-        # A replica that is new copies everything from a node.
+        # A new replica copies the whole log from a node.
         - name: data
           emptyDir: {}
 {{- end }}

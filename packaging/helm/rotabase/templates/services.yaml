@@ -13,7 +13,7 @@ spec:
   ports:
     - { name: postgresql, port: 7432, targetPort: postgresql }
 ---
-# The console in a browser. A login is known to one node alone.
+# The web console. A login is valid only on the node that created it.
 apiVersion: v1
 kind: Service
 metadata:

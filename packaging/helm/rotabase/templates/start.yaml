@@ -31,6 +31,6 @@ data:
             sleep 2
         done
     fi
-    # It listens at its name, which it gets shortly after its start.
+    # The node listens on its DNS name, which resolves shortly after the pod starts.
     until getent hosts "$(host "$number")" > /dev/null; do sleep 1; done
     exec /usr/lib/rotabase/entrypoint start --peer "$(address "$number")" ${join:+--join "$join"} "$@"
