@@ -16,7 +16,7 @@ use tokio::sync::{Notify, watch};
 
 /// The statement that the stub pretends to execute.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Asked {
+pub(crate) enum StubWorkload {
     /// A lookup of a rotation by id, which returns one row of three columns.
     LookUp,
     /// An insert of a leg, with a rotation (`text`) and a minute (`bigint`). It is synced before the response.
@@ -25,7 +25,7 @@ pub(crate) enum Asked {
 
 /// A running stub server, which stops when dropped.
 #[derive(Debug)]
-pub(crate) struct Bare {
+pub(crate) struct StubServer {
     directory: TempDir,
     /// Dropping the runtime closes all connections.
     _runtime: Runtime,
@@ -42,9 +42,9 @@ struct Log {
     durable: watch::Sender<u64>,
 }
 
-impl Bare {
+impl StubServer {
     /// Starts a stub server on a Unix socket.
-    pub(crate) fn start(asked: Asked) -> Self {
+    pub(crate) fn start(asked: StubWorkload) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
@@ -112,7 +112,7 @@ async fn write_and_sync(log: Arc<Log>, mut file: File) {
 }
 
 /// Serves a connection until it ends.
-async fn answer(mut client: UnixStream, asked: Asked, log: Arc<Log>) -> std::io::Result<()> {
+async fn answer(mut client: UnixStream, asked: StubWorkload, log: Arc<Log>) -> std::io::Result<()> {
     let startup = client.read_u32().await?.saturating_sub(4);
     client.read_exact(&mut vec![0; usize::try_from(startup).expect("fits")]).await?;
     let mut answers = Vec::new();
@@ -128,7 +128,7 @@ async fn answer(mut client: UnixStream, asked: Asked, log: Arc<Log>) -> std::io:
         answers.clear();
         let (mut taken, mut writes) = (0, false);
         while let Some((kind, length)) = message(&input[taken..]) {
-            writes |= kind == b'E' && asked == Asked::Command;
+            writes |= kind == b'E' && asked == StubWorkload::Command;
             if let Some((_, answer)) = known.iter().find(|(of, _)| *of == kind) {
                 answers.extend_from_slice(answer);
             }
@@ -153,15 +153,15 @@ fn message(input: &[u8]) -> Option<(u8, usize)> {
 }
 
 /// Returns the fixed response for each message type that has one.
-fn answers_to(asked: Asked) -> Vec<(u8, Vec<u8>)> {
+fn answers_to(asked: StubWorkload) -> Vec<(u8, Vec<u8>)> {
     let answer = |kind, body: &[u8]| {
         let mut answer = Vec::new();
         put(&mut answer, kind, body);
         answer
     };
     let (described, executed) = match asked {
-        Asked::Command => (answer(b'n', b""), answer(b'C', b"INSERT 0 1\0")),
-        Asked::LookUp => {
+        StubWorkload::Command => (answer(b'n', b""), answer(b'C', b"INSERT 0 1\0")),
+        StubWorkload::LookUp => {
             // A column of no table, of type text, with variable length, no modifier and text format.
             let column = |name: &[u8]| [name, &[0; 7], &[0, 0, 0, 25], &[255; 6], &[0; 2]].concat();
             let columns =

@@ -3,7 +3,7 @@
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
-use crate::bare::{Asked, Bare};
+use crate::bare::{StubServer, StubWorkload};
 use crate::process::own_file;
 use crate::report::Report;
 use crate::{Options, pgbench};
@@ -14,7 +14,7 @@ const COMMANDS: [u32; 3] = [1, 16, 64];
 /// The client counts for the lookup benchmark.
 const LOOK_UPS: [u32; 4] = [1, 8, 16, 32];
 
-/// The report label for the figures of [`Bare`].
+/// The report label for the figures of [`StubServer`].
 pub(crate) const MOST: &str = "  upper bound for any server";
 
 /// The number of rotations per client.
@@ -72,7 +72,7 @@ fn commands(
     clients: u32,
     slot: &mut u64,
 ) {
-    let bare = Bare::start(Asked::Command);
+    let bare = StubServer::start(StubWorkload::Command);
     let (mut ours, mut theirs, mut most) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..options.rounds {
         let before = legs(&server.psql("SELECT count(*) FROM legs").expect_success());
@@ -123,7 +123,7 @@ fn look_ups(
     let run = |conninfo: &str, script: &str| {
         pgbench::run(conninfo, &own_file(script), clients, options.seconds, &variables).tps
     };
-    let bare = Bare::start(Asked::LookUp);
+    let bare = StubServer::start(StubWorkload::LookUp);
     let (mut ours, mut theirs, mut most) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..options.rounds {
         ours.push(run(&options.conninfo(server), "pgbench/look_up.sql"));

@@ -12,7 +12,7 @@
 use rotabase_tests::postgres::Postgres;
 
 use crate::Options;
-use crate::bare::{Asked, Bare};
+use crate::bare::{StubServer, StubWorkload};
 use crate::commands::MOST;
 use crate::load::{self, Worker};
 use crate::process::own_file;
@@ -130,7 +130,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
             (4, 32),
             |worker, side, run| add_legs(worker, side, run, 1),
         );
-        let bare = Bare::start(Asked::Command);
+        let bare = StubServer::start(StubWorkload::Command);
         let servers = [bare.conninfo()];
         let run = |_| load::run(&servers, (4, 32), options.seconds, add_to_nothing).rate();
         report.rate(MOST, "commands/s", (0..options.rounds).map(run).collect(), postgres);

@@ -9,10 +9,10 @@ use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::{Refusal, Result};
-use crate::logins::Visit;
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
 use crate::receipts::{KEY_BYTES_MAX, Receipt};
-use crate::sessions::{Texts, Told, settings, texts};
+use crate::sessions::{SessionResult, TextRow, settings, texts};
 use crate::sql::{notice, result, text_of};
 
 /// The maximum number of attempts at a change that fails with serialization failures.
@@ -20,7 +20,7 @@ const ATTEMPTS_MAX: usize = 3;
 
 /// The request body: the statements of a change, and the violations to report.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Change {
+pub(crate) struct ChangeRequest {
     statements: Vec<Statement>,
     /// Whether to roll the transaction back instead of committing it.
     #[serde(default)]
@@ -48,10 +48,10 @@ struct Statement {
 
 /// The result of a previewed or committed change.
 #[derive(Default)]
-struct Made {
+struct ChangeResult {
     results: Vec<Value>,
-    before: Vec<Texts>,
-    after: Vec<Texts>,
+    before: Vec<TextRow>,
+    after: Vec<TextRow>,
     /// The id of the committed change, for `undo`.
     change: Option<String>,
     /// The index of the first statement that affected an unexpected number of rows. If set, the transaction was rolled
@@ -60,10 +60,13 @@ struct Made {
 }
 
 /// Previews or commits a change.
-pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<Told<Value>> {
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(change): Json<ChangeRequest>,
+) -> Result<SessionResult<Value>> {
     let receipt = match &change.key {
         Some(key) if key.len() > KEY_BYTES_MAX => {
-            return Err(Refusal::malformed(format!(
+            return Err(HttpError::malformed(format!(
                 "the key of a change must not exceed {KEY_BYTES_MAX} bytes"
             )));
         }
@@ -83,7 +86,9 @@ pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<T
             Box::pin(async move {
                 // The statements can outlive an aborted request, so the lock must move into their task.
                 let _receipt = receipt;
-                if was_begun && let Some(made) = made_before(session, &correlation, begun).await? {
+                if was_begun
+                    && let Some(made) = find_committed(session, &correlation, begun).await?
+                {
                     return Ok(made);
                 }
                 make(session, change, correlation).await
@@ -103,8 +108,8 @@ pub(crate) async fn answer(visit: Visit, Json(change): Json<Change>) -> Result<T
     }))
 }
 
-fn violations(rows: Vec<Texts>) -> Vec<Value> {
-    let violation = |row: Texts| {
+fn violations(rows: Vec<TextRow>) -> Vec<Value> {
+    let violation = |row: TextRow| {
         let [kind, rotation, leg, other, detail, registration] =
             <[Option<String>; 6]>::try_from(row).unwrap_or_default();
         json!({
@@ -123,18 +128,22 @@ type Outcome<T> = std::result::Result<T, SqlError>;
 
 /// Looks up whether an earlier request already committed this change. The strong read finds it even after a leader
 /// change.
-async fn made_before(
+async fn find_committed(
     session: &mut Session,
     correlation: &str,
     begun: Instant,
-) -> Outcome<Option<Made>> {
+) -> Outcome<Option<ChangeResult>> {
     session.run_text("SET rotabase.consistency = 'strong'", &[], 0).await?;
     let within = format!("1 minute {} seconds", begun.elapsed().as_secs());
     let change = change_of(session, correlation, &within).await?;
-    Ok(change.is_some().then(|| Made { change, ..Made::default() }))
+    Ok(change.is_some().then(|| ChangeResult { change, ..ChangeResult::default() }))
 }
 
-async fn make(session: &mut Session, change: Change, correlation: String) -> Outcome<Made> {
+async fn make(
+    session: &mut Session,
+    change: ChangeRequest,
+    correlation: String,
+) -> Outcome<ChangeResult> {
     let mut attempt = 1;
     loop {
         match attempt_at(session, &change, &correlation).await {
@@ -151,11 +160,14 @@ async fn make(session: &mut Session, change: Change, correlation: String) -> Out
 
 fn attempt_at<'s>(
     session: &'s mut Session,
-    change: &'s Change,
+    change: &'s ChangeRequest,
     correlation: &'s str,
-) -> BoxFuture<'s, Outcome<Made>> {
+) -> BoxFuture<'s, Outcome<ChangeResult>> {
     Box::pin(async move {
-        let mut made = Made { before: violations_of(session, change).await?, ..Made::default() };
+        let mut made = ChangeResult {
+            before: violations_of(session, change).await?,
+            ..ChangeResult::default()
+        };
         session.run_text("BEGIN", &[], 0).await?;
         for (index, statement) in change.statements.iter().enumerate() {
             let parameters: Vec<Option<String>> =
@@ -185,7 +197,7 @@ fn attempt_at<'s>(
 }
 
 /// Returns the violations of the rotations and legs that the request lists.
-async fn violations_of(session: &mut Session, change: &Change) -> Outcome<Vec<Texts>> {
+async fn violations_of(session: &mut Session, change: &ChangeRequest) -> Outcome<Vec<TextRow>> {
     const OF_ROTATIONS: &str =
         "SELECT kind, rotation_id, leg_id, other_leg_id, detail, registration
         FROM schedule_violations WHERE rotation_id = ANY ($1::uuid[])";

@@ -8,14 +8,14 @@ use serde_json::json;
 
 /// The error of a failed request.
 #[derive(Clone, Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct HttpError {
     pub(crate) status: StatusCode,
     pub(crate) error: SqlError,
 }
 
-pub(crate) type Result<T> = std::result::Result<T, Refusal>;
+pub(crate) type Result<T> = std::result::Result<T, HttpError>;
 
-impl Refusal {
+impl HttpError {
     pub(crate) fn new(status: StatusCode, state: SqlState, message: impl Into<String>) -> Self {
         Self { status, error: SqlError::new(state, message) }
     }
@@ -47,7 +47,7 @@ impl Refusal {
     }
 }
 
-impl From<SqlError> for Refusal {
+impl From<SqlError> for HttpError {
     fn from(error: SqlError) -> Self {
         let status = match error.state {
             SqlState::INVALID_PASSWORD | SqlState::INVALID_AUTHORIZATION_SPECIFICATION => {
@@ -79,7 +79,7 @@ pub(crate) fn as_json(error: &SqlError) -> serde_json::Value {
     })
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         (self.status, Json(as_json(&self.error))).into_response()
     }

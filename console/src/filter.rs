@@ -2,11 +2,11 @@
 
 use serde::Deserialize;
 
-use crate::error::{Refusal, Result};
+use crate::error::{HttpError, Result};
 
 /// A filter term. Terms of the same kind are combined with OR, and different kinds with AND.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-pub(crate) struct Word {
+pub(crate) struct FilterTerm {
     kind: String,
     value: String,
 }
@@ -40,7 +40,7 @@ const ANY: &str = "any";
 
 /// Returns the SQL condition for a filter, or `None` if the filter is empty. Values are inlined as quoted literals, so
 /// that users can read and copy the condition.
-pub(crate) fn condition(words: &[Word]) -> Result<Option<String>> {
+pub(crate) fn condition(words: &[FilterTerm]) -> Result<Option<String>> {
     let mut kinds = Vec::new();
     for (kind, condition) in CONDITIONS {
         let of_kind = words.iter().filter(|word| word.kind == kind);
@@ -51,7 +51,7 @@ pub(crate) fn condition(words: &[Word]) -> Result<Option<String>> {
     }
     if let Some(word) = words.iter().find(|word| !CONDITIONS.iter().any(|(it, _)| *it == word.kind))
     {
-        return Err(Refusal::malformed(format!("unknown filter \"{}\"", word.kind)));
+        return Err(HttpError::malformed(format!("unknown filter \"{}\"", word.kind)));
     }
     Ok(Some(kinds.join(" AND ")).filter(|condition| !condition.is_empty()))
 }
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     fn of(words: &[(&str, &str)]) -> Result<Option<String>> {
-        let word = |(kind, value): &(&str, &str)| Word {
+        let word = |(kind, value): &(&str, &str)| FilterTerm {
             kind: (*kind).to_owned(),
             value: (*value).to_owned(),
         };

@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
-use crate::error::{Refusal, Result};
+use crate::error::{HttpError, Result};
 use crate::{Console, ConsoleOptions, pages, proxy};
 
 /// The Content Security Policy. It allows only same-origin resources, plus images that the browser generates.
@@ -49,7 +49,7 @@ pub(crate) async fn guard(
     let checked = resolve_client(&options, &mut request).and_then(|()| check(&options, &request));
     let mut response = match checked {
         Ok(()) => next.run(request).await,
-        Err(refusal) if pages::is_wanted(request.method(), request.headers()) => {
+        Err(refusal) if pages::wants_page(request.method(), request.headers()) => {
             pages::refused(&refusal)
         }
         Err(refusal) => refusal.into_response(),
@@ -78,13 +78,13 @@ fn resolve_client(options: &ConsoleOptions, request: &mut Request) -> Result<()>
 fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     let peer = request.extensions().get::<Peer>();
     let peer =
-        peer.ok_or_else(|| Refusal::forbidden("could not determine the client's address"))?;
+        peer.ok_or_else(|| HttpError::forbidden("could not determine the client's address"))?;
     let headers = request.headers();
     let host = text(headers, &header::HOST).unwrap_or_default();
     if !is_known(host, &options.hosts) {
         let message = format!("host name \"{host}\" is not allowed");
         let hint = "Add the name to console_hosts, or use the server's address.";
-        return Err(Refusal::forbidden(message).with_hint(hint));
+        return Err(HttpError::forbidden(message).with_hint(hint));
     }
     let address = peer.address.ip();
     let is_plain = options.plain_networks.iter().any(|network| network.contains(address));
@@ -92,7 +92,7 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
         let message = "the console requires TLS for remote clients";
         let hint = "Set tls_certificate and tls_key, or add this network to console_plain_networks. Behind a proxy \
                     that terminates TLS, set console_trusted_proxies and send X-Forwarded-Proto.";
-        return Err(Refusal::forbidden(message).with_hint(hint));
+        return Err(HttpError::forbidden(message).with_hint(hint));
     }
     let only_reads = matches!(*request.method(), Method::GET | Method::HEAD);
     let is_own = if headers.contains_key(header::UPGRADE) {
@@ -107,7 +107,7 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     if is_own {
         Ok(())
     } else {
-        Err(Refusal::forbidden("the request did not originate from a console page"))
+        Err(HttpError::forbidden("the request did not originate from a console page"))
     }
 }
 

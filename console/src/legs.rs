@@ -27,7 +27,7 @@ use uuid::Uuid;
 
 use crate::error::Result;
 use crate::lines::TO_2000;
-use crate::logins::Visit;
+use crate::logins::AuthenticatedRequest;
 use crate::sessions::{Plan, ask, texts};
 
 const FORMAT: u32 = 1;
@@ -69,7 +69,7 @@ pub(crate) const DAY_COLUMNS: [(&str, usize); 2] = [("minutes", 2), ("legs", 1)]
 
 /// The request body. It selects legs that depart in `from..to`: those of the listed rotations, open legs, or both.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct LegsRequest {
     #[serde(default)]
     rotations: Vec<String>,
     #[serde(default)]
@@ -80,7 +80,7 @@ pub(crate) struct Question {
     plan: Plan,
 }
 
-impl Question {
+impl LegsRequest {
     fn parameters(&self) -> [Option<String>; 3] {
         let ids = format!("{{{}}}", self.rotations.join(","));
         [Some(ids), Some(self.from.clone()), Some(self.to.clone())]
@@ -123,20 +123,26 @@ const DESIGNATORS: &str =
     WHERE day_of_origin BETWEEN $1::timestamptz::date - 1 AND $2::timestamptz::date + 1";
 
 /// Handles `/api/legs`: returns legs and their violations.
-pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Response> {
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(question): Json<LegsRequest>,
+) -> Result<Response> {
     let settings = question.plan.clone().settings()?;
     Ok(visit.work(settings, move |session| legs(session, question)).await?.into_bytes())
 }
 
 /// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
-pub(crate) async fn answer_days(visit: Visit, Json(question): Json<Question>) -> Result<Response> {
+pub(crate) async fn answer_days(
+    visit: AuthenticatedRequest,
+    Json(question): Json<LegsRequest>,
+) -> Result<Response> {
     let settings = question.plan.clone().settings()?;
     Ok(visit.work(settings, move |session| days(session, question)).await?.into_bytes())
 }
 
 type Outcome<T> = std::result::Result<T, SqlError>;
 
-fn legs(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+fn legs(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
         let parameters = question.parameters();
         let (mut rows, mut violations) = (Vec::new(), Vec::new());
@@ -186,7 +192,7 @@ async fn read(
     Ok(reply.rows)
 }
 
-fn days(session: &mut Session, question: Question) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+fn days(session: &mut Session, question: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
         let rows = ask(session, DAYS, &question.parameters()).await?.rows;
         let day = |row: &Vec<Datum>| match row.get(1) {

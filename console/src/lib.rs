@@ -63,7 +63,7 @@ const TIDY_EVERY: Duration = Duration::from_secs(20);
 /// The authentication required of a client that presents the startup key ([`Console::key`]). Without the key, a
 /// password is always required.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Proof {
+pub enum PasswordPolicy {
     /// No password is required.
     Nothing,
     /// A password is required if the role has one.
@@ -84,7 +84,7 @@ pub struct ConsoleOptions {
     pub trusted_proxies: Vec<Network>,
     /// Whether a client that presents the startup key (see `Console::key`) also needs a password. The first element
     /// applies to local clients, and the second to remote clients.
-    pub proofs: [Proof; 2],
+    pub proofs: [PasswordPolicy; 2],
     /// For development: a directory from which to serve the assets instead of the embedded ones.
     pub directory: Option<PathBuf>,
 }
@@ -92,10 +92,10 @@ pub struct ConsoleOptions {
 /// The web console of a database. Clones are cheap and share their state.
 #[derive(Clone)]
 pub struct Console {
-    shared: Arc<Shared>,
+    shared: Arc<ConsoleState>,
 }
 
-struct Shared {
+struct ConsoleState {
     database: Database,
     options: RwLock<Arc<ConsoleOptions>>,
     random: Arc<dyn Random>,
@@ -119,7 +119,7 @@ impl Console {
         port: u16,
     ) -> Self {
         let files = Files::new(options.directory.clone());
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ConsoleState {
             live: Live::new(database.clone()),
             database,
             options: RwLock::new(Arc::new(options)),
@@ -131,7 +131,7 @@ impl Console {
             files,
             samples: pages::Samples::default(),
         });
-        tokio::spawn(tidy(Arc::downgrade(&shared)));
+        tokio::spawn(expire_logins(Arc::downgrade(&shared)));
         tokio::spawn(pages::sample(Arc::downgrade(&shared)));
         Self { shared }
     }
@@ -187,10 +187,10 @@ fn token(random: &dyn Random) -> String {
 }
 
 /// Periodically ends expired logins and idle sessions, until the console is dropped.
-async fn tidy(shared: Weak<Shared>) {
+async fn expire_logins(shared: Weak<ConsoleState>) {
     loop {
         tokio::time::sleep(TIDY_EVERY).await;
         let Some(shared) = shared.upgrade() else { return };
-        shared.logins.tidy().await;
+        shared.logins.expire_logins().await;
     }
 }

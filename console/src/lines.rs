@@ -11,9 +11,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::Result;
-use crate::filter::{Word, condition};
-use crate::logins::Visit;
-use crate::sessions::{Plan, Told, ask};
+use crate::filter::{FilterTerm, condition};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::{Plan, SessionResult, ask};
 
 /// The maximum number of rotations on a board. It allows weekly rotations for 3,000 airplanes over a season.
 const ROTATIONS_MAX: usize = 100_000;
@@ -23,11 +23,11 @@ pub(crate) const TO_2000: i64 = UNIX_DAYS * 86_400_000_000;
 
 /// The request body: a filter, and an optional time range over which to total the matching legs.
 #[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct LinesRequest {
     from: Option<String>,
     to: Option<String>,
     #[serde(default)]
-    filter: Vec<Word>,
+    filter: Vec<FilterTerm>,
     #[serde(flatten)]
     plan: Plan,
 }
@@ -44,7 +44,10 @@ const VIOLATIONS: &str = "SELECT rotation_id, kind, count(*) FROM schedule_viola
     WHERE rotation_id IS NOT NULL GROUP BY 1, 2";
 
 /// Returns an object of row lists. Rows are arrays, which the browser reads by position.
-pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Told<Value>> {
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(question): Json<LinesRequest>,
+) -> Result<SessionResult<Value>> {
     let condition = condition(&question.filter)?;
     let settings = question.plan.clone().settings()?;
     visit.work(settings, move |session| read(session, question, condition)).await
@@ -52,7 +55,7 @@ pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Resu
 
 fn read(
     session: &mut Session,
-    question: Question,
+    question: LinesRequest,
     condition: Option<String>,
 ) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
     Box::pin(async move {

@@ -18,8 +18,8 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::broadcast::{self, error::RecvError};
 
-use crate::error::{Refusal, Result};
-use crate::logins::Visit;
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
 
 /// The maximum number of notifications queued for a board. A board that falls further behind must reload.
 const WAITING_MAX: usize = 1000;
@@ -41,10 +41,10 @@ type Notes = broadcast::Sender<Arc<str>>;
 /// The event subscription that all boards share.
 pub(crate) struct Live {
     database: Database,
-    followed: Arc<Mutex<Option<Followed>>>,
+    followed: Arc<Mutex<Option<Subscription>>>,
 }
 
-struct Followed {
+struct Subscription {
     notes: Notes,
     /// The log positions at which the next notification starts.
     told: Positions,
@@ -74,7 +74,7 @@ impl Live {
                     *shared.lock() = None;
                 }
             });
-            Followed { notes: Notes::new(WAITING_MAX), told }
+            Subscription { notes: Notes::new(WAITING_MAX), told }
         });
         (followed.notes.subscribe(), followed.told.clone())
     }
@@ -83,14 +83,14 @@ impl Live {
 async fn follow(
     database: &Database,
     mut positions: Positions,
-    shared: &Mutex<Option<Followed>>,
+    shared: &Mutex<Option<Subscription>>,
 ) -> std::result::Result<(), rotabase_engine::db::StoreError> {
     let mut events = database.subscribe(&positions);
     while shared.lock().take_if(|it| it.notes.receiver_count() == 0).is_none() {
         let Ok(entries) = tokio::time::timeout(CHECKED_EVERY, events.next()).await else {
             continue;
         };
-        let mut note = Note::default();
+        let mut note = Notification::default();
         note.add(&entries?, &mut positions);
         tokio::time::sleep(GATHERED_FOR).await;
         // The deadline keeps continuous writes from delaying the notification indefinitely.
@@ -118,14 +118,14 @@ fn reload(positions: &Positions) -> String {
 
 /// A notification that summarises a batch of events.
 #[derive(Default)]
-struct Note {
+struct Notification {
     /// The ids of the rotations whose legs or names changed, each with the role that changed it.
     rotations: BTreeMap<String, String>,
     /// The other kinds of data that changed: open legs, airplanes or airports.
     kinds: BTreeSet<&'static str>,
 }
 
-impl Note {
+impl Notification {
     fn add(&mut self, entries: &[CommittedEntry], positions: &mut Positions) {
         for committed in entries {
             let events = &committed.entry.events;
@@ -163,28 +163,32 @@ impl Note {
 
 /// The query parameters of a board that connects.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Known {
+pub(crate) struct LiveParams {
     /// A position token that all of the board's data covers.
     after: Option<String>,
 }
 
 /// Upgrades to a WebSocket and sends notifications until the board disconnects or its login ends.
 pub(crate) async fn answer(
-    visit: Visit,
-    Query(known): Query<Known>,
+    visit: AuthenticatedRequest,
+    Query(known): Query<LiveParams>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response> {
     const SQL: &str = "SELECT has_table_privilege('legs', 'SELECT')";
     let may_read = visit.rows(SQL, Vec::new()).await?;
     if may_read.first().and_then(|row| row.first()) != Some(&Some("t".to_owned())) {
-        return Err(Refusal::forbidden("permission denied for table legs"));
+        return Err(HttpError::forbidden("permission denied for table legs"));
     }
     let after = known.after.map(|text| text.parse::<Positions>()).transpose();
-    let after = after.map_err(|error| Refusal::malformed(error.to_string()))?;
-    Ok(upgrade.on_upgrade(move |socket| tell(visit, after, socket)))
+    let after = after.map_err(|error| HttpError::malformed(error.to_string()))?;
+    Ok(upgrade.on_upgrade(move |socket| send_notifications(visit, after, socket)))
 }
 
-async fn tell(visit: Visit, after: Option<Positions>, mut socket: WebSocket) {
+async fn send_notifications(
+    visit: AuthenticatedRequest,
+    after: Option<Positions>,
+    mut socket: WebSocket,
+) {
     let live = &visit.console.shared.live;
     let (mut notes, told) = live.listen();
     let has_missed = after.is_some_and(|after| !after.covers(&told));

@@ -13,10 +13,10 @@ use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::{Refusal, Result};
-use crate::filter::{Word, condition};
-use crate::logins::Visit;
-use crate::sessions::Told;
+use crate::error::{HttpError, Result};
+use crate::filter::{FilterTerm, condition};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::SessionResult;
 use crate::sql::notice;
 
 /// The tables that support CSV import and export.
@@ -63,7 +63,7 @@ impl File {
         let name = self.table.as_deref().unwrap_or("legs");
         let table = TABLES.into_iter().find(|table| *table == name);
         table.ok_or_else(|| {
-            Refusal::malformed(format!("table \"{name}\" cannot be imported or exported"))
+            HttpError::malformed(format!("table \"{name}\" cannot be imported or exported"))
         })
     }
 
@@ -99,10 +99,10 @@ impl File {
     }
 
     fn unload_statement(&self) -> Result<String> {
-        let words: Vec<Word> = match &self.filter {
+        let words: Vec<FilterTerm> = match &self.filter {
             None => Vec::new(),
             Some(text) => serde_json::from_str(text)
-                .map_err(|error| Refusal::malformed(format!("invalid filter: {error}")))?,
+                .map_err(|error| HttpError::malformed(format!("invalid filter: {error}")))?,
         };
         let condition = condition(&words)?.map(|it| format!(" WHERE {it}")).unwrap_or_default();
         match self.format.as_str() {
@@ -118,16 +118,16 @@ impl File {
     }
 }
 
-fn unknown_format(format: &str) -> Refusal {
-    Refusal::malformed(format!("unknown format \"{format}\": use ssim or csv"))
+fn unknown_format(format: &str) -> HttpError {
+    HttpError::malformed(format!("unknown format \"{format}\": use ssim or csv"))
 }
 
 /// Imports a file, or previews the import.
 pub(crate) async fn load(
-    visit: Visit,
+    visit: AuthenticatedRequest,
     Query(file): Query<File>,
     body: Body,
-) -> Result<Told<Value>> {
+) -> Result<SessionResult<Value>> {
     if file.into.as_deref().is_some_and(|into| into != "plan") {
         return Err(SqlError::unsupported("scenarios are not supported").into());
     }
@@ -172,7 +172,10 @@ pub(crate) async fn copy(
 }
 
 /// Exports a file as a download.
-pub(crate) async fn unload(visit: Visit, Query(file): Query<File>) -> Result<Response> {
+pub(crate) async fn unload(
+    visit: AuthenticatedRequest,
+    Query(file): Query<File>,
+) -> Result<Response> {
     let sql = file.unload_statement()?;
     let body = visit.copy_out(file.settings(), sql).await?;
     let (kind, name) = match file.format.as_str() {

@@ -13,14 +13,14 @@ use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::{Refusal, Result};
-use crate::logins::{LOGIN_LASTS, Login, Visit};
-use crate::sessions::Told;
-use crate::{Console, Peer, Proof, pages, token};
+use crate::error::{HttpError, Result};
+use crate::logins::{AuthenticatedRequest, LOGIN_LIFETIME, Login};
+use crate::sessions::SessionResult;
+use crate::{Console, PasswordPolicy, Peer, pages, token};
 
 /// The fields of the login form.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Claim {
+pub(crate) struct LoginForm {
     user: String,
     #[serde(default)]
     password: String,
@@ -37,9 +37,9 @@ pub(crate) async fn log_in(
     State(console): State<Console>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
-    Form(claim): Form<Claim>,
+    Form(claim): Form<LoginForm>,
 ) -> Response {
-    let is_page = pages::are_accepted(&headers);
+    let is_page = pages::accepts_html(&headers);
     let proved = match check(&console, &peer, &claim).await {
         Ok(proved) => proved,
         Err(refusal) if is_page => {
@@ -50,9 +50,9 @@ pub(crate) async fn log_in(
     let token = token(console.shared.random.as_ref());
     let login = Login::new(claim.user.clone(), proved, &peer);
     console.shared.logins.add(token.clone(), login);
-    let cookie = cookie(&console, &peer, &token, LOGIN_LASTS.as_secs());
+    let cookie = cookie(&console, &peer, &token, LOGIN_LIFETIME.as_secs());
     let answer = if is_page {
-        Redirect::to(own_page(&claim.next)).into_response()
+        Redirect::to(local_redirect(&claim.next)).into_response()
     } else {
         Json(json!({ "user": claim.user })).into_response()
     };
@@ -60,19 +60,19 @@ pub(crate) async fn log_in(
 }
 
 /// Logs an API client out.
-pub(crate) async fn log_out(visit: Visit) -> Response {
+pub(crate) async fn log_out(visit: AuthenticatedRequest) -> Response {
     end(&visit, StatusCode::NO_CONTENT)
 }
 
 /// Ends the login and its sessions, and clears the cookie in `answer`.
-pub(crate) fn end(visit: &Visit, answer: impl IntoResponse) -> Response {
+pub(crate) fn end(visit: &AuthenticatedRequest, answer: impl IntoResponse) -> Response {
     visit.console.shared.logins.remove(&visit.token);
     let cookie = cookie(&visit.console, &visit.peer, "", 0);
     with_cookie(answer.into_response(), &cookie)
 }
 
 /// Handles `/api/me`: returns the current role, its privileges and the server version.
-pub(crate) async fn me(visit: Visit) -> Result<Told<Value>> {
+pub(crate) async fn me(visit: AuthenticatedRequest) -> Result<SessionResult<Value>> {
     const SQL: &str = "SELECT current_user, current_setting('is_superuser'), current_setting('server_version'),
         current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
         has_table_privilege('legs', 'INSERT'), has_table_privilege('legs', 'UPDATE'), has_table_privilege('legs', 'DELETE'),
@@ -100,44 +100,46 @@ pub(crate) async fn me(visit: Visit) -> Result<Told<Value>> {
 
 /// Returns the authentication required of a client with the startup key. Unencrypted remote clients always need a
 /// password, because the key could have been intercepted.
-fn proof_with_key([local, remote]: [Proof; 2], peer: &Peer) -> Proof {
+fn proof_with_key([local, remote]: [PasswordPolicy; 2], peer: &Peer) -> PasswordPolicy {
     match (peer.is_local(), peer.is_encrypted) {
         (true, _) => local,
         (false, true) => remote,
-        (false, false) => Proof::Password,
+        (false, false) => PasswordPolicy::Password,
     }
 }
 
 /// Authenticates a role. Returns its password verifier if a password was required.
-async fn check(console: &Console, peer: &Peer, claim: &Claim) -> Result<Option<ScramVerifier>> {
+async fn check(console: &Console, peer: &Peer, claim: &LoginForm) -> Result<Option<ScramVerifier>> {
     let login = console.database().login(&claim.user);
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
     let proof = match proof_with_key(console.options().proofs, peer) {
-        _ if claim.key != console.key() => Proof::Password,
-        Proof::PasswordIfSet if verifier.is_none() => Proof::Nothing,
+        _ if claim.key != console.key() => PasswordPolicy::Password,
+        PasswordPolicy::PasswordIfSet if verifier.is_none() => PasswordPolicy::Nothing,
         proof => proof,
     };
     let is_expired = login.as_ref().is_some_and(|login| login.is_expired);
-    if proof != Proof::Nothing && (!proves(console, peer, claim, verifier).await? || is_expired) {
+    if proof != PasswordPolicy::Nothing
+        && (!verify_password(console, peer, claim, verifier).await? || is_expired)
+    {
         let message = format!("password authentication failed for user \"{}\"", claim.user);
         return Err(SqlError::new(SqlState::INVALID_PASSWORD, message).into());
     }
     let refused = |reason: &str| {
         let message = format!("role \"{}\" {reason}", claim.user);
-        Refusal::from(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message))
+        HttpError::from(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message))
     };
     match login {
         None => Err(refused("does not exist")),
         Some(login) if !login.can_login => Err(refused("is not permitted to log in")),
-        Some(login) => Ok(login.verifier.filter(|_| proof != Proof::Nothing)),
+        Some(login) => Ok(login.verifier.filter(|_| proof != PasswordPolicy::Nothing)),
     }
 }
 
 /// Returns whether the password is correct. The check takes equally long for a role that does not exist.
-async fn proves(
+async fn verify_password(
     console: &Console,
     peer: &Peer,
-    claim: &Claim,
+    claim: &LoginForm,
     verifier: Option<ScramVerifier>,
 ) -> Result<bool> {
     let (throttle, address) = (&console.shared.throttle, peer.address.ip());
@@ -145,7 +147,7 @@ async fn proves(
     if let Some(wait) = throttle.wait(address, Instant::now()) {
         let message = format!("too many wrong passwords: try again in {} s", wait.as_secs() + 1);
         let state = SqlState::INVALID_PASSWORD;
-        return Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, state, message));
+        return Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, state, message));
     }
     let is_known = verifier.is_some();
     let verifier = verifier.unwrap_or_else(|| ScramVerifier::mock(&claim.user, &[0; 32]));
@@ -158,7 +160,7 @@ async fn proves(
 }
 
 /// Returns `next` if it is a local path, and `/` otherwise. This prevents open redirects.
-fn own_page(next: &str) -> &str {
+fn local_redirect(next: &str) -> &str {
     let is_own = next.starts_with('/') && !next[1..].starts_with(['/', '\\']);
     if is_own && next.bytes().all(|byte| byte.is_ascii_graphic()) { next } else { "/" }
 }
@@ -183,16 +185,19 @@ mod tests {
     #[test]
     fn remote_clients_without_tls_always_need_a_password() {
         for (address, is_encrypted, proof) in [
-            ("127.0.0.1:1", false, Proof::PasswordIfSet),
-            ("10.0.0.9:1", true, Proof::Nothing),
-            ("10.0.0.9:1", false, Proof::Password),
+            ("127.0.0.1:1", false, PasswordPolicy::PasswordIfSet),
+            ("10.0.0.9:1", true, PasswordPolicy::Nothing),
+            ("10.0.0.9:1", false, PasswordPolicy::Password),
         ] {
             let peer = Peer {
                 address: address.parse().unwrap(),
                 is_encrypted,
                 stays: std::sync::Arc::default(),
             };
-            assert_eq!(proof_with_key([Proof::PasswordIfSet, Proof::Nothing], &peer), proof);
+            assert_eq!(
+                proof_with_key([PasswordPolicy::PasswordIfSet, PasswordPolicy::Nothing], &peer),
+                proof
+            );
         }
     }
 
@@ -206,7 +211,7 @@ mod tests {
             ("https://evil.example", "/"),
             ("/a\r\nb", "/"),
         ] {
-            assert_eq!(own_page(next), page);
+            assert_eq!(local_redirect(next), page);
         }
     }
 }

@@ -15,7 +15,7 @@ use rotabase_database::scram::ScramVerifier;
 use rotabase_database::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
 
-use crate::error::Refusal;
+use crate::error::HttpError;
 use crate::receipts::Receipts;
 use crate::{Console, Peer};
 
@@ -26,7 +26,7 @@ const LOGINS_MAX: usize = 64;
 pub(crate) const SESSIONS_MAX: usize = 4;
 
 /// The maximum lifetime of a login.
-pub(crate) const LOGIN_LASTS: Duration = Duration::from_hours(12);
+pub(crate) const LOGIN_LIFETIME: Duration = Duration::from_hours(12);
 const LOGIN_RESTS_MAX: Duration = Duration::from_hours(2);
 
 /// The time after which an idle session is closed.
@@ -80,7 +80,7 @@ impl Login {
     }
 
     fn has_ended(&self, now: Instant) -> bool {
-        now.duration_since(self.begun) >= LOGIN_LASTS
+        now.duration_since(self.begun) >= LOGIN_LIFETIME
             || now.duration_since(*self.used.lock()) >= LOGIN_RESTS_MAX
     }
 
@@ -112,7 +112,7 @@ impl Login {
     }
 
     /// Removes and returns the sessions that have been idle for too long.
-    fn rested(&self, now: Instant) -> Vec<Session> {
+    fn take_expired_sessions(&self, now: Instant) -> Vec<Session> {
         let mut idle = self.idle.lock();
         let rests =
             |(since, _): &mut (Instant, Session)| now.duration_since(*since) >= SESSION_RESTS_MAX;
@@ -160,14 +160,14 @@ impl Logins {
     }
 
     /// Ends expired logins and closes sessions that have been idle for too long.
-    pub(crate) async fn tidy(&self) {
+    pub(crate) async fn expire_logins(&self) {
         let now = Instant::now();
         let logins: Vec<Arc<Login>> = {
             let mut by_token = self.by_token.lock();
             by_token.retain(|_, login| !login.has_ended(now));
             by_token.values().cloned().collect()
         };
-        for session in logins.iter().flat_map(|login| login.rested(now)) {
+        for session in logins.iter().flat_map(|login| login.take_expired_sessions(now)) {
             session.end().await;
         }
     }
@@ -175,7 +175,7 @@ impl Logins {
 
 /// An authenticated request.
 #[derive(Clone)]
-pub(crate) struct Visit {
+pub(crate) struct AuthenticatedRequest {
     pub(crate) console: Console,
     pub(crate) login: Arc<Login>,
     pub(crate) token: String,
@@ -184,17 +184,17 @@ pub(crate) struct Visit {
     pub(crate) position: Option<String>,
 }
 
-impl FromRequestParts<Console> for Visit {
-    type Rejection = Refusal;
+impl FromRequestParts<Console> for AuthenticatedRequest {
+    type Rejection = HttpError;
 
-    async fn from_request_parts(parts: &mut Parts, console: &Console) -> Result<Self, Refusal> {
-        let peer = parts.extensions.get::<Peer>().cloned().ok_or_else(Refusal::logged_out)?;
-        let token = cookie(parts, &console.shared.cookie).ok_or_else(Refusal::logged_out)?;
+    async fn from_request_parts(parts: &mut Parts, console: &Console) -> Result<Self, HttpError> {
+        let peer = parts.extensions.get::<Peer>().cloned().ok_or_else(HttpError::logged_out)?;
+        let token = cookie(parts, &console.shared.cookie).ok_or_else(HttpError::logged_out)?;
         let login = console
             .shared
             .logins
             .find(token, console.database())
-            .ok_or_else(Refusal::logged_out)?;
+            .ok_or_else(HttpError::logged_out)?;
         peer.stay();
         let position = parts.headers.get(crate::sessions::POSITION);
         let position = position.and_then(|value| value.to_str().ok()).map(str::to_owned);

@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use axum::http::HeaderMap;
 
-use crate::error::{Refusal, Result};
+use crate::error::{HttpError, Result};
 use crate::{Network, Peer};
 
 const FORWARDED_FOR: &str = "x-forwarded-for";
@@ -49,7 +49,7 @@ fn entries_from_right<'h>(headers: &'h HeaderMap, name: &str) -> impl Iterator<I
 fn parse_address(entry: &[u8]) -> Result<IpAddr> {
     let text = String::from_utf8_lossy(entry);
     text.parse().or_else(|_| text.parse().map(|it: SocketAddr| it.ip())).map_err(|_| {
-        Refusal::malformed(format!("invalid IP address \"{text}\" in X-Forwarded-For"))
+        HttpError::malformed(format!("invalid IP address \"{text}\" in X-Forwarded-For"))
             .with_hint("Configure the proxy to append its client's IP address to the header.")
     })
 }

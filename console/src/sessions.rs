@@ -16,8 +16,8 @@ use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
-use crate::error::{Refusal, Result};
-use crate::logins::Visit;
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
 
 /// The maximum number of COPY output chunks buffered for the browser.
 const PIECES_MAX: usize = 4;
@@ -54,19 +54,19 @@ pub(crate) fn settings() -> BTreeMap<String, String> {
 }
 
 /// The result of a request's statements, with the session's position token and notices.
-pub(crate) struct Told<T> {
+pub(crate) struct SessionResult<T> {
     pub(crate) value: T,
     pub(crate) position: String,
     pub(crate) notices: Vec<Notice>,
 }
 
-impl<T> Told<T> {
-    pub(crate) fn map<U>(self, make: impl FnOnce(T) -> U) -> Told<U> {
-        Told { value: make(self.value), position: self.position, notices: self.notices }
+impl<T> SessionResult<T> {
+    pub(crate) fn map<U>(self, make: impl FnOnce(T) -> U) -> SessionResult<U> {
+        SessionResult { value: make(self.value), position: self.position, notices: self.notices }
     }
 }
 
-impl Told<Vec<u8>> {
+impl SessionResult<Vec<u8>> {
     /// Converts the result to a binary response.
     pub(crate) fn into_bytes(self) -> Response {
         let kind = (axum::http::header::CONTENT_TYPE, "application/octet-stream");
@@ -74,7 +74,7 @@ impl Told<Vec<u8>> {
     }
 }
 
-impl<T: Serialize> IntoResponse for Told<T> {
+impl<T: Serialize> IntoResponse for SessionResult<T> {
     fn into_response(self) -> Response {
         with_position(&self.position, Json(self.value).into_response())
     }
@@ -98,7 +98,7 @@ impl Drop for CancelOnDrop {
     }
 }
 
-impl Visit {
+impl AuthenticatedRequest {
     /// Runs `work` in a session of the login, with `settings` applied for its duration.
     pub(crate) async fn work<T: Send + 'static>(
         &self,
@@ -106,9 +106,9 @@ impl Visit {
         work: impl for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, std::result::Result<T, SqlError>>
         + Send
         + 'static,
-    ) -> Result<Told<T>> {
+    ) -> Result<SessionResult<T>> {
         let place = self.login.places.clone().acquire_owned().await;
-        let place = place.map_err(|_| Refusal::logged_out())?;
+        let place = place.map_err(|_| HttpError::logged_out())?;
         let mut session = self.login.take(&self.console, self.peer.address)?;
         let mut settings: Vec<(String, String)> = settings.into_iter().collect();
         settings.extend(self.position.clone().map(|at| ("rotabase.read_after".to_owned(), at)));
@@ -130,11 +130,11 @@ impl Visit {
                 session.end().await;
             }
             drop(place);
-            result.map(|value| Told { value, position, notices })
+            result.map(|value| SessionResult { value, position, notices })
         });
         let told = task.await.map_err(|error| {
             let message = format!("could not execute the request: {error}");
-            Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
+            HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
         })?;
         cancel.0 = None;
         Ok(told?)
@@ -145,7 +145,7 @@ impl Visit {
         &self,
         sql: &'static str,
         parameters: Vec<Option<String>>,
-    ) -> Result<Vec<Texts>> {
+    ) -> Result<Vec<TextRow>> {
         let told = self
             .work(BTreeMap::new(), move |session| {
                 Box::pin(async move { texts(session, sql, &parameters).await })
@@ -198,14 +198,14 @@ async fn give(
 }
 
 /// A row of text values, with `None` for NULL.
-pub(crate) type Texts = Vec<Option<String>>;
+pub(crate) type TextRow = Vec<Option<String>>;
 
 /// Runs a statement and returns its rows as text.
 pub(crate) async fn texts(
     session: &mut Session,
     sql: &str,
     parameters: &[Option<String>],
-) -> std::result::Result<Vec<Texts>, SqlError> {
+) -> std::result::Result<Vec<TextRow>, SqlError> {
     let reply = ask(session, sql, parameters).await?;
     Ok(reply.text_rows(session))
 }

@@ -9,15 +9,15 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::{Result, as_json};
-use crate::logins::Visit;
-use crate::sessions::{Plan, Told};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::{Plan, SessionResult};
 
 /// The maximum number of rows returned per statement.
 const ROWS_MAX: usize = 10_000;
 
 /// The request body: SQL text with its parameters and session settings.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Question {
+pub(crate) struct SqlRequest {
     sql: String,
     #[serde(default)]
     parameters: Vec<Value>,
@@ -28,8 +28,11 @@ pub(crate) struct Question {
 }
 
 /// Returns the result of the last statement, with the results of the earlier ones in its `before` field.
-pub(crate) async fn answer(visit: Visit, Json(question): Json<Question>) -> Result<Told<Value>> {
-    let Question { sql, parameters, settings: wanted, plan } = question;
+pub(crate) async fn answer(
+    visit: AuthenticatedRequest,
+    Json(question): Json<SqlRequest>,
+) -> Result<SessionResult<Value>> {
+    let SqlRequest { sql, parameters, settings: wanted, plan } = question;
     let mut settings = plan.settings()?;
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.iter().map(text_of).collect();

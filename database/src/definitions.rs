@@ -30,7 +30,7 @@ pub struct Pending {
 
 /// Identifies a committing transaction: its id, the log positions that precede its events, and the current time.
 #[derive(Clone, Debug)]
-pub(crate) struct Storing {
+pub(crate) struct CommitInfo {
     pub(crate) transaction: Uuid,
     pub(crate) after: Positions,
     pub(crate) now: i64,
@@ -38,7 +38,7 @@ pub(crate) struct Storing {
 
 impl Pending {
     /// Computes the change that turns the catalog `now` into `then`.
-    fn between(storing: &Storing, now: &Objects, then: &Objects) -> Self {
+    fn between(storing: &CommitInfo, now: &Objects, then: &Objects) -> Self {
         Self {
             transaction: storing.transaction.to_string(),
             after: storing.after.to_string(),
@@ -54,7 +54,7 @@ impl Pending {
     }
 
     /// Returns whether both changes affect the same role or view.
-    fn clashes_with(&self, other: &Self) -> bool {
+    fn conflicts_with(&self, other: &Self) -> bool {
         self.roles.keys().any(|name| other.roles.contains_key(name))
             || self.views.keys().any(|name| other.views.contains_key(name))
     }
@@ -89,15 +89,16 @@ impl ObjectStore {
             }
             let before = objects.clone();
             change(objects)?;
-            let storing = Storing { transaction: Uuid::nil(), after: Positions::default(), now: 0 };
-            refuse_clash(&Pending::between(&storing, &before, objects), &before)
+            let storing =
+                CommitInfo { transaction: Uuid::nil(), after: Positions::default(), now: 0 };
+            check_conflict(&Pending::between(&storing, &before, objects), &before)
         })
     }
 
     /// Durably records the effect of `change` as pending, without applying it.
     pub(crate) fn prepare(
         &self,
-        storing: &Storing,
+        storing: &CommitInfo,
         change: impl FnOnce(&mut Objects) -> Result<()>,
     ) -> Result<Pending> {
         let mut prepared = None;
@@ -106,7 +107,7 @@ impl ObjectStore {
             change(&mut then)?;
             then.check_count()?;
             let pending = Pending::between(storing, objects, &then);
-            refuse_clash(&pending, objects)?;
+            check_conflict(&pending, objects)?;
             objects.pending.push(pending.clone());
             prepared = Some(pending);
             Ok(())
@@ -128,8 +129,8 @@ impl ObjectStore {
     }
 }
 
-fn refuse_clash(change: &Pending, objects: &Objects) -> Result<()> {
-    if objects.pending.iter().any(|pending| pending.clashes_with(change)) {
+fn check_conflict(change: &Pending, objects: &Objects) -> Result<()> {
+    if objects.pending.iter().any(|pending| pending.conflicts_with(change)) {
         return Err(sqlstate::conflict()
             .with_detail("Another transaction is committing a change to the same role or view."));
     }
@@ -140,8 +141,8 @@ fn refuse_clash(change: &Pending, objects: &Objects) -> Result<()> {
 mod tests {
     use super::*;
 
-    fn storing() -> Storing {
-        Storing { transaction: Uuid::from_u128(7), after: Positions::default(), now: 5 }
+    fn storing() -> CommitInfo {
+        CommitInfo { transaction: Uuid::from_u128(7), after: Positions::default(), now: 5 }
     }
 
     fn create(name: &str) -> impl Fn(&mut Objects) -> Result<()> {

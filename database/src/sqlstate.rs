@@ -85,7 +85,7 @@ pub(crate) fn disk_full() -> SqlError {
 }
 
 /// Returns the error for a node that runs at a cluster member's address without that member's data.
-pub(crate) fn misplaced(claim: &Claim) -> SqlError {
+pub(crate) fn wrong_data_directory(claim: &Claim) -> SqlError {
     let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
         "The node was started on an empty directory and without --join. Mount its disk. If the disk is lost, \
@@ -165,7 +165,10 @@ pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
 }
 
 /// Returns the unique violation for assigning a rotation to an airplane that already has it.
-pub(crate) fn flown_already(registration: Registration, rotation: RotationId) -> SqlError {
+pub(crate) fn rotation_already_assigned(
+    registration: Registration,
+    rotation: RotationId,
+) -> SqlError {
     let message = format!("airplane {registration} already flies rotation {rotation}");
     let detail =
         format!("Key (registration, rotation_id)=({registration}, {rotation}) already exists.");
@@ -174,7 +177,7 @@ pub(crate) fn flown_already(registration: Registration, rotation: RotationId) ->
 }
 
 /// Returns the error for a rotation name that matches several rotations.
-pub(crate) fn shared_name(name: &str) -> SqlError {
+pub(crate) fn ambiguous_rotation_name(name: &str) -> SqlError {
     let message = format!("rotation name \"{name}\" is shared by several rotations");
     SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
         .with_hint("Specify the rotation by its id.")

@@ -10,7 +10,7 @@ use rotabase_queries::types::{Datum, PgType, text};
 use uuid::Uuid;
 
 use crate::cluster::{CLUSTER_DIRECTORY, is_member};
-use crate::database::{Database, PROJECTIONS_DIRECTORY, Shared};
+use crate::database::{Database, DatabaseState, PROJECTIONS_DIRECTORY};
 
 /// The seconds from the Unix epoch (1970) to PostgreSQL's epoch (2000).
 const SECONDS_TO_2000: i64 = 946_684_800;
@@ -57,7 +57,7 @@ fn founded(cluster: Uuid) -> String {
 }
 
 /// Returns the rows of `rotabase.storage`, one per existing component.
-pub(crate) fn parts(shared: &Shared) -> Vec<StorageRow> {
+pub(crate) fn parts(shared: &DatabaseState) -> Vec<StorageRow> {
     let sizes = shared.node.log_sizes();
     let projections = shared.projections.status().bytes;
     let data = &shared.config.path;

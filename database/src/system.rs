@@ -17,11 +17,11 @@ use rotabase_queries::exec::{Cancel, Settings};
 use rotabase_queries::types::Interval;
 
 use rotabase_raft::ShardStatus;
-use rotabase_raft::cluster::placing::Placement;
+use rotabase_raft::cluster::voter_placement::Placement;
 use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::MachineId;
 
-use crate::database::Shared;
+use crate::database::DatabaseState;
 use crate::replica::ReplicationStreams;
 use crate::roles::{Attribute, Objects, PUBLIC_ROLE, Privilege, Role};
 use crate::storage;
@@ -67,7 +67,7 @@ impl std::fmt::Debug for ReloadHandle {
 /// afterwards.
 #[derive(Debug)]
 pub(crate) struct RunningSystem {
-    shared: Arc<OnceLock<Weak<Shared>>>,
+    shared: Arc<OnceLock<Weak<DatabaseState>>>,
     served: Arc<OnceLock<Served>>,
     configuration: Arc<RwLock<Configuration>>,
     reload: Arc<OnceLock<ReloadHandle>>,
@@ -105,7 +105,7 @@ impl RunningSystem {
     }
 
     /// Attaches the opened database. Panics if called twice.
-    pub(crate) fn attach(&self, shared: &Arc<Shared>) {
+    pub(crate) fn attach(&self, shared: &Arc<DatabaseState>) {
         assert!(
             self.shared.set(Arc::downgrade(shared)).is_ok(),
             "system state is already attached to a database"
@@ -118,18 +118,18 @@ impl RunningSystem {
     }
 
     /// Registers the server settings that `SHOW` reports.
-    pub(crate) fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
+    pub(crate) fn set_shown_settings(&self, settings: Vec<(&'static str, String)>) {
         self.configuration.write().shown = settings.into();
     }
 
     /// Registers the server's configuration and the time at which it was loaded.
-    pub(crate) fn tell_configuration(&self, settings: Vec<ServerSettingRow>, now: i64) {
+    pub(crate) fn set_server_settings(&self, settings: Vec<ServerSettingRow>, now: i64) {
         let mut configuration = self.configuration.write();
         (configuration.own, configuration.read_at) = (settings, Some(now));
     }
 
     /// Registers the callback that reloads the server's configuration.
-    pub(crate) fn reload_with(&self, reload: Reload) {
+    pub(crate) fn set_reload_handler(&self, reload: Reload) {
         let _ = self.reload.set(ReloadHandle(reload));
     }
 
@@ -144,7 +144,7 @@ impl RunningSystem {
         Ok(Arc::clone(&shared.advisory))
     }
 
-    fn with<T: Default>(&self, look: impl FnOnce(&Shared) -> T) -> T {
+    fn with<T: Default>(&self, look: impl FnOnce(&DatabaseState) -> T) -> T {
         self.shared.get().and_then(Weak::upgrade).map(|shared| look(&shared)).unwrap_or_default()
     }
 }
@@ -410,7 +410,7 @@ impl SystemState for RunningSystem {
 
 /// Estimates each shard's log size in bytes: its size on disk, plus a share of the unflushed data in proportion to its
 /// entry count.
-fn shard_sizes(shared: &Shared, status: &[rotabase_raft::ShardStatus]) -> Vec<u64> {
+fn shard_sizes(shared: &DatabaseState, status: &[rotabase_raft::ShardStatus]) -> Vec<u64> {
     let on_disk: Vec<u64> = status.iter().map(|it| shared.node.shard_log_bytes(it.shard)).collect();
     let in_memory = shared.node.log_bytes().saturating_sub(on_disk.iter().sum());
     let entries: u64 = status.iter().map(|it| it.last_index.0).sum();

@@ -84,7 +84,10 @@ fn index_up_to(
 }
 
 /// Returns the higher of the recorded commit index and the last indexed entry, limited to the end of the log.
-pub fn noted_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex>, StoreError> {
+pub fn recorded_commit_index(
+    store: &LogStore,
+    shard: ShardId,
+) -> Result<Option<LogIndex>, StoreError> {
     let noted = store.committed(shard)?.map(|committed| committed.index);
     let applied = store.index().applied(shard).map(|applied| applied.index);
     Ok(noted.max(applied).min(store.marks(shard).last))

@@ -16,7 +16,7 @@ use crate::aggregates::snapshot;
 use crate::aggregates::{fold, read_entry, resolve};
 use crate::db::{Direction, KeyRange, StoreError};
 use crate::domain::Domain;
-use crate::entry::{Entry, Resolved, Step};
+use crate::entry::{CommitStep, Entry, ResolvedEntry};
 use crate::index::{
     Effect, IndexUpdate, Indexer, Prepared, has_consecutive_versions, is_prepared_key,
 };
@@ -77,7 +77,7 @@ struct Verifier<'s> {
 }
 
 /// The state of the scan of one shard's log.
-struct Walk {
+struct LogScan {
     shard: ShardId,
     previous: Option<LogRow>,
     applied: Option<LogIndex>,
@@ -102,7 +102,7 @@ impl Verifier<'_> {
     /// Verifies a shard's log. Returns the number of events that its index should contain, if known.
     fn verify_log<D: Domain>(&mut self, shard: ShardId) -> Result<Option<u64>, StoreError> {
         let applied = self.store.index().applied(shard).map(|applied| applied.index);
-        let mut walk = Walk {
+        let mut walk = LogScan {
             shard,
             previous: None,
             applied,
@@ -136,7 +136,7 @@ impl Verifier<'_> {
 
     /// Verifies the archived entries, which precede the local ones. Without an attached archive, the index cannot be
     /// recomputed.
-    fn verify_archived<D: Domain>(&mut self, walk: &mut Walk) -> Result<(), StoreError> {
+    fn verify_archived<D: Domain>(&mut self, walk: &mut LogScan) -> Result<(), StoreError> {
         let (shard, first) = (walk.shard, self.store.first(walk.shard));
         let mut next = LogIndex(0);
         while next < first {
@@ -156,7 +156,7 @@ impl Verifier<'_> {
     }
 
     /// Compares the stored progress and open prepares of the index with those recomputed from the log.
-    fn verify_position(&mut self, walk: &mut Walk, events: u64) -> Result<(), StoreError> {
+    fn verify_position(&mut self, walk: &mut LogScan, events: u64) -> Result<(), StoreError> {
         let Some(indexer) = &walk.indexer else { return Ok(()) };
         if indexer.applied() != self.store.index().applied(walk.shard) {
             self.problem(walk.shard, "the applied position recorded in the index is wrong");
@@ -171,7 +171,7 @@ impl Verifier<'_> {
 
     fn verify_row<D: Domain>(
         &mut self,
-        walk: &mut Walk,
+        walk: &mut LogScan,
         row: Result<LogRow, StoreError>,
     ) -> Result<(), StoreError> {
         self.report.rows += 1;
@@ -227,7 +227,7 @@ impl Verifier<'_> {
         &self,
         shard: ShardId,
         row: &LogRow,
-    ) -> Result<Resolved, StoreError> {
+    ) -> Result<ResolvedEntry, StoreError> {
         let resolved = resolve(self.store, shard, row)?;
         let entry = &resolved.entry;
         for event in entry.events.iter() {
@@ -245,9 +245,9 @@ impl Verifier<'_> {
     /// Counts an entry's events. Compares them with the index or, for an unindexed entry, with the preceding versions.
     fn verify_effect(
         &mut self,
-        walk: &mut Walk,
+        walk: &mut LogScan,
         row: &LogRow,
-        resolved: Option<&Resolved>,
+        resolved: Option<&ResolvedEntry>,
     ) -> Result<(), StoreError> {
         let Some(indexer) = &mut walk.indexer else { return Ok(()) };
         let effect = indexer.apply(row, resolved);
@@ -298,7 +298,7 @@ impl Verifier<'_> {
     /// Checks that unindexed events continue their aggregates' versions without gaps.
     fn verify_unindexed(
         &mut self,
-        walk: &mut Walk,
+        walk: &mut LogScan,
         row: LogIndex,
         entry: &Entry,
     ) -> Result<(), StoreError> {
@@ -380,15 +380,15 @@ impl Verifier<'_> {
 }
 
 /// Updates the set of open prepares for one two-phase commit step.
-fn note_step(prepared: &mut BTreeSet<Prepared>, index: LogIndex, step: &Step) {
+fn note_step(prepared: &mut BTreeSet<Prepared>, index: LogIndex, step: &CommitStep) {
     match step {
-        Step::Prepare { attempt, deciding } => {
+        CommitStep::Prepare { attempt, deciding } => {
             prepared.insert(Prepared { attempt: *attempt, index, deciding: *deciding });
         }
-        Step::Outcome { attempt, prepared: ended, .. } => {
+        CommitStep::Outcome { attempt, prepared: ended, .. } => {
             prepared.retain(|open| (open.attempt, open.index) != (*attempt, *ended));
         }
-        Step::Events | Step::Decision { .. } => {}
+        CommitStep::Events | CommitStep::Decision { .. } => {}
     }
 }
 

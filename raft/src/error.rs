@@ -75,7 +75,7 @@ impl<D: Domain> WriteError<D> {
 
     /// Returns whether a leader change explains the error, so that the statement can be retried. Set `again` for a
     /// retry, which may conflict with the reservations of its own earlier attempt.
-    pub fn is_passing(&self, again: bool) -> bool {
+    pub fn is_retryable(&self, again: bool) -> bool {
         match self {
             Self::NotLeader { .. } | Self::Unavailable { .. } => true,
             Self::Conflict => again,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_engine::planted::{self, Bug};
 
-use crate::cluster::standing::Standing;
+use crate::cluster::fitness::LeaderFitness;
 #[cfg(test)]
 use crate::node::CLOCK_OFFSET_DEFAULT;
 use crate::node::NodeConfig;
@@ -22,7 +22,7 @@ use crate::node::NodeConfig;
 pub(crate) struct HybridClock {
     wall: Arc<dyn Clock>,
     /// On a cluster member, the check of the wall clock against the peers' clocks.
-    standing: Option<Arc<Standing>>,
+    fitness: Option<Arc<LeaderFitness>>,
     /// The maximum tolerated clock offset, in timestamp units.
     reach: u64,
     last: AtomicU64,
@@ -39,18 +39,22 @@ impl HybridClock {
 
     /// Creates the clock for a node's configuration.
     pub(crate) fn of(config: &NodeConfig, wall: Arc<dyn Clock>) -> Self {
-        Self::with(wall, config.clock_offset_max, config.standing.clone())
+        Self::with(wall, config.clock_offset_max, config.fitness.clone())
     }
 
-    fn with(wall: Arc<dyn Clock>, offset_max: Duration, standing: Option<Arc<Standing>>) -> Self {
+    fn with(
+        wall: Arc<dyn Clock>,
+        offset_max: Duration,
+        fitness: Option<Arc<LeaderFitness>>,
+    ) -> Self {
         let offset_max = i64::try_from(offset_max.as_micros()).unwrap_or(i64::MAX);
         let reach = Timestamp::from_microseconds(offset_max).0;
-        Self { wall, standing, reach, last: AtomicU64::new(0), met: AtomicU64::new(0) }
+        Self { wall, fitness, reach, last: AtomicU64::new(0), met: AtomicU64::new(0) }
     }
 
     pub(crate) fn now_microseconds(&self) -> i64 {
         let now = self.wall.now_microseconds();
-        self.standing.as_ref().map_or(now, |standing| standing.steady(now))
+        self.fitness.as_ref().map_or(now, |fitness| fitness.steady(now))
     }
 
     fn now(&self) -> Timestamp {

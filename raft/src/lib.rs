@@ -21,7 +21,7 @@
 //! - An entry is void unless it directly follows the entry on which it was decided. Versions therefore have no gaps,
 //!   even if a leader accepts a proposal after rejecting the previous one.
 //! - The timestamps of an aggregate's events never decrease. Neither do those of a shard's entries, except for
-//!   outcomes, which carry their decision's timestamp, and after a clock was ahead (`leader/times.rs`).
+//!   outcomes, which carry their decision's timestamp, and after a clock was ahead (`leader/timestamps.rs`).
 //! - A write with several entries is atomic despite crashes. It uses two-phase commit (`transactions/commit.rs`), and
 //!   `transactions/resolve.rs` completes it if the coordinator fails.
 //! - An error that reports that nothing was stored is definite. An unknown outcome is reported as such.
@@ -54,12 +54,12 @@ pub use error::{NodeError, WriteError};
 pub use feed::row_subscription::RowSubscription;
 pub use feed::subscription::Subscription;
 pub use metrics::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics};
-pub use node::computed::{Computed, Unstored};
-pub use node::follower::is_follower;
-pub use node::refound::{found_anew, origins};
+pub use node::computed::{AttemptError, Computed};
+pub use node::read_replica::is_read_replica;
+pub use node::rebootstrap::{origins, rebootstrap};
 pub use node::{Environment, Node, NodeConfig};
 pub use replica::{config, type_config};
-pub use request::{Decided, Outcome, Patience, Request, Subject};
+pub use request::{Decided, Outcome, Request, Subject, Timeouts};
 pub use row_locks::held_rows::HeldRows;
 pub use row_locks::{LockError, Row, RowLock};
 pub use shard::ShardStatus;

@@ -54,16 +54,16 @@ impl<D: Domain> Request<D> {
 
 /// The timeouts of a statement. Converting from a `Duration` sets both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Patience {
+pub struct Timeouts {
     /// How long to wait for a leader to start on the statement. After that, it is withdrawn and stores nothing.
-    pub taken_up: Duration,
+    pub started: Duration,
     /// How long to wait for the outcome of a started statement, measured from its submission.
     pub ended: Duration,
 }
 
-impl From<Duration> for Patience {
+impl From<Duration> for Timeouts {
     fn from(both: Duration) -> Self {
-        Self { taken_up: both, ended: both }
+        Self { started: both, ended: both }
     }
 }
 

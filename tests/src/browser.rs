@@ -227,13 +227,13 @@ impl Browser {
         self.act_with_keys(down.chain(up).collect());
     }
 
-    /// Holds a key down until [`Self::let_go`] releases it.
+    /// Holds a key down until [`Self::release`] releases it.
     pub fn hold(&self, key: char) {
         self.act_with_keys(vec![key_action("keyDown", key)]);
     }
 
     /// Releases a held key.
-    pub fn let_go(&self, key: char) {
+    pub fn release(&self, key: char) {
         self.act_with_keys(vec![key_action("keyUp", key)]);
     }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 use crate::server::{DEADLINE, Server, binary};
-use crate::tool::{self, Printed};
+use crate::tool::{self, ProgramOutput};
 
 /// A test cluster. Each node keeps its data directory and peer address across restarts.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl Cluster {
     }
 
     /// Starts a cluster with the given number of shards.
-    pub fn start_of_shards(nodes: usize, shards: u16) -> Self {
+    pub fn start_with_shards(nodes: usize, shards: u16) -> Self {
         let mut cluster = Self::start_with(0, &[]);
         let mut init = Command::new(binary());
         init.args(["init", "--shards", &shards.to_string(), "--data"]).arg(cluster.data(1));
@@ -115,7 +115,7 @@ impl Cluster {
     }
 
     /// Registers a server that the caller started as node `number`.
-    pub fn take_in(&mut self, number: usize, server: Server) {
+    pub fn adopt(&mut self, number: usize, server: Server) {
         self.nodes.insert(number, server);
     }
 
@@ -136,7 +136,7 @@ impl Cluster {
     }
 
     /// Runs `rotabase cluster …` against a node.
-    pub fn command(&self, number: usize, arguments: &[&str]) -> Printed {
+    pub fn command(&self, number: usize, arguments: &[&str]) -> ProgramOutput {
         let mut program = Command::new(binary());
         program.arg("cluster").args(arguments).args(["--peer", &self.peers[number - 1]]);
         // The data directory provides the node's certificates, if any.

@@ -49,7 +49,7 @@ pub struct Transaction {
 
 /// The class of cycles that an isolation level forbids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Forbids {
+pub enum ForbiddenCycles {
     /// Cycles among writing transactions through lists only. A writer's reads of existing rows must still hold at
     /// commit.
     Rows,
@@ -61,7 +61,7 @@ pub enum Forbids {
 
 /// The kind of a dependency between two transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Because {
+enum Dependency {
     Overwritten,
     Read,
     /// An anti-dependency: the earlier transaction did not see a write of the later one.
@@ -69,7 +69,7 @@ enum Because {
 }
 
 /// The dependency graph, which maps each transaction to its successors.
-type Edges = BTreeMap<usize, BTreeSet<(usize, Because)>>;
+type Edges = BTreeMap<usize, BTreeSet<(usize, Dependency)>>;
 
 /// The recorded transactions and the final state.
 #[derive(Clone, Debug, Default)]
@@ -90,12 +90,12 @@ struct Writers<'h> {
 
 impl History {
     /// Checks the history for lost writes, aborted reads and forbidden cycles. The error describes the first anomaly.
-    pub fn check(&self, forbids: Forbids) -> Result<(), String> {
+    pub fn check(&self, forbids: ForbiddenCycles) -> Result<(), String> {
         let writers = self.writers()?;
         let mut edges = Edges::new();
         for (number, transaction) in self.transactions.iter().enumerate() {
             let writes = transaction.operations.iter().any(Operation::writes);
-            if transaction.end == End::Refused || (forbids == Forbids::Rows && !writes) {
+            if transaction.end == End::Refused || (forbids == ForbiddenCycles::Rows && !writes) {
                 continue;
             }
             if transaction.end == End::Unknown && !writers.has_happened(transaction) {
@@ -104,7 +104,7 @@ impl History {
             for operation in &transaction.operations {
                 match operation {
                     Operation::List(list, seen) => writers.list(number, *list, seen, &mut edges)?,
-                    Operation::Set(set, seen) if forbids != Forbids::Rows => {
+                    Operation::Set(set, seen) if forbids != ForbiddenCycles::Rows => {
                         writers.set(number, *set, seen, &mut edges)?;
                     }
                     Operation::Set(..) | Operation::Append(..) | Operation::Add(..) => {}
@@ -113,7 +113,12 @@ impl History {
         }
         for list in &self.lists {
             for pair in list.windows(2) {
-                put(&mut edges, writers.of(pair[0])?, writers.of(pair[1])?, Because::Overwritten);
+                put(
+                    &mut edges,
+                    writers.of(pair[0])?,
+                    writers.of(pair[1])?,
+                    Dependency::Overwritten,
+                );
             }
         }
         self.refuse_cycles(&edges, forbids)
@@ -151,12 +156,12 @@ impl History {
         Ok(writers)
     }
 
-    fn refuse_cycles(&self, edges: &Edges, forbids: Forbids) -> Result<(), String> {
-        let all = |_: Because| true;
-        let plain = |because: Because| because != Because::Missed;
-        let takes: &dyn Fn(Because) -> bool =
-            if forbids == Forbids::OneAntiDependency { &plain } else { &all };
-        let mut into: BTreeMap<usize, Vec<(usize, Because)>> = BTreeMap::new();
+    fn refuse_cycles(&self, edges: &Edges, forbids: ForbiddenCycles) -> Result<(), String> {
+        let all = |_: Dependency| true;
+        let plain = |because: Dependency| because != Dependency::Missed;
+        let takes: &dyn Fn(Dependency) -> bool =
+            if forbids == ForbiddenCycles::OneAntiDependency { &plain } else { &all };
+        let mut into: BTreeMap<usize, Vec<(usize, Dependency)>> = BTreeMap::new();
         for (from, all) in edges {
             for (to, because) in all {
                 into.entry(*to).or_default().push((*from, *because));
@@ -214,10 +219,10 @@ impl Writers<'_> {
             return Err(format!("{seen:?} was read of {all:?}: {transaction:?}"));
         }
         if let Some(last) = others.last() {
-            put(edges, self.of(*last)?, reader, Because::Read);
+            put(edges, self.of(*last)?, reader, Dependency::Read);
         }
         if let Some(next) = all.get(others.len()) {
-            put(edges, reader, self.of(*next)?, Because::Missed);
+            put(edges, reader, self.of(*next)?, Dependency::Missed);
         }
         Ok(())
     }
@@ -239,16 +244,16 @@ impl Writers<'_> {
         for value in all {
             let writer = self.of(*value)?;
             if seen.contains(value) {
-                put(edges, writer, reader, Because::Read);
+                put(edges, writer, reader, Dependency::Read);
             } else {
-                put(edges, reader, writer, Because::Missed);
+                put(edges, reader, writer, Dependency::Missed);
             }
         }
         Ok(())
     }
 }
 
-fn put(edges: &mut Edges, from: usize, to: usize, because: Because) {
+fn put(edges: &mut Edges, from: usize, to: usize, because: Dependency) {
     if from != to {
         edges.entry(from).or_default().insert((to, because));
     }
@@ -256,7 +261,11 @@ fn put(edges: &mut Edges, from: usize, to: usize, because: Because) {
 
 /// Searches breadth-first along the edges that `takes` accepts. Maps each reachable transaction to its predecessor on a
 /// shortest path.
-fn reached(edges: &Edges, from: usize, takes: &dyn Fn(Because) -> bool) -> BTreeMap<usize, usize> {
+fn reached(
+    edges: &Edges,
+    from: usize,
+    takes: &dyn Fn(Dependency) -> bool,
+) -> BTreeMap<usize, usize> {
     let mut before = BTreeMap::from([(from, from)]);
     let mut next = VecDeque::from([from]);
     while let Some(at) = next.pop_front() {
@@ -296,7 +305,7 @@ mod tests {
     }
 
     fn allowed(history: &History) -> [bool; 3] {
-        [Forbids::Rows, Forbids::OneAntiDependency, Forbids::All]
+        [ForbiddenCycles::Rows, ForbiddenCycles::OneAntiDependency, ForbiddenCycles::All]
             .map(|forbids| history.check(forbids).is_ok())
     }
 
@@ -315,9 +324,9 @@ mod tests {
         let two = [List(0, vec![]), Append(0, 2)];
         assert_eq!(allowed(&history(&[&one, &two], &[&[1, 2]], &[])), [false; 3]);
         let mut gone = history(&[&one, &two], &[&[2]], &[]);
-        assert!(gone.check(Forbids::Rows).is_err(), "acknowledged and lost");
+        assert!(gone.check(ForbiddenCycles::Rows).is_err(), "acknowledged and lost");
         gone.transactions[0].end = End::Unknown;
-        assert!(gone.check(Forbids::All).is_ok());
+        assert!(gone.check(ForbiddenCycles::All).is_ok());
     }
 
     #[test]
@@ -342,11 +351,11 @@ mod tests {
         let mut seen = history(&[&[Append(0, 1)], &[List(0, vec![1])]], &[&[]], &[]);
         seen.transactions[0].end = End::Refused;
         assert!(
-            seen.check(Forbids::Rows).is_ok(),
+            seen.check(ForbiddenCycles::Rows).is_ok(),
             "a reader that writes nothing is no business of rows"
         );
-        assert!(seen.check(Forbids::OneAntiDependency).is_err());
+        assert!(seen.check(ForbiddenCycles::OneAntiDependency).is_err());
         seen.lists[0].push(1);
-        assert!(seen.check(Forbids::Rows).is_err());
+        assert!(seen.check(ForbiddenCycles::Rows).is_err());
     }
 }

@@ -14,7 +14,7 @@ use crate::server::{DEADLINE, Server};
 const BLOCK: u64 = 3;
 
 /// The distance between the ids of one transaction's rotations.
-const APART: u64 = 100_000_000_000;
+const ID_STRIDE: u64 = 100_000_000_000;
 
 /// The maximum number of error messages to keep.
 const REASONS_MAX: usize = 20;
@@ -46,7 +46,7 @@ impl Numbers {
 
 /// The outcomes that clients received for their inserts.
 #[derive(Debug, Default)]
-pub struct Told {
+pub struct WriteLog {
     /// The writes that were acknowledged.
     pub acknowledged: Numbers,
     /// The writes whose outcome is unknown.
@@ -59,7 +59,7 @@ pub struct Told {
     stop: AtomicBool,
 }
 
-impl Told {
+impl WriteLog {
     /// Spawns a client that inserts rotations on a node until it is stopped. It mixes single inserts with cross-shard
     /// transactions.
     pub fn client(self: &Arc<Self>, server: &Server) -> JoinHandle<()> {
@@ -88,7 +88,8 @@ impl Told {
             };
             // Every third write is a cross-shard transaction, which must be atomic.
             let sql = if number.is_multiple_of(3) {
-                let all: Vec<String> = (0..BLOCK).map(|it| insert(number + it * APART)).collect();
+                let all: Vec<String> =
+                    (0..BLOCK).map(|it| insert(number + it * ID_STRIDE)).collect();
                 format!("BEGIN; {}; COMMIT", all.join("; "))
             } else {
                 insert(number)

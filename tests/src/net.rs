@@ -153,7 +153,7 @@ impl Drop for Net {
 }
 
 /// Runs psql over a host's loopback interface, where the bootstrap role needs no password.
-pub fn psql_at_home(net: &Net, host: u8, port: u16, script: &str) -> String {
+pub fn psql_on_host(net: &Net, host: u8, port: u16, script: &str) -> String {
     let mut program = net.program(host, Path::new("psql"));
     let conninfo = format!("host=127.0.0.1 port={port} user=rotabase dbname=rotabase");
     program.args(["-X", "-At", "-v", "ON_ERROR_STOP=1", &conninfo]);

@@ -26,7 +26,7 @@ impl Pooler {
     }
 
     /// Starts a pooler that authenticates clients with password verifiers that it queries from the server.
-    pub fn start_asking(server: &Server) -> Self {
+    pub fn start_with_auth_query(server: &Server) -> Self {
         Self::start_with(server, "", "auth_type = scram-sha-256\nauth_user = rotabase\n")
     }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::tool::{self, Printed};
+use crate::tool::{self, ProgramOutput};
 
 /// A running PostgreSQL with an empty database.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ impl Postgres {
     }
 
     /// Runs a psql script with unaligned output, stopping at the first error.
-    pub fn psql(&self, script: &str) -> Printed {
+    pub fn psql(&self, script: &str) -> ProgramOutput {
         tool::run(
             Command::new("psql").args(["-X", &self.conninfo(), "-v", "ON_ERROR_STOP=1", "-At"]),
             script,

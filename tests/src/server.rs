@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::tool::{self, Printed};
+use crate::tool::{self, ProgramOutput};
 
 /// The timeout for a server to start and for a client to finish.
 pub const DEADLINE: Duration = Duration::from_secs(60);
@@ -233,13 +233,13 @@ impl Server {
     }
 
     /// Runs a psql script with unaligned output and no startup file, stopping at the first error.
-    pub fn psql(&self, script: &str) -> Printed {
+    pub fn psql(&self, script: &str) -> ProgramOutput {
         self.psql_with(&["-v", "ON_ERROR_STOP=1", "-At"], script)
     }
 
     /// Runs a psql script with the given arguments. Each run is a new session, so it uses strong consistency to see the
     /// writes of earlier runs.
-    pub fn psql_with(&self, arguments: &[&str], script: &str) -> Printed {
+    pub fn psql_with(&self, arguments: &[&str], script: &str) -> ProgramOutput {
         let conninfo = format!("{} options='-c rotabase.consistency=strong'", self.conninfo());
         tool::run(Command::new("psql").arg("-X").arg(conninfo).args(arguments), script)
     }

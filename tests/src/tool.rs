@@ -9,7 +9,7 @@ pub const PACKAGES: &str = "postgresql-15 pgbouncer python3-psycopg python3-sqla
 
 /// The output and status of a finished program.
 #[derive(Clone, Debug)]
-pub struct Printed {
+pub struct ProgramOutput {
     /// Its standard output.
     pub out: String,
     /// Its standard error.
@@ -18,7 +18,7 @@ pub struct Printed {
     pub success: bool,
 }
 
-impl Printed {
+impl ProgramOutput {
     /// Asserts that the program succeeded and returns its standard output.
     pub fn expect_success(self) -> String {
         assert!(
@@ -31,7 +31,7 @@ impl Printed {
 }
 
 /// Runs a program to completion with `input` as its standard input.
-pub fn run(command: &mut Command, input: &str) -> Printed {
+pub fn run(command: &mut Command, input: &str) -> ProgramOutput {
     use std::io::Write as _;
     let program = command.get_program().to_string_lossy().into_owned();
     let mut child = command
@@ -51,8 +51,8 @@ pub fn run(command: &mut Command, input: &str) -> Printed {
     printed(&output)
 }
 
-fn printed(output: &Output) -> Printed {
-    Printed {
+fn printed(output: &Output) -> ProgramOutput {
+    ProgramOutput {
         out: String::from_utf8_lossy(&output.stdout).into_owned(),
         err: String::from_utf8_lossy(&output.stderr).into_owned(),
         success: output.status.success(),

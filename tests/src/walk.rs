@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::cluster::free_port;
 use crate::server::binary;
-use crate::tool::{self, Printed};
+use crate::tool::{self, ProgramOutput};
 
 /// The time limit of a walkthrough, in seconds.
 const SECONDS_MAX: &str = "180";
@@ -24,9 +24,9 @@ const IN_NETWORK_NAMESPACE: [&str; 6] =
 
 /// The result of a walkthrough.
 #[derive(Debug)]
-pub struct Walked {
+pub struct WalkthroughOutput {
     /// The output of its commands.
-    pub printed: Printed,
+    pub printed: ProgramOutput,
     /// The logs of its servers.
     pub logs: String,
 }
@@ -36,7 +36,7 @@ pub struct Walked {
 ///
 /// The shell's environment contains only `PATH`. The commands run unchanged in a network namespace of their own. Without
 /// the privilege to create one, free ports replace the printed ones and a loopback address replaces the wildcard address.
-pub fn walk(page: &str, section: &str) -> Walked {
+pub fn walk(page: &str, section: &str) -> WalkthroughOutput {
     let script = script(&section_of_page(page, section));
     let is_isolated = can_create_network_namespace();
     let script = if is_isolated { script } else { for_shared_network(&script) };
@@ -55,7 +55,7 @@ pub fn walk(page: &str, section: &str) -> Walked {
     }
     let logs = files(directory.path(), "log");
     let logs = logs.into_iter().map(|log| std::fs::read_to_string(log).unwrap_or_default());
-    Walked { printed, logs: logs.collect() }
+    WalkthroughOutput { printed, logs: logs.collect() }
 }
 
 /// Creates a temporary directory in which the manual's paths to sample files resolve, as in the repository root.

@@ -22,10 +22,10 @@ use crate::backup::{ArchiveOptions, LocationError};
 use crate::cluster::{PeerTls, TlsError};
 pub use crate::database::Consistency;
 use crate::log_filter;
-use crate::moment;
 use crate::protocol::AuthMethod;
 use crate::session::check_session_default;
 use crate::setting_table::SETTINGS;
+use crate::units;
 
 /// The name of the configuration file in the data directory.
 pub const FILE_NAME: &str = "rotabase.toml";
@@ -34,7 +34,7 @@ pub const FILE_NAME: &str = "rotabase.toml";
 pub const ENVIRONMENT_PREFIX: &str = "ROTABASE_";
 
 /// The variables with that prefix that are not settings: they are read by the build script or as command-line options.
-const ENVIRONMENT_ELSEWHERE: [&str; 6] = [
+const NON_SETTING_VARIABLES: [&str; 6] = [
     "ROTABASE_COMMIT",
     "ROTABASE_DATA",
     "ROTABASE_CONFIG",
@@ -357,7 +357,7 @@ impl Config {
             let reason = "peer_certificate, peer_key and peer_ca must be set together";
             return unsound("peer_certificate", reason);
         }
-        if let Err(error) = moment::duration(&self.log_keep) {
+        if let Err(error) = units::duration(&self.log_keep) {
             return unsound("log_keep", &error.message);
         }
         if let Err(reason) = log_filter::filter(&self.log_level) {
@@ -416,7 +416,7 @@ impl Config {
     /// The log archive of the data directory `data`, if one is configured.
     pub fn archive_of(&self, data: &Path) -> Result<Option<ArchiveOptions>, LocationError> {
         let Some(name) = &self.log_archive else { return Ok(None) };
-        let keep = moment::duration(&self.log_keep).expect("the value was validated");
+        let keep = units::duration(&self.log_keep).expect("the value was validated");
         ArchiveOptions::open(name, data, keep, std::env::vars()).map(Some)
     }
 
@@ -505,7 +505,7 @@ fn apply_environment(
     // Sort by name, so that the same environment always produces the same error.
     let variables: BTreeMap<String, String> = environment
         .filter(|(name, _)| {
-            name.starts_with(ENVIRONMENT_PREFIX) && !ENVIRONMENT_ELSEWHERE.contains(&name.as_str())
+            name.starts_with(ENVIRONMENT_PREFIX) && !NON_SETTING_VARIABLES.contains(&name.as_str())
         })
         .collect();
     for (name, text) in variables {
@@ -558,7 +558,7 @@ fn size<'de, D: Deserializer<'de>>(reader: D) -> Result<Option<u64>, D::Error> {
     let value = toml::Value::deserialize(reader)?;
     let bytes = match &value {
         toml::Value::Integer(bytes) => u64::try_from(*bytes).ok(),
-        toml::Value::String(text) => moment::bytes(text),
+        toml::Value::String(text) => units::bytes(text),
         _ => None,
     };
     let invalid = || D::Error::custom(format!("{value} is not a valid size, such as 2GB"));

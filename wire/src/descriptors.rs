@@ -4,7 +4,7 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::config::Config;
-use crate::http_connections::{HTTP_CONNECTIONS_MAX, HTTP_STRANGERS_MAX};
+use crate::http_connections::{HTTP_CONNECTIONS_MAX, HTTP_UNAUTHENTICATED_MAX};
 use crate::protocol::CONNECTIONS_WITHOUT_SESSION_MAX;
 
 /// The minimum number of open files allowed to the log and to the projections, each.
@@ -31,12 +31,12 @@ pub(crate) fn raise_limit() {
 
 /// The budget of file descriptors for each use, derived from the process's limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Share {
+pub(crate) struct DescriptorBudget {
     /// The soft descriptor limit, or `None` if unlimited.
     limit: Option<u64>,
 }
 
-impl Share {
+impl DescriptorBudget {
     /// Returns the budget for the process's current limit.
     pub(crate) fn now() -> Self {
         Self { limit: getrlimit(Resource::Nofile).current }
@@ -51,7 +51,7 @@ impl Share {
     /// Returns the maximum number of HTTP connections. It is a small share, because database clients have priority.
     pub(crate) fn http_connections(self) -> usize {
         let part = usize::try_from(self.limit.unwrap_or(u64::MAX) / 16).unwrap_or(usize::MAX);
-        part.clamp(HTTP_STRANGERS_MAX, HTTP_CONNECTIONS_MAX)
+        part.clamp(HTTP_UNAUTHENTICATED_MAX, HTTP_CONNECTIONS_MAX)
     }
 
     /// Returns the number of sessions that the remaining descriptors allow.
@@ -87,7 +87,7 @@ mod tests {
 
     fn fitted(limit: Option<u64>, connections_max: usize) -> usize {
         let mut config = Config { connections_max, ..Config::default() };
-        Share { limit }.fit(&mut config);
+        DescriptorBudget { limit }.fit(&mut config);
         config.connections_max
     }
 

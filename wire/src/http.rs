@@ -34,7 +34,7 @@ pub struct HttpServer {
 }
 
 #[derive(Clone)]
-struct Shared {
+struct HttpState {
     metrics: Arc<Metrics>,
     health: Arc<dyn Health>,
 }
@@ -52,7 +52,7 @@ impl HttpServer {
             .route("/metrics", get(page))
             .route("/healthz", get(alive))
             .route("/readyz", get(ready))
-            .with_state(Shared { metrics, health })
+            .with_state(HttpState { metrics, health })
             .merge(more);
         Self::serve(listener, router, tls)
     }
@@ -68,7 +68,7 @@ impl HttpServer {
     fn serve(listener: TcpListener, router: Router, tls: HttpTls) -> io::Result<Self> {
         let address = listener.local_addr()?;
         let router =
-            router.layer(from_fn(know_client)).into_make_service_with_connect_info::<Client>();
+            router.layer(from_fn(attach_peer)).into_make_service_with_connect_info::<Client>();
         let listener = LimitedListener::new(listener, tls);
         let (stop, mut stopped) = watch::channel(false);
         let task = tokio::spawn(async move {
@@ -104,7 +104,7 @@ impl Connected<IncomingStream<'_, LimitedListener>> for Client {
 
 /// Attaches the client's connection details to the request. Closes an unauthenticated connection after its response, so
 /// that the connection limits also limit requests.
-async fn know_client(
+async fn attach_peer(
     ConnectInfo(client): ConnectInfo<Client>,
     mut request: Request,
     next: Next,
@@ -122,12 +122,12 @@ async fn know_client(
     response
 }
 
-async fn page(State(shared): State<Shared>) -> Response {
+async fn page(State(shared): State<HttpState>) -> Response {
     let kind = "text/plain; version=0.0.4; charset=utf-8";
     ([(header::CONTENT_TYPE, kind)], shared.metrics.render()).into_response()
 }
 
-async fn alive(State(shared): State<Shared>) -> (StatusCode, String) {
+async fn alive(State(shared): State<HttpState>) -> (StatusCode, String) {
     match shared.health.failed() {
         None => (StatusCode::OK, "ok\n".to_owned()),
         Some(reason) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{reason}\n")),
@@ -143,7 +143,7 @@ struct Readiness {
 }
 
 async fn ready(
-    State(shared): State<Shared>,
+    State(shared): State<HttpState>,
     Query(asked): Query<Readiness>,
 ) -> (StatusCode, String) {
     let unready = |reason: String| (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n"));

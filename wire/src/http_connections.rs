@@ -24,16 +24,16 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 
-use crate::descriptors::Share;
+use crate::descriptors::DescriptorBudget;
 
 /// The maximum number of concurrent unauthenticated connections.
-pub(crate) const HTTP_STRANGERS_MAX: usize = 64;
+pub(crate) const HTTP_UNAUTHENTICATED_MAX: usize = 64;
 
 /// The maximum number of concurrent connections, if the descriptor limit allows it.
 pub(crate) const HTTP_CONNECTIONS_MAX: usize = 512;
 
 /// The maximum lifetime of an unauthenticated connection, from accept to the end of the response.
-const HTTP_PATIENCE: Duration = Duration::from_secs(10);
+const HTTP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The delay after a failed `accept`, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -76,15 +76,15 @@ pub(crate) struct LimitedListener {
 
 impl LimitedListener {
     pub(crate) fn new(listener: TcpListener, tls: HttpTls) -> Self {
-        let most = Share::now().http_connections();
-        Self { listener, patience: HTTP_PATIENCE, most, tls, open: VecDeque::new() }
+        let most = DescriptorBudget::now().http_connections();
+        Self { listener, patience: HTTP_TIMEOUT, most, tls, open: VecDeque::new() }
     }
 
     fn admit(&mut self, stream: TcpStream, address: SocketAddr) -> LimitedStream {
         self.open.retain(|(_, connection)| !connection.is_closed());
         let is_stranger = |(client, _): &(Client, _)| !client.stays();
         let strangers = self.open.iter().filter(|it| is_stranger(it)).count();
-        if strangers >= HTTP_STRANGERS_MAX || self.open.len() >= self.most {
+        if strangers >= HTTP_UNAUTHENTICATED_MAX || self.open.len() >= self.most {
             let oldest = self.open.iter().position(is_stranger).unwrap_or(0);
             // Dropping the sender closes the connection.
             self.open.remove(oldest);
@@ -273,7 +273,7 @@ mod tests {
         let mut listener = listener(Duration::from_mins(1)).await;
         let address = listener.local_addr().unwrap();
         let (mut clients, mut served) = (Vec::new(), Vec::new());
-        for _ in 0..=HTTP_STRANGERS_MAX {
+        for _ in 0..=HTTP_UNAUTHENTICATED_MAX {
             clients.push(TcpStream::connect(address).await.unwrap());
             served.push(listener.accept().await.0);
         }

@@ -18,9 +18,9 @@ mod descriptors;
 pub mod http;
 mod http_connections;
 mod log_filter;
-mod moment;
 pub mod protocol;
 mod setting_table;
+mod units;
 
 pub use rotabase_database::{
     Database, DatabaseConfig, SERVER_VERSION, SERVER_VERSION_NUM, backup, database, definitions,

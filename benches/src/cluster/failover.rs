@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::load::Told;
+use rotabase_tests::load::WriteLog;
 
 use crate::Options;
 use crate::report::Report;
@@ -23,7 +23,7 @@ const LOOK: Duration = Duration::from_secs(3);
 pub(super) fn run(options: &Options, report: &mut Report, nodes: usize) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let mut cluster = Cluster::start(nodes);
-    let told = Arc::new(Told::default());
+    let told = Arc::new(WriteLog::default());
     let (mut calm, mut gaps, mut serves) = (Vec::new(), Vec::new(), Vec::new());
     let all: Vec<usize> = (1..=nodes).collect();
     for victim in all.iter().cycle().take(nodes * options.rounds).copied() {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use tokio_postgres::Client;
 
-use super::{PLANNERS, Stage, eventual, percentiles};
+use super::{Deployment, PLANNERS, eventual, percentiles};
 use crate::Options;
 use crate::load;
 use crate::report::Report;
@@ -38,7 +38,7 @@ struct Seen {
 }
 
 /// Measures freshness under a planning workload.
-pub(super) fn measure(options: &Options, report: &mut Report, stage: &mut Stage, place: &str) {
+pub(super) fn measure(options: &Options, report: &mut Report, stage: &mut Deployment, place: &str) {
     let (mut halves, mut tails, mut said) = (Vec::new(), Vec::new(), Vec::new());
     let (mut boasted, mut all) = (0, 0);
     for _ in 0..options.rounds {
@@ -60,7 +60,7 @@ pub(super) fn measure(options: &Options, report: &mut Report, stage: &mut Stage,
 }
 
 /// Runs the probe writes and the planning workload for one round.
-fn observe(options: &Options, stage: &Stage) -> Vec<Seen> {
+fn observe(options: &Options, stage: &Deployment) -> Vec<Seen> {
     let (run, writable) = (stage.plans, stage.writable());
     let (node, replicas) = (stage.first().conninfo(), stage.readable());
     let ended = Arc::new(AtomicBool::new(false));

@@ -67,7 +67,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
 }
 
 /// A cluster and its read replicas.
-struct Stage {
+struct Deployment {
     // Field order matters: processes must be dropped before their directories.
     replicas: Vec<Server>,
     cluster: Cluster,
@@ -78,7 +78,7 @@ struct Stage {
 }
 
 fn measure(options: &Options, report: &mut Report, nodes: usize) {
-    let mut stage = Stage::start(nodes);
+    let mut stage = Deployment::start(nodes);
     stage.load(options.schedule);
     let counted = |relation: &str| stage.first().psql(&format!("SELECT count(*) FROM {relation}"));
     let (legs, events) = (counted("legs").expect_success(), counted("events").expect_success());
@@ -101,7 +101,7 @@ fn measure(options: &Options, report: &mut Report, nodes: usize) {
     }
 }
 
-impl Stage {
+impl Deployment {
     fn start(nodes: usize) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         Self { replicas: Vec::new(), cluster: Cluster::start(nodes), directory, nodes, plans: 0 }
@@ -183,8 +183,8 @@ fn strong(conninfo: &str) -> String {
 }
 
 /// Measures the throughput and latency of the write scenario.
-fn planning(options: &Options, report: &mut Report, stage: &mut Stage, place: &str) {
-    let count = |stage: &Stage| {
+fn planning(options: &Options, report: &mut Report, stage: &mut Deployment, place: &str) {
+    let count = |stage: &Deployment| {
         load::number(&strong(&stage.first().conninfo()), "SELECT count(*) FROM legs")
     };
     let (mut rates, mut halves, mut tails) = (Vec::new(), Vec::new(), Vec::new());
@@ -206,7 +206,7 @@ fn planning(options: &Options, report: &mut Report, stage: &mut Stage, place: &s
 }
 
 /// Measures the throughput and latency of the read scenario, and asserts that all servers return the same counts.
-fn validating(options: &Options, report: &mut Report, stage: &Stage, place: &str) {
+fn validating(options: &Options, report: &mut Report, stage: &Deployment, place: &str) {
     let places = stage.readable();
     let (mut rates, mut halves, mut tails) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..options.rounds {

@@ -4,7 +4,7 @@ use axum::response::Response;
 use maud::html;
 use rotabase_queries::error::SqlState;
 
-use super::{Reader, frame, is_empty, no_legs};
+use super::{Reader, is_empty, layout, no_legs};
 
 pub(super) async fn page(Reader(visit): Reader) -> Response {
     let files = &visit.console.shared.files;
@@ -17,7 +17,7 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
     };
     let is_empty = match is_empty(&visit).await {
         Err(refusal) if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => {
-            return frame::answer(&visit, "/", "Board", html! {}, Err(refusal)).await;
+            return layout::answer(&visit, "/", "Board", html! {}, Err(refusal)).await;
         }
         // Ignore other errors: the board's script reports them and retries.
         is_empty => is_empty.unwrap_or(false),
@@ -26,5 +26,5 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
         @if is_empty { p.note { (no_legs()) } }
         main #board data-position=(visit.console.shared.live.positions()) { noscript { p.note { "The board requires JavaScript. The other pages work without it." } } }
     };
-    frame::page(&visit, "/", "Board", more, body).await
+    layout::page(&visit, "/", "Board", more, body).await
 }

@@ -11,11 +11,11 @@ use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::changes::{Change, columns, standing};
+use super::changes::{ChangeRow, columns, undo_links};
 use super::effects::{self, Effects};
-use super::{Reader, counted, frame, read, read_with, settings, time, values};
-use crate::error::{Refusal, Result};
-use crate::logins::Visit;
+use super::{Reader, counted, layout, read, read_with, settings, time, values};
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
 use crate::sessions::texts;
 
 /// The maximum number of legs shown.
@@ -23,10 +23,10 @@ const LEGS_MAX: usize = 500;
 
 pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
     let body = body(&visit, &id).await;
-    frame::answer(&visit, "/changes", "Change", html! {}, body).await
+    layout::answer(&visit, "/changes", "Change", html! {}, body).await
 }
 
-async fn find(visit: &Visit, id: &str) -> Result<Change> {
+async fn find(visit: &AuthenticatedRequest, id: &str) -> Result<ChangeRow> {
     const CHANGE: &str = concat!(columns!(), "WHERE id = $1::uuid");
     let is_id = id.len() == 36 && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
     let [rows] = if is_id {
@@ -34,11 +34,12 @@ async fn find(visit: &Visit, id: &str) -> Result<Change> {
     } else {
         [Vec::new()]
     };
-    let change = rows.into_iter().next().map(Change::new);
-    change.ok_or_else(|| Refusal::new(StatusCode::NOT_FOUND, SqlState("P0002"), "change not found"))
+    let change = rows.into_iter().next().map(ChangeRow::new);
+    change
+        .ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, SqlState("P0002"), "change not found"))
 }
 
-async fn body(visit: &Visit, id: &str) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     const RIGHTS: &str = "SELECT has_table_privilege('legs', 'UPDATE') AND NOT pg_is_in_recovery()";
     let change = find(visit, id).await?;
     let [rights] = read(visit, [(RIGHTS, Vec::new())]).await?;
@@ -57,14 +58,14 @@ async fn body(visit: &Visit, id: &str) -> Result<Markup> {
     })
 }
 
-fn facts(change: &Change) -> Markup {
+fn facts(change: &ChangeRow) -> Markup {
     html! {
         h1 { (change.extent()) }
         p.facts {
             b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
             @if !change.note.is_empty() { ": " q { (change.note) } }
-            " " (standing(change))
+            " " (undo_links(change))
         }
     }
 }
@@ -76,10 +77,10 @@ pub(super) async fn legs(
     Path(id): Path<String>,
 ) -> Response {
     let body = read_legs(&visit, &id).await.map(|legs| html! { main.page { (legs) } });
-    frame::part(&visit, &headers, "/changes", "Legs of a change", body).await
+    layout::part(&visit, &headers, "/changes", "Legs of a change", body).await
 }
 
-async fn read_legs(visit: &Visit, id: &str) -> Result<Markup> {
+async fn read_legs(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     // Read as of the change's timestamp, the preceding microsecond contains only this change.
     const LEGS: &str = "SELECT leg_id, effect, before, after FROM changes_since($1::timestamptz - interval '1 microsecond')
         ORDER BY coalesce(before, after) ->> 'departure_time', leg_id LIMIT $2";
@@ -198,10 +199,10 @@ fn shown(field: &str, value: &Value, names: &BTreeMap<String, String>) -> String
 /// Previews an undo by running it in a transaction that is rolled back.
 pub(super) async fn ask_undo(Reader(visit): Reader, Path(id): Path<String>) -> Response {
     let body = preview(&visit, &id).await;
-    frame::answer(&visit, "/changes", "Undo", html! {}, body).await
+    layout::answer(&visit, "/changes", "Undo", html! {}, body).await
 }
 
-async fn preview(visit: &Visit, id: &str) -> Result<Markup> {
+async fn preview(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     let change = find(visit, id).await?;
     let wanted = change.id.clone();
     let told = visit
@@ -220,7 +221,7 @@ async fn preview(visit: &Visit, id: &str) -> Result<Markup> {
         Ok(told) => told.value,
         Err(refusal) => {
             return Ok(
-                html! { main.page { (facts(&change)) h2 { "This change cannot be undone now" } (frame::error(&refusal.error)) } },
+                html! { main.page { (facts(&change)) h2 { "This change cannot be undone now" } (layout::error(&refusal.error)) } },
             );
         }
     };
@@ -230,7 +231,7 @@ async fn preview(visit: &Visit, id: &str) -> Result<Markup> {
             section {
                 h2 { "The undo reverts " (change.extent()) }
                 p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
-                (effects.told())
+                (effects.render())
             }
             form.actions method="post" {
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
@@ -253,24 +254,24 @@ pub(super) async fn undo(
     Path(id): Path<String>,
     Form(reason): Form<Reason>,
 ) -> Response {
-    match take_back(&visit, &id, reason.note).await {
+    match run_undo(&visit, &id, reason.note).await {
         Ok(undo) => Redirect::to(&format!("/changes/{undo}")).into_response(),
         Err(refusal) => {
             let back = html! {
                 main.page {
                     h1 { "The change was not undone" }
-                    (frame::error(&refusal.error))
+                    (layout::error(&refusal.error))
                     p.actions { a.button href={ "/changes/" (id) } { "View change" } }
                 }
             };
-            let mut response = frame::page(&visit, "/changes", "Undo", html! {}, back).await;
+            let mut response = layout::page(&visit, "/changes", "Undo", html! {}, back).await;
             *response.status_mut() = refusal.status;
             response
         }
     }
 }
 
-async fn take_back(visit: &Visit, id: &str, note: String) -> Result<String> {
+async fn run_undo(visit: &AuthenticatedRequest, id: &str, note: String) -> Result<String> {
     const UNDONE_BY: &str = "SELECT undone_by FROM changes WHERE id = $1::uuid";
     let mut settings = settings();
     if !note.trim().is_empty() {

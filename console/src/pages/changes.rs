@@ -8,9 +8,9 @@ use serde::Deserialize;
 
 use super::address::Address;
 use super::findings::KINDS;
-use super::{Reader, counted, frame, read, time, values};
+use super::{Reader, counted, layout, read, time, values};
 use crate::error::Result;
-use crate::logins::Visit;
+use crate::logins::AuthenticatedRequest;
 
 /// The number of rows per page.
 const ROWS: usize = 50;
@@ -59,7 +59,7 @@ impl Filter {
 
 /// A row of the `changes` table.
 #[derive(Debug)]
-pub(super) struct Change {
+pub(super) struct ChangeRow {
     pub(super) id: String,
     pub(super) at: String,
     pub(super) by: String,
@@ -73,7 +73,7 @@ pub(super) struct Change {
     pub(super) undone_by: String,
 }
 
-/// The columns that [`Change::new`] reads.
+/// The columns that [`ChangeRow::new`] reads.
 macro_rules! columns {
     () => {
         "SELECT id, changed_at, changed_by, application, note, array_to_string(undoes, ' '), undone_by,
@@ -82,8 +82,8 @@ macro_rules! columns {
 }
 pub(super) use columns;
 
-impl Change {
-    pub(super) fn new(row: crate::sessions::Texts) -> Self {
+impl ChangeRow {
+    pub(super) fn new(row: crate::sessions::TextRow) -> Self {
         let [id, at, by, application, note, undoes, undone_by, legs, others @ ..]: [String; 11] =
             values(row);
         let number = |text: String| text.parse().unwrap_or(0);
@@ -136,10 +136,10 @@ pub(super) async fn page(Reader(visit): Reader, Query(filter): Query<Filter>) ->
     let script = visit.console.shared.files.address("pages/changes.js");
     let more = html! { script type="module" src=(script) {} };
     let body = body(&visit, &filter).await;
-    frame::answer(&visit, "/changes", "Changes", more, body).await
+    layout::answer(&visit, "/changes", "Changes", more, body).await
 }
 
-async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     const CHANGES: &str = concat!(
         columns!(),
         "WHERE changed_at < $1 AND changed_at > $2 AND ($3 = '' OR changed_by = $3)
@@ -158,7 +158,7 @@ async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
     ];
     let [rows] = read(visit, [(CHANGES, parameters)]).await?;
     let has_more = rows.len() > ROWS;
-    let changes: Vec<Change> = rows.into_iter().take(ROWS).map(Change::new).collect();
+    let changes: Vec<ChangeRow> = rows.into_iter().take(ROWS).map(ChangeRow::new).collect();
     let role = &visit.login.role;
     Ok(html! {
         main.page {
@@ -204,7 +204,7 @@ fn bar(filter: &Filter) -> Markup {
     }
 }
 
-fn row(change: &Change, filter: &Filter, role: &str) -> Markup {
+fn row(change: &ChangeRow, filter: &Filter, role: &str) -> Markup {
     let is_undone = !change.undone_by.is_empty();
     html! {
         tr.ended[is_undone] data-other[change.by != role] {
@@ -213,13 +213,13 @@ fn row(change: &Change, filter: &Filter, role: &str) -> Markup {
             td { a.whole href={ "/changes/" (change.id) } { (change.extent()) } }
             td { (change.note) }
             td.quiet { (change.more("violations", "Show")) }
-            td { (standing(change)) }
+            td { (undo_links(change)) }
         }
     }
 }
 
 /// Renders links to the change that undid this one, and to the changes that it undoes.
-pub(super) fn standing(change: &Change) -> Markup {
+pub(super) fn undo_links(change: &ChangeRow) -> Markup {
     html! {
         @if !change.undone_by.is_empty() { a href={ "/changes/" (change.undone_by) } { "undone" } " " }
         @for other in &change.undoes { a href={ "/changes/" (other) } { "undo of an earlier change" } " " }
@@ -233,10 +233,10 @@ pub(super) async fn violations(
     Path(id): Path<String>,
 ) -> Response {
     let body = effects(&visit, &id).await.map(|effects| html! { main.page { p { (effects) } p { a href={ "/changes/" (id) } { "View change" } } } });
-    frame::part(&visit, &headers, "/changes", "Violations of a change", body).await
+    layout::part(&visit, &headers, "/changes", "Violations of a change", body).await
 }
 
-async fn effects(visit: &Visit, id: &str) -> Result<Markup> {
+async fn effects(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     const EFFECTS: &str = "SELECT kind, count(*) FILTER (WHERE effect = 'appeared'), count(*) FILTER (WHERE effect = 'ended')
         FROM violations_of_change($1::uuid) GROUP BY kind ORDER BY kind";
     let [rows] = read(visit, [(EFFECTS, vec![Some(id.to_owned())])]).await?;

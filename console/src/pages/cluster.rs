@@ -5,11 +5,11 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::troubles::{Node, Shard, Trouble, is_replica, troubles};
-use super::{Reader, Statement, counted, frame, grouped, read, read_with, settings, values};
+use super::problems::{Node, Problem, Shard, is_replica, problems};
+use super::{Reader, Statement, counted, grouped, layout, read, read_with, settings, values};
 use crate::error::Result;
-use crate::logins::Visit;
-use crate::sessions::Texts;
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::TextRow;
 
 const NODES: &str =
     "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining
@@ -43,10 +43,10 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
     let script = visit.console.shared.files.address("pages/cluster.js");
     let more = html! { script type="module" src=(script) {} };
     let body = body(&visit).await;
-    frame::answer(&visit, "/cluster", "Cluster", more, body).await
+    layout::answer(&visit, "/cluster", "Cluster", more, body).await
 }
 
-async fn body(visit: &Visit) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest) -> Result<Markup> {
     // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
@@ -61,7 +61,7 @@ async fn body(visit: &Visit) -> Result<Markup> {
     Ok(html! {
         main.page.cluster #cluster data-part {
             h1.unseen { "Cluster" }
-            (said(&troubles(&nodes, &shards), &nodes))
+            (render_problems(&problems(&nodes, &shards), &nodes))
             (visit.console.shared.samples.charts())
             section { h2 { "Sessions" } (self::sessions(sessions)) }
             section { h2 { "Nodes" } (self::nodes(&nodes)) }
@@ -72,7 +72,7 @@ async fn body(visit: &Visit) -> Result<Markup> {
     })
 }
 
-fn node(row: Texts) -> Node {
+fn node(row: TextRow) -> Node {
     let [id, address, role, connected, this, led, voted, draining] = values(row);
     let number = |text: String| text.parse().unwrap_or(0);
     Node {
@@ -87,7 +87,7 @@ fn node(row: Texts) -> Node {
     }
 }
 
-fn shard(row: Texts) -> Shard {
+fn shard(row: TextRow) -> Shard {
     let [id, leader, voters, learners, to_vote, last, bytes, behind, lag] = values(row);
     let number = |text: String| text.parse().unwrap_or(0);
     Shard {
@@ -103,7 +103,7 @@ fn shard(row: Texts) -> Shard {
     }
 }
 
-fn said(troubles: &[Trouble], nodes: &[Node]) -> Markup {
+fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
     let well = if is_replica(nodes) {
         "this read replica follows its upstream database, which accepts the writes.".to_owned()
     } else {
@@ -111,8 +111,8 @@ fn said(troubles: &[Trouble], nodes: &[Node]) -> Markup {
         format!("{nodes}, and every shard has a leader.")
     };
     html! {
-        @if !troubles.iter().any(|it| it.is_bad) { p.well { b.good { "●" } " Healthy: " (well) } }
-        @for trouble in troubles {
+        @if !problems.iter().any(|it| it.is_bad) { p.well { b.good { "●" } " Healthy: " (well) } }
+        @for trouble in problems {
             div class=(if trouble.is_bad { "error" } else { "notice" }) role=[trouble.is_bad.then_some("alert")] {
                 p { (trouble.text) }
                 @for command in &trouble.commands { (self::command(command)) }
@@ -125,7 +125,7 @@ fn command(text: &str) -> Markup {
     html! { p.command { code { (text) } button.plain type="button" data-copy=(text) hidden { "Copy" } } }
 }
 
-fn sessions(rows: Vec<Texts>) -> Markup {
+fn sessions(rows: Vec<TextRow>) -> Markup {
     let (idle, busy): (Vec<_>, Vec<_>) =
         rows.into_iter().map(values).partition(|row: &[String; 8]| row[4] == "idle");
     html! {
@@ -229,7 +229,7 @@ fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
     }
 }
 
-fn storage(rows: Vec<Texts>) -> Markup {
+fn storage(rows: Vec<TextRow>) -> Markup {
     let bytes = |text: &String| text.parse::<u64>().unwrap_or(0);
     let rows: Vec<[String; 4]> = rows.into_iter().map(values).collect();
     let total: u64 = rows.iter().map(|row| bytes(&row[1])).sum();
@@ -255,7 +255,7 @@ fn size(bytes: u64) -> String {
     }
 }
 
-fn settings_of(rows: Vec<Texts>) -> Markup {
+fn settings_of(rows: Vec<TextRow>) -> Markup {
     let rows: Vec<[String; 6]> = rows.into_iter().map(values).collect();
     let (other, usual): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row[1] != row[3]);
     let table = |rows: &[[String; 6]]| {
@@ -290,7 +290,7 @@ pub(super) async fn cancel(Reader(visit): Reader, Form(Cancel { pid }): Form<Can
     match read(&visit, [(CANCEL, vec![Some(pid.to_string())])]).await {
         Ok(_) => Redirect::to("/cluster").into_response(),
         refused => {
-            frame::answer(&visit, "/cluster", "Cancel", html! {}, refused.map(|_| html! {})).await
+            layout::answer(&visit, "/cluster", "Cancel", html! {}, refused.map(|_| html! {})).await
         }
     }
 }

@@ -12,10 +12,10 @@ use serde::Deserialize;
 
 use super::address::Address;
 use super::tables::{Column, Kind, TABLES, Table, given, minutes};
-use super::{Reader, counted, frame, read, time, values};
-use crate::error::{Refusal, Result};
-use crate::logins::Visit;
-use crate::sessions::Texts;
+use super::{Reader, counted, layout, read, time, values};
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::TextRow;
 
 /// The number of rows per page.
 const ROWS: usize = 100;
@@ -26,7 +26,7 @@ type Fields = BTreeMap<String, String>;
 /// The query parameters of a table's page.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct PageParams {
     /// A substring to search for.
     find: String,
     page: usize,
@@ -34,7 +34,7 @@ pub(super) struct Asked {
     edit: String,
 }
 
-impl Asked {
+impl PageParams {
     fn address(&self, table: &Table) -> Address {
         let page = if self.page > 0 { self.page.to_string() } else { String::new() };
         Address::new("/data/", [("find", self.find.as_str()), ("page", &page)]).below(table.name)
@@ -51,18 +51,18 @@ struct Rights {
 pub(super) async fn page(
     Reader(visit): Reader,
     Path(name): Path<String>,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<PageParams>,
 ) -> Response {
     let body = match Table::find(&name) {
         Some(table) => body(&visit, table, &asked, None).await,
         None => Err(no_table(&name)),
     };
-    frame::answer(&visit, "/data", "Data", html! {}, body).await
+    layout::answer(&visit, "/data", "Data", html! {}, body).await
 }
 
-fn no_table(name: &str) -> Refusal {
+fn no_table(name: &str) -> HttpError {
     let message = format!("table \"{name}\" is not available on this page");
-    Refusal::new(StatusCode::NOT_FOUND, SqlState("42P01"), message)
+    HttpError::new(StatusCode::NOT_FOUND, SqlState("42P01"), message)
 }
 
 /// Renders the tabs of the Data page.
@@ -78,9 +78,9 @@ pub(super) fn tabs(current: &str) -> Markup {
 }
 
 async fn body(
-    visit: &Visit,
+    visit: &AuthenticatedRequest,
     table: &'static Table,
-    asked: &Asked,
+    asked: &PageParams,
     refused: Option<(&SqlError, &Fields)>,
 ) -> Result<Markup> {
     const RIGHTS: &str =
@@ -112,7 +112,7 @@ async fn body(
                 (tabs(table.name))
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="find" aria-label="Find"; }
             }
-            @if let Some((error, _)) = refused { (frame::error(error)) }
+            @if let Some((error, _)) = refused { (layout::error(error)) }
             table.rows.data {
                 thead { tr { @for column in table.columns { th.number[column.kind == Kind::Number] { (column.title) } } th {} } }
                 tbody {
@@ -126,7 +126,7 @@ async fn body(
     })
 }
 
-fn pages(table: &Table, asked: &Asked, count: usize, has_more: bool) -> Markup {
+fn pages(table: &Table, asked: &PageParams, count: usize, has_more: bool) -> Markup {
     let address = asked.address(table);
     let total = u64::try_from(asked.page * ROWS + count).unwrap_or(u64::MAX);
     html! {
@@ -161,7 +161,7 @@ fn field(column: &Column, value: &str, form: &str) -> Markup {
     }
 }
 
-fn row(table: &Table, row: &Texts, asked: &Asked, rights: &Rights) -> Markup {
+fn row(table: &Table, row: &TextRow, asked: &PageParams, rights: &Rights) -> Markup {
     let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
     let (key, revision) = (value(0), value(1));
     let is_edited = asked.edit == key && rights.update;
@@ -218,24 +218,24 @@ fn shown(column: &Column, value: &str) -> String {
 pub(super) async fn change(
     Reader(visit): Reader,
     Path(name): Path<String>,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<PageParams>,
     Form(fields): Form<Fields>,
 ) -> Response {
     let Some(table) = Table::find(&name) else {
-        return frame::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
+        return layout::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
     };
     match store(&visit, table, &fields).await {
         Ok(()) => Redirect::to(&asked.address(table).to_string()).into_response(),
         Err(refusal) => {
             let body = body(&visit, table, &asked, Some((&refusal.error, &fields))).await;
-            let mut response = frame::answer(&visit, "/data", "Data", html! {}, body).await;
+            let mut response = layout::answer(&visit, "/data", "Data", html! {}, body).await;
             *response.status_mut() = refusal.status;
             response
         }
     }
 }
 
-async fn store(visit: &Visit, table: &'static Table, fields: &Fields) -> Result<()> {
+async fn store(visit: &AuthenticatedRequest, table: &'static Table, fields: &Fields) -> Result<()> {
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
     let value = |column: &'static Column| given(column, text(column.name));
     let seen = [Some(text("key").to_owned()), Some(text("revision").to_owned())];
@@ -243,7 +243,9 @@ async fn store(visit: &Visit, table: &'static Table, fields: &Fields) -> Result<
         "insert" => (table.insert, table.fields().map(value).collect()),
         "update" => (table.update, seen.into_iter().chain(table.changing().map(value)).collect()),
         "delete" => (table.delete, seen.into()),
-        other => return Err(Refusal::malformed(format!("unknown row action \"{other}\""))),
+        other => {
+            return Err(HttpError::malformed(format!("unknown row action \"{other}\"")));
+        }
     };
     let told = visit
         .work(super::settings(), move |session| {

@@ -8,26 +8,26 @@ use rotabase_queries::error::SqlError;
 
 use super::findings::KINDS;
 use super::{counted, grouped, values};
-use crate::sessions::{Texts, texts};
+use crate::sessions::{TextRow, texts};
 
 /// The maximum number of violations shown per list.
 const NAMED_MAX: usize = 20;
 
 /// The violations that a change would add and resolve.
 pub(super) struct Effects {
-    appear: Vec<Texts>,
-    end: Vec<Texts>,
+    appear: Vec<TextRow>,
+    end: Vec<TextRow>,
 }
 
 /// Returns all violations that the session sees.
-pub(super) async fn violations(session: &mut Session) -> Result<Vec<Texts>, SqlError> {
+pub(super) async fn violations(session: &mut Session) -> Result<Vec<TextRow>, SqlError> {
     const VIOLATIONS: &str = "SELECT kind, leg_id, other_leg_id, detail FROM schedule_violations";
     texts(session, VIOLATIONS, &[]).await
 }
 
 impl Effects {
     /// Computes the difference between the violations before and after a change.
-    pub(super) fn between(before: &[Texts], after: &[Texts]) -> Self {
+    pub(super) fn between(before: &[TextRow], after: &[TextRow]) -> Self {
         Self { appear: missing(after, before), end: missing(before, after) }
     }
 
@@ -37,7 +37,7 @@ impl Effects {
     }
 
     /// Renders both lists, or a message if both are empty.
-    pub(super) fn told(&self) -> Markup {
+    pub(super) fn render(&self) -> Markup {
         html! {
             (list("would be added", &self.appear))
             (list("would be resolved", &self.end))
@@ -47,12 +47,12 @@ impl Effects {
 }
 
 /// Returns the violations in `these` that are not in `others`. A violation's kind and legs identify it.
-fn missing(these: &[Texts], others: &[Texts]) -> Vec<Texts> {
+fn missing(these: &[TextRow], others: &[TextRow]) -> Vec<TextRow> {
     let others: BTreeSet<&[Option<String>]> = others.iter().map(|row| &row[..3]).collect();
     these.iter().filter(|row| !others.contains(&row[..3])).cloned().collect()
 }
 
-fn list(what: &str, rows: &[Texts]) -> Markup {
+fn list(what: &str, rows: &[TextRow]) -> Markup {
     let count = u64::try_from(rows.len()).unwrap_or(u64::MAX);
     html! {
         @if !rows.is_empty() {

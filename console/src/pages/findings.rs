@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::address::Address;
 use super::{array, read, values};
 use crate::error::Result;
-use crate::logins::Visit;
+use crate::logins::AuthenticatedRequest;
 
 /// The maximum number of violations that the page reads.
 const FINDINGS_MAX: usize = 20_000;
@@ -64,7 +64,7 @@ impl Filter {
     }
 
     /// Returns whether a violation matches the filter, ignoring the criterion named by `but`.
-    fn takes(&self, finding: &Finding, but: &str) -> bool {
+    fn takes(&self, finding: &ViolationKey, but: &str) -> bool {
         let days = || TIMES.iter().find(|(name, _, _)| *name == self.time);
         let is =
             |name: &str, wanted: &str, has: &str| name == but || wanted.is_empty() || wanted == has;
@@ -79,7 +79,7 @@ impl Filter {
 
 /// A violation's key and the attributes by which it can be filtered.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Finding {
+pub(super) struct ViolationKey {
     pub(super) kind: String,
     pub(super) rotation: String,
     pub(super) leg: String,
@@ -94,7 +94,7 @@ pub(super) struct Finding {
     days: i64,
 }
 
-impl Finding {
+impl ViolationKey {
     fn has(&self, part: &str) -> bool {
         [&self.airport, &self.registration, &self.rotation_name]
             .iter()
@@ -103,7 +103,7 @@ impl Finding {
 }
 
 /// Reads the violations: upcoming ones first, then past ones, each sorted by distance from now.
-pub(super) async fn all(visit: &Visit) -> Result<Vec<Finding>> {
+pub(super) async fn all(visit: &AuthenticatedRequest) -> Result<Vec<ViolationKey>> {
     const VIOLATIONS: &str = "SELECT kind, rotation_id, leg_id, other_leg_id, registration FROM schedule_violations LIMIT $1";
     // Looking up legs and rotations by an array of ids is faster than a join.
     const LEGS: &str = "SELECT id, departure_airport, arrival_airport, departure_time,
@@ -121,7 +121,7 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<Finding>> {
     let finding = |[kind, rotation, leg, other, registration]: [String; 5]| {
         let [from, to, departure, days] = legs.get(&leg).cloned().unwrap_or_default();
         let is_at_end = matches!(kind.as_str(), "ground_time" | "continuity");
-        Finding {
+        ViolationKey {
             airport: if is_at_end { to } else { from },
             rotation_name: names.get(&rotation).cloned().unwrap_or_default(),
             days: days.parse().unwrap_or_default(),
@@ -133,9 +133,9 @@ pub(super) async fn all(visit: &Visit) -> Result<Vec<Finding>> {
             departure,
         }
     };
-    let mut findings: Vec<Finding> = violations.into_iter().map(values).map(finding).collect();
+    let mut findings: Vec<ViolationKey> = violations.into_iter().map(values).map(finding).collect();
     findings.sort_by(|one, other| {
-        let is_past = |it: &Finding| it.days < 0;
+        let is_past = |it: &ViolationKey| it.days < 0;
         let by_time = one.departure.cmp(&other.departure);
         let by_time = if is_past(one) { by_time.reverse() } else { by_time };
         is_past(one).cmp(&is_past(other)).then(by_time)
@@ -152,10 +152,10 @@ pub(super) struct Group {
 }
 
 /// Extracts a facet's value and label from a violation.
-type Value = fn(&Finding) -> (&str, &str);
+type Value = fn(&ViolationKey) -> (&str, &str);
 
 /// Counts violations by airport, airplane and rotation.
-pub(super) fn groups(findings: &[Finding], filter: &Filter) -> Vec<Group> {
+pub(super) fn groups(findings: &[ViolationKey], filter: &Filter) -> Vec<Group> {
     let all: [(&str, &str, Value); 3] = [
         ("airport", "Airports", |it| (&it.airport, &it.airport)),
         ("airplane", "Aircraft", |it| (&it.registration, &it.registration)),
@@ -180,7 +180,7 @@ pub(super) fn groups(findings: &[Finding], filter: &Filter) -> Vec<Group> {
 
 /// Returns how many violations would match if the `kind` or `time` criterion were set to `value`.
 pub(super) fn count(
-    findings: &[Finding],
+    findings: &[ViolationKey],
     filter: &Filter,
     name: &'static str,
     value: &str,
@@ -194,7 +194,7 @@ pub(super) fn count(
 }
 
 /// Returns the violations that match the filter.
-pub(super) fn wanted<'f>(findings: &'f [Finding], filter: &Filter) -> Vec<&'f Finding> {
+pub(super) fn wanted<'f>(findings: &'f [ViolationKey], filter: &Filter) -> Vec<&'f ViolationKey> {
     findings.iter().filter(|it| filter.takes(it, "")).collect()
 }
 
@@ -216,7 +216,10 @@ pub(super) struct Leg {
 }
 
 /// Reads the details of the displayed violations.
-pub(super) async fn details(visit: &Visit, findings: &[&Finding]) -> Result<Vec<Details>> {
+pub(super) async fn details(
+    visit: &AuthenticatedRequest,
+    findings: &[&ViolationKey],
+) -> Result<Vec<Details>> {
     const LEGS: &str =
         "SELECT id, carrier || flight_number || suffix, departure_airport, arrival_airport
         FROM legs WHERE id = ANY ($1::uuid[])";
@@ -230,7 +233,7 @@ pub(super) async fn details(visit: &Visit, findings: &[&Finding]) -> Result<Vec<
     let legs: BTreeMap<String, Leg> = legs.into_iter().map(values).map(leg).collect();
     let ground: BTreeMap<String, [String; 3]> =
         ground.into_iter().map(values).map(|[id, rest @ ..]: [_; 4]| (id, rest)).collect();
-    let details = |finding: &&Finding| Details {
+    let details = |finding: &&ViolationKey| Details {
         leg: legs.get(&finding.leg).cloned().unwrap_or_default(),
         other: legs.get(&finding.other).cloned().unwrap_or_default(),
         ground: ground.get(&finding.leg).filter(|_| finding.kind == "ground_time").cloned(),
@@ -242,14 +245,14 @@ pub(super) async fn details(visit: &Visit, findings: &[&Finding]) -> Result<Vec<
 mod tests {
     use super::*;
 
-    fn finding(kind: &str, airport: &str, days: i64) -> Finding {
+    fn finding(kind: &str, airport: &str, days: i64) -> ViolationKey {
         let rotation_name = format!("{airport} 1");
-        Finding {
+        ViolationKey {
             kind: kind.to_owned(),
             airport: airport.to_owned(),
             rotation_name,
             days,
-            ..Finding::default()
+            ..ViolationKey::default()
         }
     }
 

@@ -66,16 +66,16 @@ pub(super) async fn read(session: &mut Session, carriers: &str) -> Option<Flight
 }
 
 /// A flight with its series that exist only before, and only after, a change.
-type Change<'f> = (&'f Flight, Vec<&'f Series>, Vec<&'f Series>);
+type FlightDiff<'f> = (&'f Flight, Vec<&'f Series>, Vec<&'f Series>);
 
 /// Returns the flights that differ: changed ones first, then removed ones, then new ones.
-fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<Change<'f>> {
+fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<FlightDiff<'f>> {
     fn only<'f>(these: Option<&'f Vec<Series>>, others: Option<&Vec<Series>>) -> Vec<&'f Series> {
         let is_other = |it: &&Series| others.is_none_or(|others| !others.contains(it));
         these.into_iter().flatten().filter(is_other).collect()
     }
     let flights = before.keys().chain(after.keys().filter(|it| !before.contains_key(*it)));
-    let mut changes: Vec<Change> = flights
+    let mut changes: Vec<FlightDiff> = flights
         .map(|it| {
             let (before, after) = (before.get(it), after.get(it));
             (it, only(before, after), only(after, before))
@@ -90,7 +90,7 @@ fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<Change<'f>> {
 }
 
 /// Renders the flights that differ as a table.
-pub(super) fn told(before: &Flights, after: &Flights) -> Markup {
+pub(super) fn render(before: &Flights, after: &Flights) -> Markup {
     let changes = changes(before, after);
     html! {
         @if !changes.is_empty() {

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use maud::html;
 
-use super::{Reader, frame};
+use super::{Reader, layout};
 
 type Keys = &'static [(&'static [&'static str], &'static str)];
 
@@ -81,5 +81,5 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
             }
         }
     };
-    frame::page(&visit, "/keys", "Keyboard shortcuts", html! {}, body).await
+    layout::page(&visit, "/keys", "Keyboard shortcuts", html! {}, body).await
 }

@@ -5,9 +5,9 @@ use axum::response::Response;
 use maud::{Markup, html};
 
 use super::data::tabs;
-use super::{Reader, frame, grouped, read, values};
+use super::{Reader, grouped, layout, read, values};
 use crate::error::Result;
-use crate::logins::Visit;
+use crate::logins::AuthenticatedRequest;
 
 /// The tables available as CSV: the API name, the display name and an example header line.
 const CSV: [(&str, &str, &str); 6] = [
@@ -33,10 +33,10 @@ pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response 
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
     let body = body(&visit, host).await;
-    frame::answer(&visit, "/data", "Data", more, body).await
+    layout::answer(&visit, "/data", "Data", more, body).await
 }
 
-async fn body(visit: &Visit, host: &str) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest, host: &str) -> Result<Markup> {
     const STATE: &str =
         "SELECT has_table_privilege('legs', 'INSERT') AND has_table_privilege('legs', 'UPDATE'),
         pg_is_in_recovery(), current_setting('port', true)";

@@ -6,9 +6,9 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::address::Address;
-use super::{Reader, frame};
-use crate::error::Refusal;
-use crate::{Console, Proof, login};
+use super::{Reader, layout};
+use crate::error::HttpError;
+use crate::{Console, PasswordPolicy, login};
 
 /// The built-in role that every database has.
 const OWNER: &str = "rotabase";
@@ -16,7 +16,7 @@ const OWNER: &str = "rotabase";
 const TITLE: &str = "Log in · Rotabase";
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Asked {
+pub(super) struct PageParams {
     #[serde(default)]
     key: String,
     #[serde(default)]
@@ -26,8 +26,11 @@ pub(super) struct Asked {
     ended: String,
 }
 
-pub(super) async fn page(State(console): State<Console>, Query(asked): Query<Asked>) -> Response {
-    let trusts = console.options().proofs[0] != Proof::Password;
+pub(super) async fn page(
+    State(console): State<Console>,
+    Query(asked): Query<PageParams>,
+) -> Response {
+    let trusts = console.options().proofs[0] != PasswordPolicy::Password;
     let may_go_on = trusts && asked.key == console.key();
     let go_on = html! {
         @if may_go_on {
@@ -47,7 +50,7 @@ pub(super) async fn page(State(console): State<Console>, Query(asked): Query<Ask
         @if trusts && !may_go_on { p.or { "No password? Use the link printed at startup." } }
     };
     let body = card(&html! { (ended) (go_on) (form("", &asked.key, &asked.next)) (advice) });
-    frame::bare(TITLE, body).into_response()
+    layout::bare(TITLE, body).into_response()
 }
 
 fn card(body: &Markup) -> Markup {
@@ -73,14 +76,14 @@ fn form(user: &str, key: &str, next: &str) -> Markup {
 }
 
 /// Renders the login page again, with the reason why the login failed.
-pub(crate) fn login_again(refusal: &Refusal, user: &str, key: &str, next: &str) -> Response {
+pub(crate) fn login_again(refusal: &HttpError, user: &str, key: &str, next: &str) -> Response {
     let back = Address::new("/login", [("key", key), ("next", next)]);
     let body = card(&html! {
-        (frame::error(&refusal.error))
+        (layout::error(&refusal.error))
         (form(user, key, next))
         @if !key.is_empty() { p.or { a href=(back) { "Continue without a password" } } }
     });
-    (refusal.status, frame::bare(TITLE, body)).into_response()
+    (refusal.status, layout::bare(TITLE, body)).into_response()
 }
 
 /// Ends the login and redirects to the login page.

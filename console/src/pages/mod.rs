@@ -10,17 +10,17 @@ mod data;
 mod effects;
 mod findings;
 mod flights;
-mod frame;
+mod import;
 mod keys;
-mod loaded;
+mod layout;
 mod loads;
 mod login;
-mod missing;
+mod not_found;
+mod problems;
 mod samples;
 mod sql;
 mod tables;
 mod time;
-mod troubles;
 mod violations;
 
 use std::collections::BTreeMap;
@@ -36,10 +36,10 @@ use maud::{Markup, html};
 use address::Address;
 
 use crate::Console;
-use crate::error::{Refusal, Result};
+use crate::error::{HttpError, Result};
 use crate::login::log_in;
-use crate::logins::Visit;
-use crate::sessions::{Texts, settings, texts};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::{TextRow, settings, texts};
 
 pub(crate) use login::login_again;
 pub(crate) use samples::{Samples, sample};
@@ -54,7 +54,7 @@ pub(crate) fn router() -> Router<Console> {
         .route("/cluster", get(cluster::page))
         .route("/cluster/cancel", post(cluster::cancel))
         .route("/data", get(loads::page))
-        .route("/data/load", post(loaded::answer).layer(DefaultBodyLimit::disable()))
+        .route("/data/load", post(import::answer).layer(DefaultBodyLimit::disable()))
         .route("/data/{table}", get(data::page).post(data::change))
         .route("/sql", get(sql::page).post(sql::run))
         .route("/violations", get(violations::page))
@@ -65,12 +65,12 @@ pub(crate) fn router() -> Router<Console> {
         .route("/changes/{id}/violations", get(changes::violations))
         .route("/changes/{id}/legs", get(change::legs))
         .route("/changes/{id}/undo", get(change::ask_undo).post(change::undo))
-        .method_not_allowed_fallback(missing::page)
-        .fallback(missing::page)
+        .method_not_allowed_fallback(not_found::page)
+        .fallback(not_found::page)
 }
 
 /// Extracts the login of a page request. Without one, it redirects to the login page.
-struct Reader(Visit);
+struct Reader(AuthenticatedRequest);
 
 impl FromRequestParts<Console> for Reader {
     type Rejection = Response;
@@ -79,9 +79,9 @@ impl FromRequestParts<Console> for Reader {
         parts: &mut Parts,
         console: &Console,
     ) -> std::result::Result<Self, Response> {
-        let visit = Visit::from_request_parts(parts, console).await;
+        let visit = AuthenticatedRequest::from_request_parts(parts, console).await;
         visit.map(Self).map_err(|refusal| {
-            if is_part(&parts.headers) {
+            if is_fragment_request(&parts.headers) {
                 return refusal.into_response();
             }
             // A cookie without a valid login means that the login has ended.
@@ -94,18 +94,18 @@ impl FromRequestParts<Console> for Reader {
 }
 
 /// Returns whether the request is a GET for an HTML page, as opposed to an API call.
-pub(crate) fn is_wanted(method: &Method, headers: &HeaderMap) -> bool {
-    method == Method::GET && are_accepted(headers)
+pub(crate) fn wants_page(method: &Method, headers: &HeaderMap) -> bool {
+    method == Method::GET && accepts_html(headers)
 }
 
 /// Returns whether the client accepts HTML.
-pub(crate) fn are_accepted(headers: &HeaderMap) -> bool {
+pub(crate) fn accepts_html(headers: &HeaderMap) -> bool {
     let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
     accepted.is_some_and(|it| it.contains("text/html"))
 }
 
 /// Returns whether the request is a script's fetch of a page fragment, as opposed to a navigation.
-fn is_part(headers: &HeaderMap) -> bool {
+fn is_fragment_request(headers: &HeaderMap) -> bool {
     headers.get("sec-fetch-dest").is_some_and(|it| it == "empty")
 }
 
@@ -124,20 +124,20 @@ fn to_login(uri: &Uri, was_in: bool) -> Response {
 }
 
 /// Renders the error page for a request that `guard` rejected.
-pub(crate) fn refused(refusal: &Refusal) -> Response {
-    let body = html! { main.page { (frame::error(&refusal.error)) } };
-    (refusal.status, frame::bare("Rotabase", body)).into_response()
+pub(crate) fn refused(refusal: &HttpError) -> Response {
+    let body = html! { main.page { (layout::error(&refusal.error)) } };
+    (refusal.status, layout::bare("Rotabase", body)).into_response()
 }
 
 /// Renders an error as a standalone page, with links to the board and the login.
-fn failed(refusal: &Refusal) -> Response {
+fn failed(refusal: &HttpError) -> Response {
     let body = html! {
         main.page {
-            (frame::error(&refusal.error))
+            (layout::error(&refusal.error))
             p.actions { a.button href="/" { "Go to the board" } " " a.button href="/login" { "Log in" } }
         }
     };
-    (refusal.status, frame::bare("Rotabase", body)).into_response()
+    (refusal.status, layout::bare("Rotabase", body)).into_response()
 }
 
 /// A statement with its parameters.
@@ -145,18 +145,18 @@ type Statement = (&'static str, Vec<Option<String>>);
 
 /// Runs the statements in order in one session and returns their rows. Times are in UTC.
 async fn read<const N: usize>(
-    visit: &Visit,
+    visit: &AuthenticatedRequest,
     statements: [Statement; N],
-) -> Result<[Vec<Texts>; N]> {
+) -> Result<[Vec<TextRow>; N]> {
     read_with(visit, settings(), statements).await
 }
 
 /// Like `read`, with the given session settings.
 async fn read_with<const N: usize>(
-    visit: &Visit,
+    visit: &AuthenticatedRequest,
     settings: BTreeMap<String, String>,
     statements: [Statement; N],
-) -> Result<[Vec<Texts>; N]> {
+) -> Result<[Vec<TextRow>; N]> {
     let told = visit
         .work(settings, move |session| {
             Box::pin(async move {
@@ -172,7 +172,7 @@ async fn read_with<const N: usize>(
 }
 
 /// Returns whether the schedule has no legs.
-async fn is_empty(visit: &Visit) -> Result<bool> {
+async fn is_empty(visit: &AuthenticatedRequest) -> Result<bool> {
     const LEGS: &str = "SELECT 1 FROM legs LIMIT 1";
     let [rows] = read(visit, [(LEGS, Vec::new())]).await?;
     Ok(rows.is_empty())
@@ -184,7 +184,7 @@ fn no_legs() -> Markup {
 }
 
 /// Converts a row to `N` strings. NULL and missing values become empty strings.
-fn values<const N: usize>(row: Texts) -> [String; N] {
+fn values<const N: usize>(row: TextRow) -> [String; N] {
     let mut row = row.into_iter();
     std::array::from_fn(|_| row.next().flatten().unwrap_or_default())
 }

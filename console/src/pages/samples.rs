@@ -12,7 +12,7 @@ use rotabase_database::session::ClientInfo;
 use rotabase_queries::error::SqlError;
 
 use super::values;
-use crate::Shared;
+use crate::ConsoleState;
 use crate::sessions::texts;
 
 /// The number of samples kept.
@@ -38,7 +38,7 @@ struct Sample {
 }
 
 /// Takes samples until the console is dropped.
-pub(crate) async fn sample(shared: Weak<Shared>) {
+pub(crate) async fn sample(shared: Weak<ConsoleState>) {
     loop {
         let Some(console) = shared.upgrade() else { return };
         match take(&console.database).await {

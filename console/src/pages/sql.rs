@@ -15,10 +15,10 @@ use rotabase_queries::plan::OutputColumn;
 use serde::Deserialize;
 
 use super::address::Address;
-use super::{Reader, frame, grouped, read, values};
-use crate::error::{Refusal, Result};
-use crate::logins::Visit;
-use crate::sessions::Texts;
+use super::{Reader, grouped, layout, read, values};
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
+use crate::sessions::TextRow;
 
 /// The maximum number of rows shown per result. A CSV download has no limit.
 const ROWS_MAX: usize = 1000;
@@ -62,7 +62,7 @@ const EXAMPLES: [(&str, &str); 6] = [
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct PageParams {
     sql: String,
     /// Present if the user allows changes.
     write: Option<String>,
@@ -73,7 +73,7 @@ pub(super) struct Asked {
 /// The results of running SQL text.
 struct Given {
     /// The reply of each statement, with its rows as text.
-    results: Vec<(Reply, Vec<Texts>)>,
+    results: Vec<(Reply, Vec<TextRow>)>,
     notices: Vec<Notice>,
     took: Duration,
     /// Whether the text left a transaction open, which was then rolled back.
@@ -82,12 +82,12 @@ struct Given {
 
 /// Shows the page with a prefilled statement. It does not run the statement, because following a link must have no
 /// effect.
-pub(super) async fn page(Reader(visit): Reader, Query(asked): Query<Asked>) -> Response {
+pub(super) async fn page(Reader(visit): Reader, Query(asked): Query<PageParams>) -> Response {
     let answer = html! { section #answer data-part {} };
     show(&visit, &asked, answer).await
 }
 
-pub(super) async fn run(Reader(visit): Reader, Form(asked): Form<Asked>) -> Response {
+pub(super) async fn run(Reader(visit): Reader, Form(asked): Form<PageParams>) -> Response {
     if asked.give == "csv" {
         return match csv(&visit, &asked).await {
             Ok(response) => response,
@@ -102,12 +102,16 @@ pub(super) async fn run(Reader(visit): Reader, Form(asked): Form<Asked>) -> Resp
     show(&visit, &asked, answer).await
 }
 
-fn settings(asked: &Asked) -> BTreeMap<String, String> {
+fn settings(asked: &PageParams) -> BTreeMap<String, String> {
     let read_only = if asked.write.is_some() { "off" } else { "on" };
     [("default_transaction_read_only".to_owned(), read_only.to_owned())].into()
 }
 
-async fn run_text(visit: &Visit, sql: String, settings: BTreeMap<String, String>) -> Result<Given> {
+async fn run_text(
+    visit: &AuthenticatedRequest,
+    sql: String,
+    settings: BTreeMap<String, String>,
+) -> Result<Given> {
     let told = visit
         .work(settings, move |session| {
             Box::pin(async move {
@@ -127,11 +131,11 @@ async fn run_text(visit: &Visit, sql: String, settings: BTreeMap<String, String>
 }
 
 /// Returns the rows of a query as a CSV download.
-async fn csv(visit: &Visit, asked: &Asked) -> Result<Response> {
+async fn csv(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
     let query = asked.sql.trim().trim_end_matches(';');
     let rows = visit
         .copy_out(settings(asked), format!("COPY ({query}\n) TO STDOUT WITH (FORMAT csv, HEADER)"));
-    let rows = rows.await.map_err(|mut refusal: Refusal| {
+    let rows = rows.await.map_err(|mut refusal: HttpError| {
         // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;
         refusal
@@ -143,7 +147,7 @@ async fn csv(visit: &Visit, asked: &Asked) -> Result<Response> {
     Ok((headers, rows).into_response())
 }
 
-async fn show(visit: &Visit, asked: &Asked, answer: Markup) -> Response {
+async fn show(visit: &AuthenticatedRequest, asked: &PageParams, answer: Markup) -> Response {
     let script = visit.console.shared.files.address("pages/sql.js");
     let more = html! { script type="module" src=(script) {} };
     let tables = tables(visit).await.unwrap_or_default();
@@ -158,10 +162,10 @@ async fn show(visit: &Visit, asked: &Asked, answer: Markup) -> Response {
             section.main { (form(asked)) (answer) }
         }
     };
-    frame::page(visit, "/sql", "SQL", more, body).await
+    layout::page(visit, "/sql", "SQL", more, body).await
 }
 
-fn form(asked: &Asked) -> Markup {
+fn form(asked: &PageParams) -> Markup {
     html! {
         form #statement method="post" action="/sql" {
             textarea name="sql" rows="7" spellcheck="false" autocapitalize="none" autofocus aria-label="Statement"
@@ -193,7 +197,7 @@ fn group<'s>(title: &str, statements: impl Iterator<Item = (&'s str, &'s str, &'
 }
 
 /// Returns the relations that the role can read, each with a sample query and its column names.
-async fn tables(visit: &Visit) -> Result<Vec<[String; 3]>> {
+async fn tables(visit: &AuthenticatedRequest) -> Result<Vec<[String; 3]>> {
     const TABLES: &str = "SELECT table_name, 'SELECT * FROM ' || quote_ident(table_name) || ' LIMIT 100',
             string_agg(column_name, ', ' ORDER BY ordinal_position)
         FROM information_schema.columns WHERE table_schema = 'public' GROUP BY table_name ORDER BY table_name";
@@ -236,7 +240,7 @@ pub(super) fn notice(notice: &Notice) -> Markup {
     }
 }
 
-fn result(reply: &Reply, rows: &[Texts]) -> Markup {
+fn result(reply: &Reply, rows: &[TextRow]) -> Markup {
     let is_plan = reply.columns.len() == 1 && reply.columns[0].name == "QUERY PLAN";
     html! {
         @if is_plan {
@@ -254,11 +258,11 @@ fn result(reply: &Reply, rows: &[Texts]) -> Markup {
     }
 }
 
-fn grouped_len(rows: &[Texts]) -> String {
+fn grouped_len(rows: &[TextRow]) -> String {
     grouped(u64::try_from(rows.len()).unwrap_or(u64::MAX))
 }
 
-fn table(columns: &[OutputColumn], rows: &[Texts]) -> Markup {
+fn table(columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
     let types: Vec<String> = columns.iter().map(|column| column.ty.to_string()).collect();
     let is_number = |at: usize| {
         matches!(
@@ -295,7 +299,7 @@ fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
     let marked = place.and_then(|place| Marked::new(sql, place));
     html! {
         section #answer data-part data-place=[marked.as_ref().and(place)] {
-            (frame::error(error))
+            (layout::error(error))
             @if let Some(Marked { line, before, at, after }) = marked {
                 pre.plan { span.quiet { "Line " (line) ": " } (before) mark { (at) } (after) }
             }

@@ -7,10 +7,10 @@ use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::findings::{self, Details, Filter, Finding, Group, KINDS, Leg, TIMES, count};
-use super::{Reader, array, counted, frame, grouped, read, time, values};
+use super::findings::{self, Details, Filter, Group, KINDS, Leg, TIMES, ViolationKey, count};
+use super::{Reader, array, counted, grouped, layout, read, time, values};
 use crate::error::Result;
-use crate::logins::Visit;
+use crate::logins::AuthenticatedRequest;
 
 /// The number of rows per page.
 const ROWS: usize = 100;
@@ -21,14 +21,14 @@ const VALUES_MAX: usize = 500;
 
 pub(super) async fn page(Reader(visit): Reader, Query(filter): Query<Filter>) -> Response {
     let body = body(&visit, &filter).await;
-    frame::answer(&visit, "/violations", "Violations", html! {}, body).await
+    layout::answer(&visit, "/violations", "Violations", html! {}, body).await
 }
 
-async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
+async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     let all = findings::all(visit).await?;
     let wanted = findings::wanted(&all, filter);
     let first = filter.page * ROWS;
-    let shown: Vec<&Finding> = wanted.iter().skip(first).take(ROWS).copied().collect();
+    let shown: Vec<&ViolationKey> = wanted.iter().skip(first).take(ROWS).copied().collect();
     let details = findings::details(visit, &shown).await?;
     let groups = findings::groups(&all, filter);
     Ok(html! {
@@ -49,7 +49,7 @@ async fn body(visit: &Visit, filter: &Filter) -> Result<Markup> {
 }
 
 /// Renders the filter bar: a tab per kind, the active filters and the search field.
-fn kinds(all: &[Finding], filter: &Filter) -> Markup {
+fn kinds(all: &[ViolationKey], filter: &Filter) -> Markup {
     let picked = [
         ("airport", filter.airport.clone()),
         ("airplane", filter.airplane.clone()),
@@ -93,7 +93,7 @@ fn sign(kind: &str, sign: &str) -> Markup {
     html! { span class={ "sign " (kind) } aria-hidden="true" { (sign) } }
 }
 
-fn times(all: &[Finding], filter: &Filter) -> Markup {
+fn times(all: &[ViolationKey], filter: &Filter) -> Markup {
     html! {
         section.group {
             h2 { "Period" }
@@ -143,7 +143,7 @@ fn group(group: &Group, filter: &Filter) -> Markup {
     }
 }
 
-fn rows(findings: &[&Finding], details: &[Details]) -> Markup {
+fn rows(findings: &[&ViolationKey], details: &[Details]) -> Markup {
     html! {
         table.rows.violations {
             thead { tr { th {} th { "Violation" } th { "Legs" } th { "STD (UTC)" } th { "Aircraft" } th { "Rotation" } th { "Since" } } }
@@ -154,7 +154,7 @@ fn rows(findings: &[&Finding], details: &[Details]) -> Markup {
     }
 }
 
-fn row(finding: &Finding, details: &Details) -> Markup {
+fn row(finding: &ViolationKey, details: &Details) -> Markup {
     let Details { leg, other, .. } = details;
     let (_, sign, name) =
         KINDS.into_iter().find(|(kind, _, _)| *kind == finding.kind).unwrap_or(("", "", ""));
@@ -205,7 +205,7 @@ fn hours_and_minutes(minutes: &str) -> String {
 }
 
 /// Describes a violation in a planner's terms.
-fn what(finding: &Finding, details: &Details) -> Markup {
+fn what(finding: &ViolationKey, details: &Details) -> Markup {
     let Details { leg, other, ground } = details;
     html! {
         @match (finding.kind.as_str(), ground) {
@@ -240,7 +240,7 @@ fn pages(count: usize, first: usize, filter: &Filter) -> Markup {
 /// The query parameters that identify a violation.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct PageParams {
     kind: String,
     rotation: String,
     leg: String,
@@ -252,14 +252,14 @@ pub(super) struct Asked {
 pub(super) async fn cause(
     Reader(visit): Reader,
     headers: HeaderMap,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<PageParams>,
 ) -> Response {
     let body = cause_of(&visit, &asked).await;
     let body = body.map(|cause| html! { main.page { p { span data-part { (cause) } } p { a href={ "/?leg=" (asked.leg) } { "Show on the board" } } } });
-    frame::part(&visit, &headers, "/violations", "Show cause", body).await
+    layout::part(&visit, &headers, "/violations", "Show cause", body).await
 }
 
-async fn cause_of(visit: &Visit, asked: &Asked) -> Result<Markup> {
+async fn cause_of(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
     const OF_ROTATION: &str =
         "SELECT change_id, changed_at, changed_by, note FROM violation_causes($1::uuid)
         WHERE kind = $2 AND leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid";

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_backup::{Archive, CopyError, CopyWriter};
+use rotabase_backup::{Archive, BackupError, BackupWriter};
 use rotabase_engine::entry::EntryReader;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogStore, RowKind};
@@ -14,7 +14,7 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio::sync::watch;
 
-use super::error::copy_error;
+use super::error::backup_error;
 use super::options::ArchiveOptions;
 use crate::database::Database;
 
@@ -40,7 +40,7 @@ pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option
     let origins = rotabase_raft::origins(log)?;
     let databases = std::iter::once(log.identity().cluster).chain(origins);
     let databases = databases.map(|database| database.to_string()).collect();
-    let archive = Archive::open(options.place.clone(), databases).map_err(copy_error)?;
+    let archive = Archive::open(options.place.clone(), databases).map_err(backup_error)?;
     log.attach_archive(Arc::<Archive>::clone(&archive));
     Ok(Some(archive))
 }
@@ -79,13 +79,13 @@ async fn archive_once(
     if old.iter().all(|(shard, first)| *first <= log.first(*shard)) {
         return Ok(());
     }
-    options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(copy_error)?;
+    options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(backup_error)?;
     if database.leads_first_shard() {
         write(database, log, options, &old, until).await?;
     }
     let (log, archive) = (Arc::clone(log), Arc::clone(archive));
     blocking(move || {
-        let archived = archive.refresh().map_err(copy_error)?;
+        let archived = archive.refresh().map_err(backup_error)?;
         let mut entries = 0;
         for (shard, first) in old {
             let end = match archived.get(shard) {
@@ -93,7 +93,7 @@ async fn archive_once(
                 position => LogIndex(position.index().0 + 1),
             };
             let before = log.first(shard);
-            log.give_away(shard, first.min(end))?;
+            log.purge_archived(shard, first.min(end))?;
             entries += log.first(shard).0 - before.0;
         }
         if entries > 0 {
@@ -165,11 +165,11 @@ async fn write(
 ) -> Result<()> {
     let (name, origins) = (database.cluster().to_string(), database.origins());
     let shards = database.node().shards();
-    let opened = CopyWriter::open(options.place.clone(), &name, shards, &origins).await;
+    let opened = BackupWriter::open(options.place.clone(), &name, shards, &origins).await;
     let mut writer = match opened {
         // A continuous backup is writing to this location, and will store the same entries.
-        Err(CopyError::Busy(_)) => return Ok(()),
-        opened => opened.map_err(copy_error)?,
+        Err(BackupError::Busy(_)) => return Ok(()),
+        opened => opened.map_err(backup_error)?,
     };
     let mut complete = until.microseconds();
     for (shard, first) in old.iter().copied() {
@@ -179,7 +179,7 @@ async fn write(
         while writer.next(shard) < end {
             let (log, next) = (Arc::clone(log), writer.next(shard));
             let rows = blocking(move || log.read(shard, next..end, READ_BYTES)).await??;
-            writer.push(shard, &rows).await.map_err(copy_error)?;
+            writer.push(shard, &rows).await.map_err(backup_error)?;
         }
         let log = Arc::clone(log);
         let omitted = blocking(move || time_from(&log, shard, end, LogIndex(u64::MAX))).await??;
@@ -188,8 +188,8 @@ async fn write(
     // A backup in the same location may already be complete up to a later time.
     let complete = writer.saved().at.map_or(complete, |end| end.max(complete));
     match writer.save(complete).await {
-        Ok(_) | Err(CopyError::Busy(_)) => Ok(()),
-        Err(error) => Err(copy_error(error)),
+        Ok(_) | Err(BackupError::Busy(_)) => Ok(()),
+        Err(error) => Err(backup_error(error)),
     }
 }
 

@@ -2,30 +2,35 @@
 //!
 //! - [`take`] streams the log from a node, as a read replica does, and appends it to a backup ([`rotabase_backup`]).
 //! - [`restore`] creates a data directory from a backup, up to a recovery target.
-//! - [`survivor`] converts the directory of a read replica or a surviving cluster member into a single-node database.
-//! - [`complete`] records up to when a node's log is complete, which bounds the data loss of such a conversion.
+//! - [`promotion`] converts the directory of a read replica or a surviving cluster member into a single-node database.
+//! - [`completeness`] records up to when a node's log is complete, which bounds the data loss of such a conversion.
 //! - [`archive`] moves the oldest log entries to an archive.
 
 pub(crate) mod archive;
-pub(crate) mod complete;
+pub(crate) mod completeness;
 mod conninfo;
+mod deprecated;
 mod error;
 mod options;
+mod promotion;
 mod restore;
+mod run;
 mod source;
-mod survivor;
-mod take;
 mod tls;
 
 pub use archive::attach as attach_archive;
-pub use complete::Complete;
+pub use completeness::CompletenessRecord;
+#[expect(deprecated, reason = "released programs use these names")]
+pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};
 pub use options::ArchiveOptions;
+pub use promotion::{
+    Survivor, SurvivorKind, check_archive, convert_to_single_node, convert_with_archive,
+    inspect_directory,
+};
 pub use restore::{RestoreOptions, RestoredDatabase, restore};
 pub use rotabase_backup::{
-    BackupSummary, Copy, CopyError, Location, LocationError, Saved, Until, Wanted,
+    Backup, BackupError, BackupState, BackupSummary, Location, LocationError, RecoveryTarget,
+    RestoreTarget,
 };
+pub use run::{FOLLOW_INTERVAL, take};
 pub use source::Source;
-pub use survivor::{
-    Survivor, SurvivorKind, check_archive, examine, make_database, make_database_with_archive,
-};
-pub use take::{FOLLOW_INTERVAL, take};

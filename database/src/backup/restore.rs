@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_backup::{Copy, Restored, Wanted};
+use rotabase_backup::{Backup, RestoreSummary, RestoreTarget};
 use rotabase_engine::db::{DbOptions, StoreError};
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{Identity, LogOptions, LogStore};
@@ -17,7 +17,7 @@ use rotabase_engine::writer::WriteTask;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::DirectoryStore;
 
-use super::error::copy_error;
+use super::error::backup_error;
 use crate::database::{LOG_DIRECTORY, make_directory};
 use crate::roles::CATALOG_FILE;
 
@@ -31,7 +31,7 @@ const STORAGE_BYTES: usize = 128 << 20;
 #[derive(Clone, Debug)]
 pub struct RestoreOptions {
     /// The recovery target and the upper bound for timestamps.
-    pub wanted: Wanted,
+    pub wanted: RestoreTarget,
     /// The new data directory, which must be empty or absent.
     pub data: PathBuf,
     /// The wall clock.
@@ -44,13 +44,13 @@ pub struct RestoreOptions {
 #[derive(Clone, Debug)]
 pub struct RestoredDatabase {
     /// A summary of the restored data.
-    pub restored: Restored,
+    pub restored: RestoreSummary,
     /// The report from verifying the restored log.
     pub report: verify::VerifyReport,
 }
 
 /// Restores a backup into a new data directory.
-pub async fn restore(copy: &Copy, options: &RestoreOptions) -> Result<RestoredDatabase> {
+pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<RestoredDatabase> {
     let data = &options.data;
     refuse_used(data)?;
     make_directory(data)?;
@@ -72,7 +72,7 @@ pub async fn restore(copy: &Copy, options: &RestoreOptions) -> Result<RestoredDa
     Ok(RestoredDatabase { restored, report })
 }
 
-async fn write_log(copy: &Copy, options: &RestoreOptions, log: &Path) -> Result<Restored> {
+async fn write_log(copy: &Backup, options: &RestoreOptions, log: &Path) -> Result<RestoreSummary> {
     let cluster = copy.database().parse().map_err(|_| {
         let message = format!("invalid cluster ID in backup: \"{}\"", copy.database());
         SqlError::new(SqlState::DATA_CORRUPTED, message)
@@ -95,9 +95,9 @@ async fn write_log(copy: &Copy, options: &RestoreOptions, log: &Path) -> Result<
         // A write error surfaces when the next task is submitted, or in the check after closing.
         store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
     });
-    let restored = restored.await.map_err(copy_error)?;
+    let restored = restored.await.map_err(backup_error)?;
     let name = options.random.uuid_v7(options.clock.now_microseconds());
-    let founded = rotabase_raft::found_anew(&store, name, Arc::clone(&options.clock)).await;
+    let founded = rotabase_raft::rebootstrap(&store, name, Arc::clone(&options.clock)).await;
     founded.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     store.close();
     match failure.lock().take() {

@@ -10,7 +10,7 @@ use rotabase_raft::cluster::Cluster;
 use rotabase_raft::cluster::control::Refusal;
 use tokio::sync::watch;
 
-use crate::database::{Database, settle_later};
+use crate::database::{Database, schedule_resolve_pending};
 use crate::roles::Publisher;
 
 impl Publisher for Cluster {
@@ -52,7 +52,7 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
                 Ok(true) => {
                     database.refresh_catalog();
                     if !database.shared().objects.current().pending.is_empty() {
-                        settle_later(&database);
+                        schedule_resolve_pending(&database);
                     }
                 }
                 Ok(false) => {}
@@ -67,8 +67,8 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
 }
 
 /// Publishes the founder's roles and views as the cluster's initial catalog, unless the cluster already has one.
-pub(crate) async fn bring_in(database: &Database, cluster: &Cluster) -> Result<()> {
-    let founder = cluster.machine().id == rotabase_raft::cluster::FOUNDER;
+pub(crate) async fn publish_initial_catalog(database: &Database, cluster: &Cluster) -> Result<()> {
+    let founder = cluster.machine().id == rotabase_raft::cluster::BOOTSTRAP_NODE;
     let state = cluster.state();
     if !founder || state.catalog.is_some() || state.members.len() != 1 {
         return Ok(());

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_engine::db::{Db, DbOptions, Reserve};
+use rotabase_engine::db::{Db, DbOptions, DiskReserve};
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::cluster::{
-    Admin, AdminAnswer, Admission, Cluster, ClusterOptions, FOUNDER, ask, ask_time, join,
-    known_members,
+    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ask, ask_time,
+    join, known_members,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
@@ -43,14 +43,14 @@ pub(crate) fn alone(store: &DirectoryStore, data: &Path) -> Result<NodeConfig> {
         return Ok(config);
     }
     // A member opened offline is only inspected, and must not lead any shard.
-    let id = store.machine().map_err(SqlError::from)?.unwrap_or(FOUNDER);
+    let id = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
     Ok(NodeConfig { machine: Machine { id, address: String::new() }, joins: true, ..config })
 }
 
 /// Opens the node's log and its cluster membership. Bootstraps or joins a cluster if the node is not yet a member.
 pub(crate) async fn open(
     config: &DatabaseConfig,
-    reserve: &Arc<Reserve>,
+    reserve: &Arc<DiskReserve>,
     peer: &PeerOptions,
 ) -> Result<(Arc<DirectoryStore>, Cluster)> {
     if config.replica.is_some() {
@@ -61,7 +61,7 @@ pub(crate) async fn open(
         let message = format!("could not listen on {}: {error}", peer.address);
         SqlError::new(SqlState::IO_ERROR, message)
     })?;
-    let address = reached_at(&peer.address, &listener);
+    let address = advertised_address(&peer.address, &listener);
     let (store, admission) = open_data(config, reserve, peer, &address).await?;
     let Admission { cluster, shards, machine, members } = admission;
     let control = open_control(&config.path, cluster)?;
@@ -69,7 +69,7 @@ pub(crate) async fn open(
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
     network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
-    network.spare(Arc::clone(reserve));
+    network.set_disk_reserve(Arc::clone(reserve));
     let options = ClusterOptions {
         machine: Machine { id: machine, address },
         members: members.into_iter().collect(),
@@ -81,13 +81,13 @@ pub(crate) async fn open(
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
     if store.began_empty().map_err(SqlError::from)? {
         // This node may really be a member of another cluster, started without its disk mounted.
-        cluster.heed_claims().await;
+        cluster.watch_foreign_claims().await;
     }
     Ok((store, cluster))
 }
 
 /// Returns the address to advertise to peers. Port 0 is replaced by the port that the OS assigned.
-fn reached_at(address: &str, listener: &TcpListener) -> String {
+fn advertised_address(address: &str, listener: &TcpListener) -> String {
     match (address.rsplit_once(':'), listener.local_addr()) {
         (Some((host, "0")), Ok(bound)) => format!("{host}:{}", bound.port()),
         _ => address.to_owned(),
@@ -97,7 +97,7 @@ fn reached_at(address: &str, listener: &TcpListener) -> String {
 /// Opens or creates the log, and returns it with this node's identity in the cluster.
 async fn open_data(
     config: &DatabaseConfig,
-    reserve: &Arc<Reserve>,
+    reserve: &Arc<DiskReserve>,
     peer: &PeerOptions,
     address: &str,
 ) -> Result<(Arc<DirectoryStore>, Admission)> {
@@ -115,15 +115,15 @@ async fn open_data(
         Identity { cluster, shards: config.shards_of_new() }
     };
     let store = open_log(config, reserve, (!exists).then(new))?;
-    let machine = store.machine().map_err(SqlError::from)?.unwrap_or(FOUNDER);
-    if exists && peer.join.is_some() && machine == FOUNDER && !is_member(&config.path) {
+    let machine = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    if exists && peer.join.is_some() && machine == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
         let message = format!("data directory \"{data}\" already contains a database");
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
             .with_hint("Use an empty data directory to join a cluster."));
     }
     if store.is_new().map_err(SqlError::from)? {
-        store.note_founded().await.map_err(SqlError::from)?;
+        store.record_bootstrap().await.map_err(SqlError::from)?;
     }
     let Identity { cluster, shards } = store.log_store().identity();
     Ok((store, Admission { cluster, shards, machine, members: Vec::new() }))
@@ -146,7 +146,7 @@ async fn ask_to_join(
         }
         let asked = async {
             if !may_join {
-                refuse_place_of_member(peer, seed, address).await?;
+                reject_member_address(peer, seed, address).await?;
                 may_join = true;
             }
             join(seed, &*peer.security, address.to_owned(), token).await
@@ -184,9 +184,9 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
 }
 
 /// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.
-async fn refuse_place_of_member(peer: &PeerOptions, seed: &str, address: &str) -> io::Result<()> {
-    let answer = ask(seed, &*peer.security, &Admin::Status).await?;
-    let Ok(AdminAnswer::Status(status)) = answer else { return Ok(()) };
+async fn reject_member_address(peer: &PeerOptions, seed: &str, address: &str) -> io::Result<()> {
+    let answer = ask(seed, &*peer.security, &AdminRequest::Status).await?;
+    let Ok(AdminResponse::Status(status)) = answer else { return Ok(()) };
     let Some(member) = status.members.iter().find(|member| member.address == address) else {
         return Ok(());
     };
@@ -201,7 +201,7 @@ async fn refuse_place_of_member(peer: &PeerOptions, seed: &str, address: &str) -
 pub(super) fn others(data: &Path) -> Result<(Members, MachineId)> {
     let store = open_control_as(data, None)?;
     let members = known_members(&store).map_err(SqlError::from)?;
-    let here = store.machine().map_err(SqlError::from)?.unwrap_or(FOUNDER);
+    let here = store.machine().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
     store.shard_log().shutdown();
     Ok((members, here))
 }

@@ -9,19 +9,21 @@
 //! | A database | Single node | Becomes the founder, node 1 | Rejected |
 //! | A database and `cluster/` | Member | Required | Ignored |
 //!
-//! A corrupt log is repaired with entries from other nodes (`mending.rs`).
+//! A corrupt log is repaired with entries from other nodes (`log_repair.rs`).
 
 mod catalog;
+mod log_repair;
 mod member;
-mod mending;
 mod options;
 mod security;
 
-pub(crate) use catalog::{attach, bring_in, follow};
+pub(crate) use catalog::{attach, follow, publish_initial_catalog};
+#[expect(deprecated, reason = "released programs use this name")]
+pub use log_repair::is_damaged;
+pub use log_repair::is_marked_for_repair;
+pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
 pub use member::{CLUSTER_DIRECTORY, is_member};
 pub(crate) use member::{alone, open};
-pub use mending::is_damaged;
-pub(crate) use mending::{forget_damage, has_source, mend_log, note_damage};
 pub use options::PeerOptions;
 pub use security::{NODE_PROTOCOL, PeerTls, TlsError};
 pub(crate) use security::{certificates, private_key};

@@ -36,7 +36,7 @@ impl RotationNames {
         let found = match snapshot.rotations_named(name, 2)?.as_slice() {
             [] => self.find_alike(name, snapshot)?,
             [id] => Some(*id),
-            _ => return Err(sqlstate::shared_name(name)),
+            _ => return Err(sqlstate::ambiguous_rotation_name(name)),
         };
         if let Some(id) = found {
             self.known.insert(name.to_owned(), id);

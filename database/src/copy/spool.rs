@@ -5,7 +5,7 @@ use std::io::{Cursor, Read, Seek, SeekFrom, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rotabase_engine::db::Reserve;
+use rotabase_engine::db::DiskReserve;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 
 /// The maximum number of input bytes kept in memory. Longer input goes to a file.
@@ -18,7 +18,7 @@ pub(crate) const SPOOL_BYTES_MAX: u64 = 1 << 40;
 #[derive(Debug, Default)]
 pub(crate) struct Spool {
     /// The disk space that must stay free.
-    reserve: Option<Arc<Reserve>>,
+    reserve: Option<Arc<DiskReserve>>,
     memory: Vec<u8>,
     file: Option<File>,
     bytes: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Spooled {
 
 impl Spool {
     /// Creates a spool that fails instead of using the reserved disk space.
-    pub(crate) fn sparing(reserve: Option<Arc<Reserve>>) -> Self {
+    pub(crate) fn sparing(reserve: Option<Arc<DiskReserve>>) -> Self {
         Self { reserve, ..Self::default() }
     }
 
@@ -104,7 +104,7 @@ fn anonymous_file() -> std::io::Result<File> {
 }
 
 pub(crate) fn disk_error(error: &std::io::Error) -> SqlError {
-    SqlError::of_file("could not spool COPY data", error)
+    SqlError::from_file_error("could not spool COPY data", error)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::{LegIdChanges, Snapshot};
-use rotabase_raft::remote::Moves;
+use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Request, Subject, Write, WriteError};
 
 use super::copy_in::{CommandSource, CommandStream, raced, with_line};
@@ -52,7 +52,7 @@ impl From<SqlError> for LoadFailure {
 
 impl LoadFailure {
     /// Classifies an error that concerns no particular command.
-    fn of(error: WriteError<Schedule>, moves: &Moves) -> Self {
+    fn of(error: WriteError<Schedule>, moves: &RetryBudget) -> Self {
         let (is_late, is_moved) = (matches!(error, WriteError::Conflict), moves.explain(&error));
         let error = sqlstate::write_error(error);
         match (is_late, is_moved) {
@@ -74,7 +74,7 @@ pub(super) async fn store(
         let decided = decide_in_transaction(access, input, statement).await;
         return decided.map_err(|error| statement.explain(error));
     }
-    let (mut moves, mut lost, mut recomputations) = (Moves::default(), Subjects::new(), 0);
+    let (mut moves, mut lost, mut recomputations) = (RetryBudget::default(), Subjects::new(), 0);
     loop {
         match attempt(access, source, &lost, &mut moves, statement).await {
             Ok(rows) => return Ok(rows),
@@ -101,7 +101,7 @@ async fn attempt(
     access: &mut Access,
     source: &CommandSource<'_>,
     lost: &Subjects,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<ReadRows, LoadFailure> {
     let mut write = access.database.node().begin(access.metadata());
@@ -152,7 +152,7 @@ async fn decide(
     write: &mut Write<Schedule>,
     input: &mut CommandStream,
     new_legs: &mut NewLegs,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<bool, LoadFailure> {
     let mut has_commands = false;
@@ -168,7 +168,7 @@ async fn decide(
         }
         let subjects: Vec<_> = chunk.requests.iter().map(Request::subject).collect();
         let Err(error) = statement.wait(write.decide(chunk.requests, CHUNK_DEADLINE)).await? else {
-            moves.get_on();
+            moves.record_progress();
             continue;
         };
         let is_late = match &error {
@@ -221,7 +221,7 @@ async fn commit(
     access: &mut Access,
     mut write: Write<Schedule>,
     new_legs: NewLegs,
-    moves: &Moves,
+    moves: &RetryBudget,
     statement: &running::Statement,
 ) -> Result<(), LoadFailure> {
     let checked = leg_ids::check(&mut write, access.database.projections(), new_legs.ids);

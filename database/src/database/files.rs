@@ -5,7 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::{Db, DbOptions, Disk, Reserve, StoreError};
+use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, StoreError};
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_engine::writer::OnFatal;
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -41,12 +41,12 @@ pub fn make_directory(path: &Path) -> Result<()> {
 }
 
 /// Creates the free-space reserve for the data directory, which must already exist.
-pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<Reserve>> {
+pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<DiskReserve>> {
     let own = || -> Arc<dyn Disk> { Arc::new(FileSystem::of(&config.path)) };
     let disk = config.disk.clone().unwrap_or_else(own);
-    Reserve::new(disk, config.disk_reserve).map_err(|error| {
+    DiskReserve::new(disk, config.disk_reserve).map_err(|error| {
         let directory = config.path.display();
-        SqlError::of_file(
+        SqlError::from_file_error(
             &format!("could not determine the free disk space of \"{directory}\""),
             &error,
         )
@@ -54,7 +54,7 @@ pub(super) fn reserve(config: &DatabaseConfig) -> Result<Arc<Reserve>> {
 }
 
 /// Returns the RocksDB options for the log or the projections. Each gets half of `storage_cache_bytes`.
-pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<Reserve>) -> DbOptions {
+pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<DiskReserve>) -> DbOptions {
     DbOptions {
         reserve: Some(Arc::clone(reserve)),
         cache_bytes: config.storage_cache_bytes / 4,
@@ -67,7 +67,7 @@ pub(super) fn db_options(config: &DatabaseConfig, reserve: &Arc<Reserve>) -> DbO
 /// Opens the log, or creates it with the identity `create`.
 pub(crate) fn open_log(
     config: &DatabaseConfig,
-    reserve: &Arc<Reserve>,
+    reserve: &Arc<DiskReserve>,
     create: Option<Identity>,
 ) -> Result<Arc<DirectoryStore>> {
     let path = config.path.join(LOG_DIRECTORY);
@@ -84,7 +84,7 @@ fn on_log_failure(data: &Path) -> OnFatal {
         let files = Db::corrupt_files(&data.join(LOG_DIRECTORY));
         let is_repairable = matches!(error, StoreError::Corrupted(message)
             if files.iter().any(|file| message.contains(&file.name)));
-        if !is_repairable || crate::cluster::note_damage(&data, &error.to_string()).is_err() {
+        if !is_repairable || crate::cluster::mark_for_repair(&data, &error.to_string()).is_err() {
             abort(error);
         }
     })

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
-use rotabase_engine::db::Reserve;
+use rotabase_engine::db::DiskReserve;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::LogStore;
@@ -37,18 +37,18 @@ use crate::replica::Replica;
 use crate::roles::{ObjectStore, Objects};
 use crate::sqlstate;
 use crate::system::{Reload, RunningSystem, Terminate};
-use crate::transaction::block::BlockMemory;
+use crate::transaction::open::BlockMemory;
 use rotabase_backup::Archive;
 
 /// A handle to an open database. Clones are cheap and refer to the same database.
 #[derive(Clone, Debug)]
 pub struct Database {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<DatabaseState>,
 }
 
 /// The state that all sessions of a database share.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct DatabaseState {
     /// Declared first so that its thread stops before the other fields are dropped.
     pub(super) _watcher: Watcher,
     pub(crate) config: DatabaseConfig,
@@ -83,8 +83,8 @@ pub(crate) struct Shared {
     pub(crate) spill_directory: Arc<Path>,
     /// The free-space reserve of the data disk. `spill_reserve` is the same reserve if temporary files are on that
     /// disk.
-    pub(crate) reserve: Arc<Reserve>,
-    pub(crate) spill_reserve: Option<Arc<Reserve>>,
+    pub(crate) reserve: Arc<DiskReserve>,
+    pub(crate) spill_reserve: Option<Arc<DiskReserve>>,
     pub(crate) copies: Progress,
     pub(crate) sessions: Arc<Registry>,
     pub(crate) channels: Arc<Channels>,
@@ -120,20 +120,38 @@ impl Database {
     }
 
     /// Registers the names and values of server settings for `SHOW`. New sessions see them.
-    pub fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
-        self.shared.running.tell_settings(settings);
+    pub fn set_shown_settings(&self, settings: Vec<(&'static str, String)>) {
+        self.shared.running.set_shown_settings(settings);
     }
 
     /// Registers the server's configuration for display in the system catalog.
-    pub fn tell_configuration(&self, settings: Vec<ServerSettingRow>) {
+    pub fn set_server_settings(&self, settings: Vec<ServerSettingRow>) {
         self.shared
             .running
-            .tell_configuration(settings, self.shared.config.clock.now_microseconds());
+            .set_server_settings(settings, self.shared.config.clock.now_microseconds());
     }
 
     /// Registers the callback that makes the server reload its configuration.
+    pub fn set_reload_handler(&self, reload: Reload) {
+        self.shared.running.set_reload_handler(reload);
+    }
+
+    /// The former name of [`Self::set_shown_settings`].
+    #[deprecated(note = "use `set_shown_settings`")]
+    pub fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
+        self.set_shown_settings(settings);
+    }
+
+    /// The former name of [`Self::set_server_settings`].
+    #[deprecated(note = "use `set_server_settings`")]
+    pub fn tell_configuration(&self, settings: Vec<ServerSettingRow>) {
+        self.set_server_settings(settings);
+    }
+
+    /// The former name of [`Self::set_reload_handler`].
+    #[deprecated(note = "use `set_reload_handler`")]
     pub fn reload_with(&self, reload: Reload) {
-        self.shared.running.reload_with(reload);
+        self.set_reload_handler(reload);
     }
 
     /// Replaces the session defaults. Existing sessions adopt them between transactions.
@@ -204,8 +222,8 @@ impl Database {
 
     /// Returns the seconds by which this node's clock is ahead of its peers', if the offset exceeds the limit and most
     /// peers agree with each other.
-    pub(crate) fn clock_is_wrong_by(&self) -> Option<i64> {
-        let standing = self.shared.membership()?.standing();
+    pub(crate) fn excessive_clock_offset(&self) -> Option<i64> {
+        let standing = self.shared.membership()?.fitness();
         let seconds = standing.offset_microseconds() / 1_000_000;
         (standing.yields() && seconds != 0).then_some(seconds)
     }
@@ -214,7 +232,7 @@ impl Database {
     /// negative offset from the newest log timestamp if that is in the future, and 0 otherwise.
     pub(crate) fn clock_offset(&self) -> i64 {
         match self.shared.membership() {
-            Some(membership) => membership.standing().offset_microseconds(),
+            Some(membership) => membership.fitness().offset_microseconds(),
             None => {
                 let now = self.shared.config.clock.now_microseconds();
                 now.saturating_sub(self.shared.node.newest_time().microseconds()).min(0)
@@ -234,12 +252,12 @@ impl Database {
 
     /// Fails if this node must not accept statements: its data directory was rolled back, or it runs at the address of
     /// another cluster's member without that member's data.
-    pub(crate) fn check_place(&self) -> Result<()> {
+    pub(crate) fn check_data_directory(&self) -> Result<()> {
         if let Some(rollback) = self.rollback() {
             return Err(sqlstate::rolled_back(rollback));
         }
         match self.claimed() {
-            Some(claim) => Err(sqlstate::misplaced(&claim)),
+            Some(claim) => Err(sqlstate::wrong_data_directory(&claim)),
             None => Ok(()),
         }
     }
@@ -249,9 +267,9 @@ impl Database {
     pub(crate) fn note_damaged_log(&self, what: &str) -> std::io::Result<bool> {
         let config = &self.shared.config;
         let others = self.shared.membership().is_none_or(|it| it.state().members.len() > 1);
-        let is_mended = others && crate::cluster::has_source(config);
+        let is_mended = others && crate::cluster::has_repair_source(config);
         if is_mended {
-            crate::cluster::note_damage(&config.path, what)?;
+            crate::cluster::mark_for_repair(&config.path, what)?;
         }
         Ok(is_mended)
     }
@@ -353,16 +371,16 @@ impl Database {
             // The upstream's barrier covers its current time, and therefore any past timestamp.
             Some(replica) => replica.instant_barrier(COMMAND_DEADLINE).await,
             None => {
-                if let Some(seconds) = self.clock_is_wrong_by() {
+                if let Some(seconds) = self.excessive_clock_offset() {
                     return Err(crate::sqlstate::wrong_clock(seconds));
                 }
-                let barrier = self.shared.node.instant_barrier(instant, COMMAND_DEADLINE).await;
+                let barrier = self.shared.node.timestamp_barrier(instant, COMMAND_DEADLINE).await;
                 barrier.map_err(sqlstate::write_error)
             }
         }
     }
 
-    pub(crate) fn shared(&self) -> &Arc<Shared> {
+    pub(crate) fn shared(&self) -> &Arc<DatabaseState> {
         &self.shared
     }
 
@@ -375,7 +393,7 @@ impl Database {
     }
 }
 
-impl Shared {
+impl DatabaseState {
     /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
         self.replica.as_ref()
@@ -441,7 +459,7 @@ impl Shared {
     }
 
     /// Records that a session is about to receive the feed up to `positions`, so that later reads see at least as much.
-    pub(crate) fn note_fed(&self, positions: &Positions) {
+    pub(crate) fn record_feed_positions(&self, positions: &Positions) {
         // A replica may hold part of a transaction, and cannot get the rest while it has no upstream.
         if self.replica.is_none() {
             self.acknowledged.note(positions);

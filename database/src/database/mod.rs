@@ -2,13 +2,13 @@
 //!
 //! This module connects the layers and owns the state that protocol sessions and embedding programs share.
 
-mod changes;
 mod config;
 mod files;
 mod handle;
 mod open;
+mod pending_catalog;
 mod repair;
-mod settle;
+mod upgrade_notices;
 mod watch;
 
 pub use config::{
@@ -18,7 +18,7 @@ pub use config::{
 pub use files::{DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, make_directory};
 pub(crate) use files::{on_fatal, open_log};
 pub use handle::Database;
-pub(crate) use handle::Shared;
+pub(crate) use handle::DatabaseState;
+pub(crate) use pending_catalog::schedule_resolve_pending;
 pub(crate) use repair::Corruption;
 pub use repair::needs_repair;
-pub(crate) use settle::settle_later;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use rotabase_backup::Archive;
-use rotabase_engine::db::{Db, Reserve, StoreError};
+use rotabase_engine::db::{Db, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::log::{Identity, LogStore};
@@ -28,9 +28,9 @@ use super::config::{DatabaseConfig, QUERIES_MAX};
 use super::files::{
     self, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory, open_log,
 };
-use super::handle::{Database, Shared};
+use super::handle::{Database, DatabaseState};
+use super::pending_catalog::{resolve_pending, schedule_resolve_pending};
 use super::repair::{Corruption, repair};
-use super::settle::{settle, settle_later};
 use super::watch::Watcher;
 use crate::copy::Progress;
 use crate::env::are_on_one_disk;
@@ -41,7 +41,7 @@ use crate::replica::Replica;
 use crate::roles::ObjectStore;
 use crate::sqlstate::utc;
 use crate::system::RunningSystem;
-use crate::transaction::block::BlockMemory;
+use crate::transaction::open::BlockMemory;
 
 /// How often an offline check looks at the progress of the projections.
 const PROGRESS_POLL: Duration = Duration::from_millis(20);
@@ -54,7 +54,7 @@ const REPAIRS_MAX: usize = 3;
 
 /// The opened components from which a [`Database`] is assembled.
 struct Parts {
-    reserve: Arc<Reserve>,
+    reserve: Arc<DiskReserve>,
     replica: Option<Arc<Replica>>,
     membership: Option<Cluster>,
     log: Arc<LogStore>,
@@ -98,11 +98,11 @@ impl Database {
     /// Boxes the future, like all futures that other crates await, so that those crates do not compile its body again.
     #[inline(never)]
     fn opening(config: DatabaseConfig) -> BoxFuture<'static, Result<Self>> {
-        Box::pin(Self::open_mended(config))
+        Box::pin(Self::open_with_repair(config))
     }
 
     /// Opens the database. Repairs corruption that is already recorded, or that the open itself finds.
-    async fn open_mended(config: DatabaseConfig) -> Result<Self> {
+    async fn open_with_repair(config: DatabaseConfig) -> Result<Self> {
         make_directory(&config.path)?;
         let mut repairs = 0;
         loop {
@@ -116,14 +116,14 @@ impl Database {
                 if repairs > 0 || !is_of_damaged_log(&config, &error) {
                     return Err(error);
                 }
-                crate::cluster::note_damage(&config.path, &error.message).map_err(|_| error)?;
+                crate::cluster::mark_for_repair(&config.path, &error.message).map_err(|_| error)?;
             }
             repairs += 1;
         }
     }
 
     async fn open_directory(config: DatabaseConfig) -> Result<Self> {
-        super::changes::announce(&config);
+        super::upgrade_notices::announce(&config);
         let reserve = files::reserve(&config)?;
         let replica =
             config.replica.clone().map(|options| Replica::new(options, Arc::clone(&config.clock)));
@@ -171,7 +171,7 @@ impl Database {
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
         let watcher = Watcher::start(&reserve, &config.clock, config.clock_offset_max)?;
-        let shared = Shared {
+        let shared = DatabaseState {
             _watcher: watcher,
             time_zones: time_zones_before(&acknowledged, node.shards()),
             acknowledged,
@@ -218,23 +218,23 @@ impl Database {
 
     /// Starts the background tasks. A single node also resolves the catalog changes that a crash left pending.
     async fn begin(&self) -> Result<()> {
-        self.note_and_archive();
+        self.start_backup_tasks();
         match (self.shared.membership.clone(), self.shared.replica.clone()) {
-            (Some(membership), _) => self.take_part(membership).await,
+            (Some(membership), _) => self.start_cluster_tasks(membership).await,
             (None, Some(replica)) => {
                 let task = tokio::spawn(crate::replica::follow(self.clone(), replica));
                 *self.shared.following.lock() = Some(task);
                 Ok(())
             }
-            (None, None) => settle(self, true).await,
+            (None, None) => resolve_pending(self, true).await,
         }
     }
 
     /// Starts the tasks that record how current the local data is and that archive the log. They stop when the database
     /// closes.
-    fn note_and_archive(&self) {
+    fn start_backup_tasks(&self) {
         if self.shared.replica.is_some() || self.shared.membership.is_some() {
-            self.spawn_task(crate::backup::complete::note);
+            self.spawn_task(crate::backup::completeness::note);
         }
         let archive = self.shared.archive.clone();
         if let (Some(archive), Some(options)) = (archive, self.shared.config.archive.clone()) {
@@ -246,15 +246,15 @@ impl Database {
     }
 
     /// Starts managing the shards together with the other members, and replicating roles and views.
-    async fn take_part(&self, membership: Cluster) -> Result<()> {
-        membership.tend(&self.shared.node);
-        crate::cluster::bring_in(self, &membership).await?;
+    async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
+        membership.reconcile(&self.shared.node);
+        crate::cluster::publish_initial_catalog(self, &membership).await?;
         crate::cluster::attach(self, &membership);
         let following =
             crate::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
         *self.shared.following.lock() = Some(tokio::spawn(following));
         if !self.shared.objects.current().pending.is_empty() {
-            settle_later(self);
+            schedule_resolve_pending(self);
         }
         Ok(())
     }
@@ -323,7 +323,7 @@ async fn open_node(
     let environment = Environment { store, transport, clock, random };
     let node_config = NodeConfig { clock_offset_max: config.clock_offset_max, ..node_config };
     let node = match &config.replica {
-        Some(_) => Node::open_follower(node_config, environment).await,
+        Some(_) => Node::open_read_replica(node_config, environment).await,
         None => Node::open(node_config, environment).await,
     };
     let node = node.map_err(|error| match error {
@@ -349,7 +349,7 @@ fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
 
 /// Returns whether an open failed because of corruption that other nodes may be able to repair.
 fn is_of_damaged_log(config: &DatabaseConfig, error: &SqlError) -> bool {
-    error.state == SqlState::DATA_CORRUPTED && crate::cluster::has_source(config)
+    error.state == SqlState::DATA_CORRUPTED && crate::cluster::has_repair_source(config)
 }
 
 /// Opens the projections. Corrupt ones are deleted and rebuilt from the log.
@@ -396,14 +396,14 @@ fn retention(config: &DatabaseConfig) -> Retention {
 /// Opens the log of a single node or a replica, creating it if it does not exist.
 async fn open_store(
     config: &DatabaseConfig,
-    reserve: &Arc<Reserve>,
+    reserve: &Arc<DiskReserve>,
 ) -> Result<Arc<DirectoryStore>> {
     let path = config.path.join(LOG_DIRECTORY);
     let create = match &config.replica {
         _ if Db::exists(&path) => None,
         // A replica's log takes the cluster ID and shard count of its upstream.
         Some(options) => {
-            let hello = crate::replica::introduce(options).await;
+            let hello = crate::replica::fetch_hello(options).await;
             crate::replica::seeding::begin(&config.path)?;
             let cluster = hello.cluster.parse().map_err(|_| {
                 let message = format!("invalid cluster ID \"{}\"", hello.cluster);

@@ -15,7 +15,9 @@ use rotabase_queries::projection::delete_projections;
 
 use super::config::DatabaseConfig;
 use super::files::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
-use crate::cluster::{forget_damage, has_source, is_damaged, is_member, mend_log};
+use crate::cluster::{
+    clear_repair_marker, has_repair_source, is_marked_for_repair, is_member, repair_log,
+};
 
 /// The corrupt files that are recorded in a data directory.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,7 +46,7 @@ impl Corruption {
 /// Whether reopening the database in `data` repairs or isolates corruption that was found while it was open.
 pub fn needs_repair(data: &Path) -> bool {
     let corruption = Corruption::of(data);
-    is_damaged(data) || corruption.affects_index() || !corruption.projections.is_empty()
+    is_marked_for_repair(data) || corruption.affects_index() || !corruption.projections.is_empty()
 }
 
 /// Repairs the recorded corruption, as far as that is possible.
@@ -59,13 +61,13 @@ pub(super) async fn repair(config: &DatabaseConfig) -> Result<()> {
         tracing::warn!(file = file.name, "index is corrupt; rebuilding it from the log");
         delete_derived(&data.join(LOG_DIRECTORY))?;
     }
-    let is_log_corrupt = !log.is_empty() || (is_damaged(data) && index.is_empty());
-    if is_log_corrupt && has_source(config) {
-        mend_log(config).await
+    let is_log_corrupt = !log.is_empty() || (is_marked_for_repair(data) && index.is_empty());
+    if is_log_corrupt && has_repair_source(config) {
+        repair_log(config).await
     } else if is_log_corrupt && is_member(data) {
         // An offline command opened the member. The repair remains due at its next start.
         Ok(())
     } else {
-        forget_damage(data)
+        clear_repair_marker(data)
     }
 }

@@ -5,7 +5,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use rotabase_engine::db::Reserve;
+use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::Clock;
 use rotabase_queries::error::{Result, SqlError};
 
@@ -21,12 +21,12 @@ pub(crate) struct Watcher {
 
 impl Watcher {
     pub(super) fn start(
-        reserve: &Arc<Reserve>,
+        reserve: &Arc<DiskReserve>,
         clock: &Arc<dyn Clock>,
         clock_offset_max: Duration,
     ) -> Result<Self> {
         let stop = Arc::<(Mutex<bool>, Condvar)>::default();
-        let mut seen = Seen {
+        let mut seen = WatcherState {
             reserve: Arc::clone(reserve),
             clock: Arc::clone(clock),
             clock_offset_max,
@@ -40,13 +40,13 @@ impl Watcher {
             let (stopped, wake) = &*stopped;
             let mut stopped = stopped.lock();
             while !*stopped {
-                seen.look_at_disk();
-                seen.look_at_clock();
+                seen.check_disk();
+                seen.check_clock();
                 wake.wait_for(&mut stopped, PERIOD);
             }
         });
-        let thread =
-            started.map_err(|error| SqlError::of_file("could not start a thread", &error))?;
+        let thread = started
+            .map_err(|error| SqlError::from_file_error("could not start a thread", &error))?;
         Ok(Self { stop, thread: Some(thread) })
     }
 }
@@ -64,8 +64,8 @@ impl Drop for Watcher {
 }
 
 /// The watcher thread's state, including the results of the previous check.
-struct Seen {
-    reserve: Arc<Reserve>,
+struct WatcherState {
+    reserve: Arc<DiskReserve>,
     clock: Arc<dyn Clock>,
     clock_offset_max: Duration,
     is_full: bool,
@@ -74,8 +74,8 @@ struct Seen {
     clocks: (i64, Instant),
 }
 
-impl Seen {
-    fn look_at_disk(&mut self) {
+impl WatcherState {
+    fn check_disk(&mut self) {
         let reserve = &self.reserve;
         if let Err(error) = reserve.measure() {
             if !std::mem::replace(&mut self.has_failed, true) {
@@ -106,7 +106,7 @@ impl Seen {
 
     /// Logs a warning if the wall clock has jumped. It only warns, because a single node cannot determine whether the
     /// old or the new time is correct.
-    fn look_at_clock(&mut self) {
+    fn check_clock(&mut self) {
         let (now, steady) = (self.clock.now_microseconds(), Instant::now());
         let (before, then) = std::mem::replace(&mut self.clocks, (now, steady));
         let passed = i64::try_from(steady.duration_since(then).as_micros()).unwrap_or(i64::MAX);

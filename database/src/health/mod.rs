@@ -16,7 +16,7 @@ use rotabase_queries::projection::ProjectionStatus;
 use tokio::sync::watch;
 
 use self::stall::Stalls;
-use crate::cluster::is_damaged;
+use crate::cluster::is_marked_for_repair;
 use crate::database::{Corruption, Database, needs_repair};
 use crate::metrics::Metrics;
 
@@ -32,7 +32,7 @@ const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
 /// How long a shard may lack a leader while the node is partitioned from the voters. It is short because detecting the
 /// partition has already taken time.
-const CUT_OFF_MAX: Duration = Duration::from_millis(200);
+const PARTITIONED_MAX: Duration = Duration::from_millis(200);
 
 /// The pause between two requests for the leaders' commit positions.
 const BARRIER_RETRY: Duration = Duration::from_secs(1);
@@ -51,14 +51,14 @@ pub trait Health: Send + Sync + 'static {
 
 /// Tracks how long incomplete transactions have blocked the projections.
 #[derive(Debug, Default)]
-struct HeldBack {
+struct BlockedProjections {
     /// The last applied index of each blocked shard, and the time since which it has not changed.
     behind: BTreeMap<ShardId, (LogIndex, Instant)>,
     /// Whether the warning has been logged.
     reported: bool,
 }
 
-impl HeldBack {
+impl BlockedProjections {
     fn look(&mut self, projections: &ProjectionStatus) {
         let now = Instant::now();
         let before = std::mem::take(&mut self.behind);
@@ -104,7 +104,7 @@ impl Leaders {
     /// Returns a shard that has lacked a reachable leader for so long that the node is not ready.
     fn missed(&self) -> Option<ShardId> {
         let (shard, is_cut_off) = self.missing?;
-        let patience = if is_cut_off { CUT_OFF_MAX } else { LEADERLESS_MAX };
+        let patience = if is_cut_off { PARTITIONED_MAX } else { LEADERLESS_MAX };
         let is_passing = self.reached.is_some_and(|reached| reached.elapsed() < patience);
         (!is_passing).then_some(shard)
     }
@@ -117,7 +117,7 @@ pub struct DatabaseHealth {
     started: Instant,
     /// When the projections had last caught up, in milliseconds since `started`.
     caught_up: AtomicU64,
-    held_back: Mutex<HeldBack>,
+    held_back: Mutex<BlockedProjections>,
     leaders: Mutex<Leaders>,
     stalls: Mutex<Stalls>,
     /// Corruption in the log or its index.
@@ -215,9 +215,9 @@ impl DatabaseHealth {
 
     /// Closes the database if reopening it repairs the log or its index, or lets writes resume.
     fn repair_log(&self) {
-        let Some(what) = self.database.node().damage() else { return };
+        let Some(what) = self.database.node().corruption() else { return };
         let data = &self.database.shared().config.path;
-        if is_damaged(data) || Corruption::of(data).affects_index() {
+        if is_marked_for_repair(data) || Corruption::of(data).affects_index() {
             return self.fail(format!("log or its index is corrupt: {what}"));
         }
         if self.log_damage.lock().is_some() {
@@ -296,7 +296,7 @@ impl Health for DatabaseHealth {
                 if self.database.is_removed() {
                     return Err("this node was removed from the cluster".to_owned());
                 }
-                if let Some(seconds) = self.database.clock_is_wrong_by() {
+                if let Some(seconds) = self.database.excessive_clock_offset() {
                     return Err(crate::sqlstate::wrong_clock(seconds).message);
                 }
                 if let Some(claim) = self.database.claimed() {

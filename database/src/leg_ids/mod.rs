@@ -12,8 +12,8 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
 use rotabase_queries::projection::{LegIdChanges, Projections, key_lock_aggregate};
-use rotabase_raft::remote::Moves;
-use rotabase_raft::{KeyLocks, Node, Outcome, Patience, Request, Write, WriteError};
+use rotabase_raft::remote::RetryBudget;
+use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, Write, WriteError};
 
 /// Writes that add more legs than this sort and look up their ids on a blocking thread.
 const INLINE_IDS_MAX: usize = 256;
@@ -84,7 +84,7 @@ pub(crate) async fn execute(
     (node, projections): (&Node<Schedule>, &Projections),
     requests: Vec<Request<Schedule>>,
     metadata: Metadata,
-    patience: Patience,
+    patience: Timeouts,
     nowait: bool,
 ) -> Result<Outcome> {
     let mut changes = LegIdChanges::default();
@@ -96,15 +96,15 @@ pub(crate) async fn execute(
             node.execute(requests, metadata, patience).await
         };
     }
-    let until = tokio::time::Instant::now() + patience.taken_up;
-    let mut moves = Moves::default();
+    let until = tokio::time::Instant::now() + patience.started;
+    let mut moves = RetryBudget::default();
     loop {
         let mut write = node.begin(metadata.clone()).nowait(nowait);
         let checked = tokio::time::timeout_at(until, async {
-            let decided = write.decide(requests.clone(), patience.taken_up).await?;
+            let decided = write.decide(requests.clone(), patience.started).await?;
             let checked = check(&mut write, projections, changes.clone()).await;
             checked.map_err(|error| with_request(error, &requests))?;
-            moves.get_on();
+            moves.record_progress();
             Ok(decided)
         });
         let error = match checked.await.unwrap_or(Err(WriteError::Deadline)) {

@@ -18,7 +18,7 @@ use crate::roles::Privilege::{Select, Update};
 use crate::session::access::Access;
 use crate::session::running;
 use crate::sqlstate;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// Re-times a leg, and delays the following legs as far as minimum ground times require.
 pub(super) async fn delay_leg(

@@ -15,7 +15,9 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{LegIdChanges, Snapshot};
 use rotabase_queries::tables::CommandRequest;
-use rotabase_raft::{Computed, PIECE_REQUESTS_MAX, Request, Subject, Unstored, Write, WriteError};
+use rotabase_raft::{
+    AttemptError, Computed, PIECE_REQUESTS_MAX, Request, Subject, Write, WriteError,
+};
 use uuid::Uuid;
 
 use crate::leg_ids::{self, LegIdSource};
@@ -24,7 +26,7 @@ use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::{OpenTransaction, References};
+use crate::transaction::open::{OpenTransaction, References};
 use crate::write::{missing_cascade, send};
 
 /// The maximum time that deciding one batch of commands may wait for other statements.
@@ -39,7 +41,7 @@ pub(super) type Work<T> = (Vec<CommandRequest>, T);
 /// A function that computes a procedure's work from a snapshot. It runs on a blocking thread.
 pub(super) type Compute<T> = Arc<dyn Fn(&Snapshot, &Cancel) -> Result<Work<T>> + Send + Sync>;
 
-type AttemptResult<T> = std::result::Result<T, Unstored<Schedule, SqlError>>;
+type AttemptResult<T> = std::result::Result<T, AttemptError<Schedule, SqlError>>;
 
 /// Computes a procedure's work and stores it, or adds it to the open transaction. `undoes` are the ids of the changes
 /// that it undoes.
@@ -62,12 +64,12 @@ pub(super) async fn store<T: Send + 'static>(
     let write = node.begin(procedure.metadata()).nowait(true);
     match procedure.decide_and_store(write, commands).await {
         Ok(()) => Ok(done),
-        Err(Unstored::Failed(error)) => Err(error),
-        Err(Unstored::Late(subjects)) => {
+        Err(AttemptError::Failed(error)) => Err(error),
+        Err(AttemptError::Late(subjects)) => {
             procedure.access.visibility.note_concurrent_write();
             node.store_computed(&mut procedure, subjects).await
         }
-        Err(Unstored::Moved(_)) => node.store_computed(&mut procedure, Vec::new()).await,
+        Err(AttemptError::Moved(_)) => node.store_computed(&mut procedure, Vec::new()).await,
     }
 }
 
@@ -125,30 +127,30 @@ impl<T: Send + 'static> Procedure<'_, T> {
                 break;
             }
             let decided = self.statement.wait(write.decide(requests, DECIDE_DEADLINE)).await;
-            match decided.map_err(Unstored::Failed)? {
+            match decided.map_err(AttemptError::Failed)? {
                 Ok(_) => {}
                 // The commands were valid in their snapshot, so any of these errors means a concurrent write.
                 Err(
                     WriteError::Conflict
                     | WriteError::VersionMismatch { .. }
                     | WriteError::Refused { .. },
-                ) => return Err(Unstored::Late(subjects)),
+                ) => return Err(AttemptError::Late(subjects)),
                 Err(error) => return Err(unstored(error)),
             }
         }
         // If a rotation that is being removed was concurrently assigned to an airplane, recompute. The next computation
         // reports the conflict.
         let cascade = missing_cascade(self.access, &references, self.statement).await;
-        if !cascade.map_err(Unstored::Failed)?.is_empty() {
-            return Err(Unstored::Late(subjects));
+        if !cascade.map_err(AttemptError::Failed)?.is_empty() {
+            return Err(AttemptError::Late(subjects));
         }
         let checked = leg_ids::check(&mut write, self.access.database.projections(), ids);
-        match self.statement.wait(checked).await.map_err(Unstored::Failed)? {
+        match self.statement.wait(checked).await.map_err(AttemptError::Failed)? {
             Ok(()) => {}
-            Err(error) if leg_ids::is_taken(&error) => return Err(Unstored::Late(subjects)),
+            Err(error) if leg_ids::is_taken(&error) => return Err(AttemptError::Late(subjects)),
             Err(error) => return Err(unstored(error)),
         }
-        self.statement.check().map_err(Unstored::Failed)?;
+        self.statement.check().map_err(AttemptError::Failed)?;
         let outcome = write.commit(STORE_DEADLINE).await.map_err(unstored)?;
         self.access.note_stored(&outcome);
         Ok(())
@@ -156,13 +158,13 @@ impl<T: Send + 'static> Procedure<'_, T> {
 }
 
 /// Classifies a write error as a leader change, which can be retried, or as a final failure.
-fn unstored(error: WriteError<Schedule>) -> Unstored<Schedule, SqlError> {
+fn unstored(error: WriteError<Schedule>) -> AttemptError<Schedule, SqlError> {
     let error = sqlstate::write_error(error);
     // There was no leader, so nothing was stored.
     if error.state == SqlState::CANNOT_CONNECT_NOW {
-        return Unstored::Moved(error);
+        return AttemptError::Moved(error);
     }
-    Unstored::Failed(error)
+    AttemptError::Failed(error)
 }
 
 impl<T: Send + 'static> Computed<Schedule> for Procedure<'_, T> {
@@ -175,9 +177,9 @@ impl<T: Send + 'static> Computed<Schedule> for Procedure<'_, T> {
 
     async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> AttemptResult<T> {
         let shown = self.access.visibility.wait_for(after, self.statement).await;
-        shown.map_err(Unstored::Failed)?;
+        shown.map_err(AttemptError::Failed)?;
         let snapshot = self.access.database.shared().projections.snapshot();
-        let (commands, done) = self.compute(snapshot).await.map_err(Unstored::Failed)?;
+        let (commands, done) = self.compute(snapshot).await.map_err(AttemptError::Failed)?;
         if !commands.is_empty() {
             self.decide_and_store(write, commands).await?;
         }

@@ -16,7 +16,7 @@ use crate::leg_ids::repair::is_repair;
 use crate::roles::Privilege;
 use crate::session::access::Access;
 use crate::session::running;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// PL/pgSQL's `no_data_found`, used for an unknown change.
 const NO_DATA_FOUND: SqlState = SqlState("P0002");

@@ -58,7 +58,7 @@ async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement
     for _ in 0..TRIES {
         let newest = access.database.shared().projections.snapshot();
         let at = newest.newest();
-        if access.database.node().is_to_come(at) {
+        if access.database.node().is_in_future(at) {
             if let Some(base) = settled(access, &newest, statement).await? {
                 if let Some(txn) = access.transaction.open_mut() {
                     txn.begin_at(base, newest.positions().clone());

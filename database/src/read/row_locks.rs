@@ -28,8 +28,8 @@ use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::sqlstate;
-use crate::transaction::block::OpenTransaction;
 use crate::transaction::check_writable;
+use crate::transaction::open::OpenTransaction;
 
 /// The rows that a statement has locked.
 pub(crate) type LockedRows = BTreeSet<Row<Schedule>>;

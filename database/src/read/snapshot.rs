@@ -13,7 +13,7 @@ use super::blocking::blocking;
 use super::{fixed_snapshot, past};
 use crate::session::access::Access;
 use crate::session::running;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// Waits until the session's consistency level is satisfied and returns the execution context for a query. The context
 /// has the latest snapshot, or that of `rotabase.as_of`, and one snapshot for each AS OF clause.

@@ -12,7 +12,7 @@ use super::options::ReplicaOptions;
 use super::seeding;
 use super::status::Replica;
 use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
-use crate::backup::Complete;
+use crate::backup::CompletenessRecord;
 use crate::database::Database;
 
 /// The initial reconnect delay. It doubles after each failure.
@@ -22,10 +22,10 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The read timeout of the stream. A healthy upstream sends heartbeats far more often.
-const PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 const _: () = assert!(
-    HEARTBEAT_INTERVAL.as_millis() * 10 < PATIENCE.as_millis(),
+    HEARTBEAT_INTERVAL.as_millis() * 10 < READ_TIMEOUT.as_millis(),
     "the read timeout must tolerate late heartbeats"
 );
 
@@ -106,7 +106,9 @@ fn serve_stored_data(database: &Database, replica: &Replica) {
         return;
     }
     let newest = database.node().newest_time().microseconds();
-    if let Some(at) = Complete::read(data).map(|it| it.at).or((newest > 0).then_some(newest)) {
+    if let Some(at) =
+        CompletenessRecord::read(data).map(|it| it.at).or((newest > 0).then_some(newest))
+    {
         replica.upstreams.lock().freshness.restore(at);
     }
     tracing::warn!("no upstream is available; serving the stored data");
@@ -124,8 +126,8 @@ async fn follow_node(
     let mut entries = upstream.entries(&database.node().resume()).await?;
     let begun = tokio::time::Instant::now();
     loop {
-        let mut rows = Rows::default();
-        for message in entries.next(PATIENCE).await? {
+        let mut rows = EntryBatch::default();
+        for message in entries.next(READ_TIMEOUT).await? {
             match message {
                 Message::Row(shard, row) => {
                     if rows.shard != shard {
@@ -134,13 +136,13 @@ async fn follow_node(
                     rows.shard = shard;
                     rows.rows.push(row);
                 }
-                Message::Hello(hello) => greet(database, replica, node, hello)?,
+                Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
                 Message::Catalog(catalog) => take_catalog(database, &catalog)?,
                 Message::Heartbeat(at, positions) => {
                     rows.store(database).await?;
                     if !positions.covers(&had) {
                         // This upstream may lag slightly behind the previous one, so give it time to catch up.
-                        if begun.elapsed() > PATIENCE {
+                        if begun.elapsed() > READ_TIMEOUT {
                             return Err(FollowError::OtherHistory(
                                 "the upstream's log is shorter".to_owned(),
                             ));
@@ -148,7 +150,7 @@ async fn follow_node(
                         continue;
                     }
                     replica.upstreams.lock().refused = None;
-                    replica.upstreams.lock().freshness.hear(at, positions.clone());
+                    replica.upstreams.lock().freshness.record_heartbeat(at, positions.clone());
                     if !std::mem::replace(heard, true) {
                         await_catching_up(database, replica, &positions);
                     }
@@ -161,20 +163,20 @@ async fn follow_node(
 }
 
 /// The interval at which a full disk is checked for free space.
-const ROOM_RETRY: Duration = Duration::from_millis(200);
+const DISK_FULL_RETRY: Duration = Duration::from_millis(200);
 
 /// A batch of one shard's log entries that are appended together.
 #[derive(Default)]
-struct Rows {
+struct EntryBatch {
     shard: ShardId,
     rows: Vec<LogRow>,
 }
 
-impl Rows {
+impl EntryBatch {
     async fn store(&mut self, database: &Database) -> Result<(), FollowError> {
-        while !self.rows.is_empty() && database.shared().reserve.is_spent() {
+        while !self.rows.is_empty() && database.shared().reserve.is_half_used() {
             // Waiting loses nothing: the upstream keeps the entries and pauses the stream.
-            tokio::time::sleep(ROOM_RETRY).await;
+            tokio::time::sleep(DISK_FULL_RETRY).await;
         }
         let appended = database.node().append(self.shard, std::mem::take(&mut self.rows)).await;
         appended.map_err(FollowError::of_rows)
@@ -182,7 +184,7 @@ impl Rows {
 }
 
 /// Handles the stream's first message: checks the cluster ID and shard count, and records the upstream as connected.
-fn greet(
+fn handle_hello(
     database: &Database,
     replica: &Replica,
     node: &str,
@@ -229,7 +231,7 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
 
 /// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
 /// one responds.
-pub(crate) async fn introduce(options: &ReplicaOptions) -> Hello {
+pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Hello {
     let mut pause = PAUSE_MIN;
     loop {
         for node in &options.nodes {
@@ -246,7 +248,7 @@ pub(crate) async fn introduce(options: &ReplicaOptions) -> Hello {
 async fn introduce_by(node: &str, options: &ReplicaOptions) -> Result<Hello, UpstreamError> {
     let upstream = Upstream::connect(node, options).await?;
     let mut entries = upstream.entries(&Positions::default()).await?;
-    match entries.next(PATIENCE).await?.into_iter().next() {
+    match entries.next(READ_TIMEOUT).await?.into_iter().next() {
         Some(Message::Hello(hello)) => Ok(hello),
         _ => Err(UpstreamError::Malformed("hello")),
     }

@@ -20,7 +20,7 @@ pub(super) struct Freshness {
 impl Freshness {
     /// Records a heartbeat: the writable node was at `positions` at time `at`. The local log must already contain those
     /// positions.
-    pub(super) fn hear(&mut self, at: i64, positions: Positions) {
+    pub(super) fn record_heartbeat(&mut self, at: i64, positions: Positions) {
         self.committed.merge(&positions);
         if self.waiting.len() >= WAITING_MAX {
             self.waiting.pop_back();
@@ -82,13 +82,15 @@ mod tests {
         let mut freshness = Freshness::default();
         assert_eq!(freshness.fresh_at(), None);
         for index in 1..=3 {
-            freshness.hear(i64::try_from(index).expect("small") * 100, positions(index));
+            freshness
+                .record_heartbeat(i64::try_from(index).expect("small") * 100, positions(index));
         }
         freshness.settle_by(|wanted| positions(2).covers(wanted));
         assert_eq!(freshness.fresh_at(), Some(200));
         assert!(freshness.committed().covers(&positions(3)));
         for index in 4..1000 {
-            freshness.hear(i64::try_from(index).expect("small") * 100, positions(index));
+            freshness
+                .record_heartbeat(i64::try_from(index).expect("small") * 100, positions(index));
         }
         assert!(freshness.waiting.len() <= WAITING_MAX);
         freshness.settle_by(|_| true);

@@ -25,7 +25,7 @@ mod streams;
 mod tls;
 mod upstream;
 
-pub(crate) use follow::{follow, introduce};
+pub(crate) use follow::{fetch_hello, follow};
 pub use options::ReplicaOptions;
 pub(crate) use status::Replica;
 pub(crate) use streams::{ReplicationStreams, StreamProgress};

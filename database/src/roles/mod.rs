@@ -277,7 +277,7 @@ fn parse(catalog: &[u8]) -> Result<Objects> {
 }
 
 fn io_error(path: &Path, error: &std::io::Error) -> SqlError {
-    SqlError::of_file(&format!("could not access \"{}\"", path.display()), error)
+    SqlError::from_file_error(&format!("could not access \"{}\"", path.display()), error)
 }
 
 #[cfg(test)]

@@ -126,7 +126,7 @@ impl Session {
         parameters: Vec<Datum>,
         in_sequence: bool,
     ) -> Result<Execution> {
-        self.access.database.check_place()?;
+        self.access.database.check_data_directory()?;
         self.access.follow_role();
         check_may_write(&self.access, &bound.bound)?;
         self.access.names.check_statement(&bound.privileges)?;
@@ -298,7 +298,7 @@ impl Session {
             || has_timeout
             || access.settings.wants_verdict()
             || self.copy.is_some()
-            || !access.database.node().takes_series()
+            || !access.database.node().supports_pipelining()
         {
             return None;
         }

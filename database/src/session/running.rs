@@ -11,7 +11,7 @@ use futures::FutureExt as _;
 use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
-use rotabase_raft::Patience;
+use rotabase_raft::Timeouts;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -25,9 +25,9 @@ const CANCELLED: u8 = 2;
 
 /// Returns the timeouts for a write: `statement_timeout` limits the wait until a leader accepts it, and a fixed
 /// deadline limits the wait for its outcome.
-pub(crate) fn write_timeouts(timeout: Option<Duration>) -> Patience {
-    let taken_up = timeout.map_or(COMMAND_DEADLINE, |timeout| timeout.min(COMMAND_DEADLINE));
-    Patience { taken_up, ended: COMMAND_DEADLINE }
+pub(crate) fn write_timeouts(timeout: Option<Duration>) -> Timeouts {
+    let started = timeout.map_or(COMMAND_DEADLINE, |timeout| timeout.min(COMMAND_DEADLINE));
+    Timeouts { started, ended: COMMAND_DEADLINE }
 }
 
 /// A session's cancellation state, shared with its cancel handles.

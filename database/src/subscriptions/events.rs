@@ -159,7 +159,7 @@ impl EventStream {
                 self.wait().await?;
             } else {
                 self.waiting = entries.into();
-                self.database.shared().note_fed(&self.subscription.positions());
+                self.database.shared().record_feed_positions(&self.subscription.positions());
             }
         }
     }

@@ -26,12 +26,12 @@ use rotabase_engine::position::{ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::remote::Moves;
+use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError};
 use uuid::Uuid;
 
-use super::block::{CommitRequest, Conflict, OpenTransaction, PendingEvent, command_of};
 use super::new_leg_ids;
+use super::open::{CommitRequest, Conflict, OpenTransaction, PendingEvent, command_of};
 use crate::read::{blocking, lock_rows};
 use crate::session::access::Access;
 use crate::session::running;
@@ -128,7 +128,7 @@ async fn store_finished(
     let is_short = finished.length() <= CHUNK_REQUESTS;
     let mut checked = usize::from(!is_short || finished.needs_check());
     let mut has_locked = false;
-    let mut moves = Moves::default();
+    let mut moves = RetryBudget::default();
     loop {
         let stored = if checked == 0 {
             store_at_known_versions(access, finished, has_locked, &mut moves, statement).await
@@ -156,7 +156,7 @@ async fn store_at_known_versions(
     access: &Access,
     finished: &Arc<CommitRequest>,
     has_locked: bool,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<Outcome, CommitFailure> {
     let node = access.database.node();
@@ -185,7 +185,7 @@ async fn store_at_known_versions(
 async fn store_checked(
     access: &Access,
     finished: &Arc<CommitRequest>,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<Outcome, CommitFailure> {
     let node = access.database.node();
@@ -219,7 +219,7 @@ async fn store_checked(
 async fn decide(
     write: &mut Write<Schedule>,
     requests: Vec<Request<Schedule>>,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<(), CommitFailure> {
     let decided = statement.wait(write.decide(requests, CHUNK_DEADLINE)).await?;
@@ -230,10 +230,10 @@ async fn store(
     access: &Access,
     finished: &CommitRequest,
     mut write: Write<Schedule>,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
     statement: &running::Statement,
 ) -> Result<Outcome, CommitFailure> {
-    moves.get_on();
+    moves.record_progress();
     if finished.leg_ids.needs_check() {
         let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
         checked.map_err(|error| unstored(error, moves, statement))?;
@@ -246,7 +246,7 @@ async fn store(
 
 fn unstored(
     error: WriteError<Schedule>,
-    moves: &Moves,
+    moves: &RetryBudget,
     statement: &running::Statement,
 ) -> CommitFailure {
     if moves.explain(&error) && !matches!(error, WriteError::Conflict) {

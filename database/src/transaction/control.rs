@@ -6,9 +6,9 @@
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Bound, TransactionModes, Utility};
 
-use super::block::{Modes, OpenTransaction, SavepointState};
 use super::current::Status;
 use super::modes::{default_modes, set_modes, show_modes};
+use super::open::{Modes, OpenTransaction, SavepointState};
 use super::store::store_transaction;
 use crate::session::api::Execution;
 use crate::session::client::Session;

@@ -5,7 +5,7 @@ use rotabase_queries::exec::AggregateKind;
 use rotabase_raft::{HeldRows, Node};
 use uuid::Uuid;
 
-use super::block::OpenTransaction;
+use super::open::OpenTransaction;
 use crate::node::advisory_locks::SessionLocks;
 
 /// The transaction status of a session, as reported to the client.
@@ -155,7 +155,7 @@ mod tests {
 
     use super::*;
     use crate::node::advisory_locks::AdvisoryLocks;
-    use crate::transaction::block::{BlockMemory, Modes};
+    use crate::transaction::open::{BlockMemory, Modes};
 
     fn transaction() -> Transaction {
         Transaction::new(Arc::<AdvisoryLocks>::default().of_session(1))

@@ -1,12 +1,12 @@
 //! Transactions: BEGIN, COMMIT and savepoints ([`control`]), the uncommitted reads and writes of an open transaction
 //! ([`block`]), and their validation and storage ([`commit`]).
 
-pub(crate) mod block;
 mod commit;
 mod control;
 mod current;
 mod modes;
 mod new_leg_ids;
+pub(crate) mod open;
 mod store;
 
 pub(crate) use current::{Status, Transaction};

@@ -3,7 +3,7 @@
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Isolation, TransactionModes};
 
-use super::block::Modes;
+use super::open::Modes;
 use crate::read::check_present;
 use crate::session::access::Access;
 

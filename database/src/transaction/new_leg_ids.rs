@@ -5,7 +5,7 @@ use rotabase_queries::error::Result;
 use rotabase_queries::projection::LegIdChanges;
 use rotabase_raft::{Write, WriteError};
 
-use super::block::CommitRequest;
+use super::open::CommitRequest;
 use crate::leg_ids::{self, LegIdSource};
 use crate::read::blocking;
 use crate::session::access::Access;

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_raft::WriteError;
-use rotabase_raft::remote::LEADER_PATIENCE;
+use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
 use tokio::time::Instant;
 
-use super::block::OpenTransaction;
 use super::commit::commit_transaction;
-use crate::database::{Database, settle_later};
-use crate::definitions::{Pending, Storing};
+use super::open::OpenTransaction;
+use crate::database::{Database, schedule_resolve_pending};
+use crate::definitions::{CommitInfo, Pending};
 use crate::session::access::Access;
 use crate::session::catalog::CatalogChanges;
 use crate::session::running;
@@ -53,7 +53,7 @@ async fn store_both(
     let database = access.database.clone();
     let (shared, now) = (database.shared(), access.now());
     let named = access.transaction.name();
-    let storing = Storing {
+    let storing = CommitInfo {
         transaction: named.unwrap_or_else(|| shared.config.random.uuid_v7(now)),
         after: shared.node.applied(),
         now,
@@ -65,7 +65,7 @@ async fn store_both(
     match &stored {
         // The outcome is unknown. A background task resolves the prepared catalog change from the log.
         Err(error) if error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {
-            settle_later(&database);
+            schedule_resolve_pending(&database);
         }
         Ok(()) => conclude(&database, &pending, true).await?,
         Err(_) => drop(conclude(&database, &pending, false).await),
@@ -75,14 +75,14 @@ async fn store_both(
 
 /// Commits the prepared catalog change of a transaction if `is_stored`, and aborts it otherwise.
 async fn conclude(database: &Database, pending: &Pending, is_stored: bool) -> Result<()> {
-    let until = Instant::now() + LEADER_PATIENCE;
+    let until = Instant::now() + LEADER_WAIT_TIMEOUT;
     loop {
         match database.shared().objects.conclude(pending, is_stored) {
             Ok(()) => break,
             Err(_) if Instant::now() < until => tokio::time::sleep(RETRY).await,
             Err(error) => {
                 tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
-                settle_later(database);
+                schedule_resolve_pending(database);
                 return Err(sqlstate::write_error(WriteError::OutcomeUnknown));
             }
         }

@@ -15,7 +15,7 @@ use super::rows::StatementCommands;
 use crate::read::newest_snapshot;
 use crate::session::access::Access;
 use crate::sqlstate;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
 pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
@@ -45,14 +45,14 @@ pub(super) fn assignment_changes(
         if snapshot.rotation(rotation)?.is_none() {
             return Err(missing(AggregateId::Rotation(rotation)));
         }
-        let is_known = snapshot.flown_rotation(registration, rotation)?.is_some();
+        let is_known = snapshot.assigned_rotation(registration, rotation)?.is_some();
         if given.insert((registration, rotation)) && !is_known {
             complete(&mut row, &snapshot)?;
             new.push(row);
             continue;
         }
         if !skips {
-            return Err(sqlstate::flown_already(registration, rotation));
+            return Err(sqlstate::rotation_already_assigned(registration, rotation));
         }
         if let Some(reads) = &reads {
             let id = AggregateId::Airplane(registration);
@@ -115,7 +115,7 @@ fn name_rotation(row: &mut [Option<Datum>], snapshot: &Snapshot) -> Result<()> {
     let id = match snapshot.rotations_named(name, 2)?.as_slice() {
         [] => return Err(missing("(name)", name)),
         [id] => *id,
-        _ => return Err(sqlstate::shared_name(name)),
+        _ => return Err(sqlstate::ambiguous_rotation_name(name)),
     };
     row[ROTATION_ID] = Some(Datum::Uuid(id.0));
     Ok(())
@@ -132,7 +132,7 @@ pub(crate) fn keep_existing_assignment(
     let Some(at) = rotation_id else { return Ok(()) };
     let (Datum::Text(registration), Datum::Uuid(id)) = (&old[0], &new[at]) else { return Ok(()) };
     let Ok(registration) = registration.parse() else { return Ok(()) };
-    if snapshot.flown_rotation(registration, RotationId(*id))?.is_some() {
+    if snapshot.assigned_rotation(registration, RotationId(*id))?.is_some() {
         new[at] = old[at].clone();
     }
     Ok(())

@@ -11,7 +11,7 @@ use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::References;
+use crate::transaction::open::References;
 
 /// Returns the commands that a fully decided write still needs, so that no airplane refers to a rotation that it
 /// removes.

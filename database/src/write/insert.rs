@@ -30,7 +30,7 @@ use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// Executes an INSERT.
 pub(crate) async fn insert(

@@ -1,5 +1,5 @@
 //! Pipelined INSERTs: executions that a client sends without waiting for responses, each in its own transaction. Those
-//! that write to a single aggregate are in flight together ([`rotabase_raft::Node::execute_series`]).
+//! that write to a single aggregate are in flight together ([`rotabase_raft::Node::execute_pipelined`]).
 //!
 //! This applies only if no execution can affect the rows of another: the rows must come from a VALUES list without
 //! volatile functions.
@@ -86,7 +86,7 @@ pub(crate) async fn insert_pipelined(
         rows.push(changes.rows.len());
         series.push((requests, access.metadata()));
     }
-    let outcomes = access.database.node().execute_series(series, COMMAND_DEADLINE).await;
+    let outcomes = access.database.node().execute_pipelined(series, COMMAND_DEADLINE).await;
     let mut results = Vec::with_capacity(outcomes.len());
     for (outcome, rows) in outcomes.into_iter().zip(rows) {
         results.push(match outcome {

@@ -12,8 +12,8 @@ use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::LegIdChanges;
 use rotabase_queries::types::Datum;
-use rotabase_raft::remote::Moves;
-use rotabase_raft::{Computed, Request, Subject, Unstored, Write, WriteError};
+use rotabase_raft::remote::RetryBudget;
+use rotabase_raft::{AttemptError, Computed, Request, Subject, Write, WriteError};
 
 use super::cascade::missing_cascade;
 use super::parts::{OpenWrite, Recomputation};
@@ -27,9 +27,9 @@ use crate::session::bound::BoundStatement;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::References;
+use crate::transaction::open::References;
 
-type AttemptResult = std::result::Result<Execution, Unstored<Schedule, SqlError>>;
+type AttemptResult = std::result::Result<Execution, AttemptError<Schedule, SqlError>>;
 
 /// Executes a write statement in an open write, and commits it after all result rows are computed.
 pub(crate) async fn in_one_write(
@@ -38,17 +38,17 @@ pub(crate) async fn in_one_write(
     parameters: Vec<Datum>,
     statement: &running::Statement,
 ) -> Result<Execution> {
-    let mut moves = Moves::default();
+    let mut moves = RetryBudget::default();
     loop {
         access.parts.open(OpenWrite::new(access.database.node().begin(access.metadata())));
         match decide_parts(access, bound, &parameters, statement, &mut moves).await {
             Ok(execution) => return Ok(execution),
-            Err(Unstored::Late(ids)) => {
+            Err(AttemptError::Late(ids)) => {
                 return recompute(access, bound, statement, ids, &parameters).await;
             }
-            Err(Unstored::Moved(_))
+            Err(AttemptError::Moved(_))
                 if statement.wait(moves.wait(access.database.node())).await? => {}
-            Err(Unstored::Moved(error) | Unstored::Failed(error)) => return Err(error),
+            Err(AttemptError::Moved(error) | AttemptError::Failed(error)) => return Err(error),
         }
     }
 }
@@ -87,17 +87,17 @@ async fn decide_parts(
     bound: &Arc<BoundStatement>,
     parameters: &[Datum],
     statement: &running::Statement,
-    moves: &mut Moves,
+    moves: &mut RetryBudget,
 ) -> AttemptResult {
     let execution = run_all_parts(access, bound, parameters, statement).await;
     let open = access.parts.close();
     if let Some(late) = access.parts.take_recomputation() {
         let before = open.iter().flat_map(|open| &open.decided).map(Request::subject);
-        return Err(Unstored::Late(late.subjects.into_iter().chain(before).collect()));
+        return Err(AttemptError::Late(late.subjects.into_iter().chain(before).collect()));
     }
     let execution = execution.map_err(unstored)?;
     if let Some(mut open) = open {
-        moves.get_on();
+        moves.record_progress();
         let commands = open.decided.iter().filter_map(|it| Some((it.id, it.command.as_ref()?)));
         let references = References::of_commands(commands);
         if references.removes_rotations() {
@@ -120,13 +120,13 @@ async fn check_leg_ids(
     access: &Access,
     open: &mut OpenWrite,
     statement: &running::Statement,
-) -> std::result::Result<(), Unstored<Schedule, SqlError>> {
+) -> std::result::Result<(), AttemptError<Schedule, SqlError>> {
     let mut changes = LegIdChanges::default();
     leg_ids::note_requests(&mut changes, &open.decided);
     let checked = leg_ids::check(&mut open.write, access.database.projections(), changes);
-    statement.wait(checked).await.map_err(Unstored::Failed)?.map_err(|error| {
+    statement.wait(checked).await.map_err(AttemptError::Failed)?.map_err(|error| {
         if leg_ids::is_taken(&error) {
-            return Unstored::Late(open.decided.iter().map(Request::subject).collect());
+            return AttemptError::Late(open.decided.iter().map(Request::subject).collect());
         }
         unstored(sqlstate::write_error(error))
     })
@@ -139,29 +139,29 @@ async fn decide_cascade(
     open: &mut OpenWrite,
     references: &References,
     statement: &running::Statement,
-) -> std::result::Result<(), Unstored<Schedule, SqlError>> {
+) -> std::result::Result<(), AttemptError<Schedule, SqlError>> {
     let requests = missing_cascade(access, references, statement).await.map_err(unstored)?;
     if requests.is_empty() {
         return Ok(());
     }
     open.decided.extend_from_slice(&requests);
     let decided = statement.wait(open.write.decide(requests, COMMAND_DEADLINE)).await;
-    match decided.map_err(Unstored::Failed)? {
+    match decided.map_err(AttemptError::Failed)? {
         Ok(_) => Ok(()),
         Err(WriteError::Conflict | WriteError::Refused { .. }) => {
-            Err(Unstored::Late(open.decided.iter().map(Request::subject).collect()))
+            Err(AttemptError::Late(open.decided.iter().map(Request::subject).collect()))
         }
         Err(error) => Err(unstored(sqlstate::write_error(error))),
     }
 }
 
 /// Classifies a SQL error as a leader change, which can be retried, or as a final failure.
-fn unstored(error: SqlError) -> Unstored<Schedule, SqlError> {
+fn unstored(error: SqlError) -> AttemptError<Schedule, SqlError> {
     // There was no leader, so nothing was stored.
     if error.state == SqlState::CANNOT_CONNECT_NOW {
-        return Unstored::Moved(error);
+        return AttemptError::Moved(error);
     }
-    Unstored::Failed(error)
+    AttemptError::Failed(error)
 }
 
 /// Adapts a statement to the write path's recomputation loop.
@@ -182,9 +182,9 @@ impl Computed<Schedule> for Recomputed<'_> {
 
     async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> AttemptResult {
         let Self { access, bound, statement, parameters } = self;
-        access.visibility.wait_for(after, statement).await.map_err(Unstored::Failed)?;
+        access.visibility.wait_for(after, statement).await.map_err(AttemptError::Failed)?;
         access.parts.open(OpenWrite::holding(write));
-        decide_parts(access, bound, parameters, statement, &mut Moves::default()).await
+        decide_parts(access, bound, parameters, statement, &mut RetryBudget::default()).await
     }
 
     async fn stopped(&self) -> SqlError {

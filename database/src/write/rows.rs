@@ -22,7 +22,7 @@ use crate::leg_ids::LegIdSource;
 use crate::session::access::Access;
 use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::submit_error::SubmitError;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
 #[derive(Debug)]

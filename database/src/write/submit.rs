@@ -18,7 +18,7 @@ use crate::session::access::Access;
 use crate::session::running;
 use crate::session::submit_error::SubmitError;
 use crate::sqlstate;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// The maximum number of commands that a statement in a transaction decides on the connection's task. Larger statements
 /// use a blocking thread.
@@ -92,7 +92,7 @@ pub(crate) async fn send(
     if access.parts.are_open() {
         let (metadata, node) = (access.metadata(), access.database.node());
         access.parts.note_leg_ids(leg_ids);
-        let deciding = access.parts.decide(requests, node, metadata, patience.taken_up);
+        let deciding = access.parts.decide(requests, node, metadata, patience.started);
         return Ok(Box::pin(deciding).await?);
     }
     let Some(mut txn) = access.transaction.lend_open() else {

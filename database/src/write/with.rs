@@ -21,7 +21,7 @@ use crate::session::api::{Execution, ResultRows, RowsTag};
 use crate::session::bind::plan_part;
 use crate::session::bound::BoundStatement;
 use crate::session::running;
-use crate::transaction::block::OpenTransaction;
+use crate::transaction::open::OpenTransaction;
 
 /// The number of a common table expression that has already run, and a plan that returns its rows.
 type MaterializedCte = (usize, Arc<Plan>);

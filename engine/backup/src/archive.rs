@@ -11,7 +11,7 @@ use rotabase_engine::log::{LogArchive, LogRow};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use tokio::runtime::Runtime;
 
-use crate::error::CopyError;
+use crate::error::BackupError;
 use crate::file::{FileName, Frame};
 use crate::location::Location;
 
@@ -43,7 +43,7 @@ pub struct Archive {
 type Frames = BTreeMap<(u16, u64), (Arc<FileName>, Frame)>;
 
 /// The cache key of a frame: its database's index in `databases`, its shard and its first log index.
-type Place = (usize, u16, u64);
+type FrameKey = (usize, u16, u64);
 
 #[derive(Debug, Default)]
 struct State {
@@ -59,31 +59,31 @@ struct State {
 
 #[derive(Clone, Debug)]
 struct Cached {
-    place: Place,
+    place: FrameKey,
     rows: Arc<Vec<LogRow>>,
     bytes: usize,
 }
 
 impl Archive {
     /// Opens the archives of `databases` in a location. They need not exist yet.
-    pub fn open(location: Location, databases: Vec<String>) -> Result<Arc<Self>, CopyError> {
+    pub fn open(location: Location, databases: Vec<String>) -> Result<Arc<Self>, BackupError> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("archive")
             .enable_all()
             .build()
-            .map_err(|error| CopyError::Damaged(format!("could not start a thread: {error}")))?;
+            .map_err(|error| BackupError::Damaged(format!("could not start a thread: {error}")))?;
         let state = Arc::default();
         let archive = Arc::new(Self { location, databases, runtime: Some(runtime), state });
         match archive.refresh() {
             // The database opens during an outage. Reads of archived entries report the error.
-            Ok(_) | Err(CopyError::Storage { .. }) => Ok(archive),
+            Ok(_) | Err(BackupError::Storage { .. }) => Ok(archive),
             Err(error) => Err(error),
         }
     }
 
     /// Reloads the list of files, and returns the end of the database's own archive.
-    pub fn refresh(&self) -> Result<Positions, CopyError> {
+    pub fn refresh(&self) -> Result<Positions, BackupError> {
         let (location, databases) = (self.location.clone(), self.databases.clone());
         let state = Arc::clone(&self.state);
         self.wait_for(async move { load(&location, &databases, &state).await })
@@ -97,10 +97,10 @@ impl Archive {
     /// Runs `work` on the archive's runtime and blocks until it ends. The calling thread runs no tasks meanwhile.
     fn wait_for<T: Send + 'static>(
         &self,
-        work: impl Future<Output = Result<T, CopyError>> + Send + 'static,
-    ) -> Result<T, CopyError> {
+        work: impl Future<Output = Result<T, BackupError>> + Send + 'static,
+    ) -> Result<T, BackupError> {
         if let Some(reason) = self.state.lock().outage.clone() {
-            return Err(CopyError::Storage { place: self.location.name().to_owned(), reason });
+            return Err(BackupError::Storage { place: self.location.name().to_owned(), reason });
         }
         let (done, waiting) = mpsc::sync_channel(1);
         let runtime = self.runtime.as_ref().expect("the thread runs as long as the archive exists");
@@ -108,9 +108,9 @@ impl Archive {
             // Ignore the error if the caller has gone.
             let _ = done.send(work.await);
         });
-        let gone = |_| CopyError::Damaged("the archive thread has stopped".to_owned());
+        let gone = |_| BackupError::Damaged("the archive thread has stopped".to_owned());
         let result = waiting.recv().map_err(gone)?;
-        if let Err(CopyError::Storage { reason, .. }) = &result
+        if let Err(BackupError::Storage { reason, .. }) = &result
             && self.state.lock().outage.replace(reason.clone()).is_none()
         {
             let (location, databases) = (self.location.clone(), self.databases.clone());
@@ -124,7 +124,7 @@ impl Archive {
         &self,
         shard: ShardId,
         index: LogIndex,
-    ) -> Result<Option<Arc<Vec<LogRow>>>, CopyError> {
+    ) -> Result<Option<Arc<Vec<LogRow>>>, BackupError> {
         let (place, file, frame) = {
             let mut state = self.state.lock();
             let Some((database, file, frame)) = state.find(shard, index) else { return Ok(None) };
@@ -154,11 +154,11 @@ impl Archive {
 async fn within<T>(
     timeout: Duration,
     location: &Location,
-    request: impl Future<Output = Result<T, CopyError>>,
-) -> Result<T, CopyError> {
+    request: impl Future<Output = Result<T, BackupError>>,
+) -> Result<T, BackupError> {
     tokio::time::timeout(timeout, request).await.unwrap_or_else(|_| {
         let reason = format!("no response within {} seconds", timeout.as_secs());
-        Err(CopyError::Storage { place: location.name().to_owned(), reason })
+        Err(BackupError::Storage { place: location.name().to_owned(), reason })
     })
 }
 
@@ -167,11 +167,11 @@ async fn load(
     location: &Location,
     databases: &[String],
     state: &Mutex<State>,
-) -> Result<Positions, CopyError> {
+) -> Result<Positions, BackupError> {
     let (mut own, mut all, mut bytes) = (Positions::default(), Vec::new(), 0);
     for database in databases {
         let mut frames = Frames::new();
-        let newest = within(REQUEST_TIMEOUT, location, location.read_newest(database)).await?;
+        let newest = within(REQUEST_TIMEOUT, location, location.read_manifest(database)).await?;
         if let Some((newest, _)) = newest {
             if all.is_empty() {
                 own = newest.positions();
@@ -195,7 +195,7 @@ async fn probe(location: Location, databases: Vec<String>, state: Arc<Mutex<Stat
     loop {
         tokio::time::sleep(PROBE_INTERVAL).await;
         let loaded = load(&location, &databases, &state).await;
-        if !matches!(loaded, Err(CopyError::Storage { .. })) {
+        if !matches!(loaded, Err(BackupError::Storage { .. })) {
             state.lock().outage = None;
             return;
         }
@@ -211,7 +211,7 @@ impl State {
         })
     }
 
-    fn cached_rows(&mut self, place: Place) -> Option<Arc<Vec<LogRow>>> {
+    fn cached_rows(&mut self, place: FrameKey) -> Option<Arc<Vec<LogRow>>> {
         let at = self.cached.iter().position(|cached| cached.place == place)?;
         let cached = self.cached.remove(at)?;
         let rows = Arc::clone(&cached.rows);
@@ -237,7 +237,7 @@ impl LogArchive for Archive {
         range: Range<LogIndex>,
         bytes_max: usize,
     ) -> Result<Vec<LogRow>, StoreError> {
-        let failed = |error: CopyError| StoreError::Io(error.to_string());
+        let failed = |error: BackupError| StoreError::Io(error.to_string());
         let mut rows = self.frame(shard, range.start);
         if !matches!(rows, Ok(Some(_))) {
             // Files may have been added or merged since the last refresh.

@@ -16,12 +16,12 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::error::CopyError;
-use crate::file::{Contents, END_BYTES, FileName, Frame};
+use crate::error::BackupError;
+use crate::file::{END_BYTES, FileName, Frame, TableOfContents};
 use crate::location::Location;
-use crate::progress::Progress;
+use crate::progress::ShardProgress;
 
-const NOTE: &str = "newest.json";
+const MANIFEST_FILE: &str = "newest.json";
 
 /// The maximum number of read attempts when a writer concurrently merges the files being read.
 pub(crate) const READ_ATTEMPTS_MAX: u32 = 10;
@@ -31,7 +31,7 @@ const TAIL_BYTES: u64 = 64 << 10;
 
 /// The manifest of a backup: its newest file and its progress in each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Newest {
+pub(crate) struct Manifest {
     format: u32,
     pub(crate) database: String,
     pub(crate) shards: u16,
@@ -41,21 +41,21 @@ pub(crate) struct Newest {
     /// The time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
     pub(crate) at: Option<i64>,
     /// The progress of each shard, indexed by shard.
-    pub(crate) progress: Vec<Progress>,
+    pub(crate) progress: Vec<ShardProgress>,
     /// Whether every writer so far marks its archives. Earlier releases do not, and they drop this field.
     #[serde(default)]
     pub(crate) marks_archives: bool,
 }
 
-const NOTE_FORMAT: u32 = 1;
+const MANIFEST_FORMAT: u32 = 1;
 
-impl Newest {
+impl Manifest {
     /// Creates the manifest of an empty backup.
     pub(crate) fn of_new(database: &str, shards: u16) -> Self {
-        let progress = vec![Progress::default(); usize::from(shards)];
+        let progress = vec![ShardProgress::default(); usize::from(shards)];
         let database = database.to_owned();
         Self {
-            format: NOTE_FORMAT,
+            format: MANIFEST_FORMAT,
             database,
             shards,
             next_number: 1,
@@ -86,15 +86,16 @@ impl Newest {
         positions
     }
 
-    fn encode(&self) -> Result<Vec<u8>, CopyError> {
+    fn encode(&self) -> Result<Vec<u8>, BackupError> {
         let text =
-            serde_json::to_string(self).map_err(|error| CopyError::Damaged(error.to_string()))?;
+            serde_json::to_string(self).map_err(|error| BackupError::Damaged(error.to_string()))?;
         let hash = hash_of(text.as_bytes());
         Ok(format!("{text}\n{hash}\n").into_bytes())
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, CopyError> {
-        let damaged = |what: &str| CopyError::Damaged(format!("could not read {NOTE}: {what}"));
+    fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
+        let damaged =
+            |what: &str| BackupError::Damaged(format!("could not read {MANIFEST_FILE}: {what}"));
         let text = std::str::from_utf8(bytes).map_err(|error| damaged(&error.to_string()))?;
         let (text, hash) =
             text.trim_end().rsplit_once('\n').ok_or_else(|| damaged("file is too short"))?;
@@ -103,8 +104,8 @@ impl Newest {
         }
         let newest: Self =
             serde_json::from_str(text).map_err(|error| damaged(&error.to_string()))?;
-        if newest.format != NOTE_FORMAT {
-            return Err(CopyError::Newer(newest.format));
+        if newest.format != MANIFEST_FORMAT {
+            return Err(BackupError::Newer(newest.format));
         }
         Ok(newest)
     }
@@ -121,72 +122,72 @@ pub(crate) fn hash_of(bytes: &[u8]) -> String {
 
 /// The object store's version of a manifest, used to replace the manifest conditionally.
 #[derive(Clone, Debug)]
-pub(crate) struct NoteVersion(pub(crate) object_store::UpdateVersion);
+pub(crate) struct ManifestVersion(pub(crate) object_store::UpdateVersion);
 
 impl Location {
-    /// Converts an object store error into a [`CopyError`].
-    pub(crate) fn failed(&self, error: &object_store::Error) -> CopyError {
+    /// Converts an object store error into a [`BackupError`].
+    pub(crate) fn failed(&self, error: &object_store::Error) -> BackupError {
         match error {
-            object_store::Error::NotFound { path, .. } => CopyError::Missing(path.clone()),
+            object_store::Error::NotFound { path, .. } => BackupError::Missing(path.clone()),
             error => {
                 let place = self.name().to_owned();
-                CopyError::Storage { place, reason: error.to_string() }
+                BackupError::Storage { place, reason: error.to_string() }
             }
         }
     }
 
     /// Reads the manifest of a database's backup, if one exists.
-    pub(crate) async fn read_newest(
+    pub(crate) async fn read_manifest(
         &self,
         database: &str,
-    ) -> Result<Option<(Newest, NoteVersion)>, CopyError> {
-        let got = match self.store().get(&path(database, NOTE)).await {
+    ) -> Result<Option<(Manifest, ManifestVersion)>, BackupError> {
+        let got = match self.store().get(&path(database, MANIFEST_FILE)).await {
             Ok(got) => got,
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
             Err(error) => return Err(self.failed(&error)),
         };
         let (e_tag, version) = (got.meta.e_tag.clone(), got.meta.version.clone());
         let bytes = got.bytes().await.map_err(|error| self.failed(&error))?;
-        let version = NoteVersion(object_store::UpdateVersion { e_tag, version });
-        Ok(Some((Newest::decode(&bytes)?, version)))
+        let version = ManifestVersion(object_store::UpdateVersion { e_tag, version });
+        Ok(Some((Manifest::decode(&bytes)?, version)))
     }
 
     /// Replaces the manifest, unless another writer has replaced it since `before` was read.
-    pub(crate) async fn write_newest(
+    pub(crate) async fn write_manifest(
         &self,
-        newest: &Newest,
-        before: Option<&NoteVersion>,
-    ) -> Result<NoteVersion, CopyError> {
+        newest: &Manifest,
+        before: Option<&ManifestVersion>,
+    ) -> Result<ManifestVersion, BackupError> {
         use object_store::PutMode;
         let payload = newest.encode()?;
-        let note = path(&newest.database, NOTE);
+        let note = path(&newest.database, MANIFEST_FILE);
         // A directory is protected by a lock file instead of conditional writes.
         let mode = match before {
             _ if self.is_directory() => PutMode::Overwrite,
-            Some(NoteVersion(version)) => PutMode::Update(version.clone()),
+            Some(ManifestVersion(version)) => PutMode::Update(version.clone()),
             None => PutMode::Create,
         };
         match self.store().put_opts(&note, payload.into(), mode.into()).await {
-            Ok(put) => Ok(NoteVersion(put.into())),
+            Ok(put) => Ok(ManifestVersion(put.into())),
             Err(
                 object_store::Error::Precondition { .. }
                 | object_store::Error::AlreadyExists { .. },
-            ) => match self.read_newest(&newest.database).await? {
+            ) => match self.read_manifest(&newest.database).await? {
                 // The client retries a request whose response was lost, and then conflicts with its own write.
                 Some((stored, version)) if stored == *newest => Ok(version),
-                _ => Err(CopyError::Busy(self.name().to_owned())),
+                _ => Err(BackupError::Busy(self.name().to_owned())),
             },
             Err(error) => Err(self.failed(&error)),
         }
     }
 
     /// Reads the manifests of all backups in this location, ordered by their end time.
-    pub(crate) async fn all_newest(&self) -> Result<Vec<Newest>, CopyError> {
+    pub(crate) async fn all_manifests(&self) -> Result<Vec<Manifest>, BackupError> {
         let listed = self.store().list_with_delimiter(None).await;
         let listed = listed.map_err(|error| self.failed(&error))?;
         let mut all = Vec::new();
         for folder in listed.common_prefixes {
-            if let Some((newest, _)) = self.read_newest(folder.as_ref()).await? {
+            if let Some((newest, _)) = self.read_manifest(folder.as_ref()).await? {
                 all.push(newest);
             }
         }
@@ -199,13 +200,13 @@ impl Location {
         &self,
         database: &str,
         file: &FileName,
-    ) -> Result<(Contents, Bytes), CopyError> {
+    ) -> Result<(TableOfContents, Bytes), BackupError> {
         let bytes = self.download(&path(database, &file.name), file.bytes).await?;
         if hash_of(&bytes) != file.hash {
             let name = &file.name;
-            return Err(CopyError::Damaged(format!("file \"{name}\" is corrupt: hash mismatch")));
+            return Err(BackupError::Damaged(format!("file \"{name}\" is corrupt: hash mismatch")));
         }
-        let contents = Contents::read(&bytes).map_err(|error| error.in_file(&file.name))?;
+        let contents = TableOfContents::read(&bytes).map_err(|error| error.in_file(&file.name))?;
         Ok((contents, bytes))
     }
 
@@ -214,15 +215,16 @@ impl Location {
         &self,
         database: &str,
         file: &FileName,
-    ) -> Result<Contents, CopyError> {
+    ) -> Result<TableOfContents, BackupError> {
         let mut tail = self.read_tail(database, file, TAIL_BYTES).await?;
         let end = tail.len().saturating_sub(END_BYTES);
-        let wanted = Contents::length(&tail[end..]).map_err(|error| error.in_file(&file.name))?;
+        let wanted =
+            TableOfContents::length(&tail[end..]).map_err(|error| error.in_file(&file.name))?;
         let wanted = u64::try_from(wanted + END_BYTES).expect("the value fits 64 bits");
         if wanted > TAIL_BYTES {
             tail = self.read_tail(database, file, wanted).await?;
         }
-        Contents::read(&tail).map_err(|error| error.in_file(&file.name))
+        TableOfContents::read(&tail).map_err(|error| error.in_file(&file.name))
     }
 
     async fn read_tail(
@@ -230,7 +232,7 @@ impl Location {
         database: &str,
         file: &FileName,
         bytes: u64,
-    ) -> Result<Bytes, CopyError> {
+    ) -> Result<Bytes, BackupError> {
         let range = file.bytes.saturating_sub(bytes)..file.bytes;
         let read = self.store().get_range(&path(database, &file.name), range).await;
         read.map_err(|error| self.failed(&error))
@@ -242,7 +244,7 @@ impl Location {
         database: &str,
         file: &FileName,
         frame: &Frame,
-    ) -> Result<Bytes, CopyError> {
+    ) -> Result<Bytes, BackupError> {
         let read = self.store().get_range(&path(database, &file.name), frame.place()).await;
         read.map_err(|error| self.failed(&error))
     }
@@ -251,12 +253,12 @@ impl Location {
     /// files of a later manifest.
     pub(crate) async fn chain(
         &self,
-        newest: &Newest,
-    ) -> Result<Vec<(FileName, Contents)>, CopyError> {
+        newest: &Manifest,
+    ) -> Result<Vec<(FileName, TableOfContents)>, BackupError> {
         let mut chain = self.exact_chain(newest).await;
         for _ in 1..READ_ATTEMPTS_MAX {
-            let Err(CopyError::Missing(_)) = chain else { break };
-            match self.read_newest(&newest.database).await? {
+            let Err(BackupError::Missing(_)) = chain else { break };
+            match self.read_manifest(&newest.database).await? {
                 Some((later, _)) if later != *newest && !later.is_deleted() => {
                     chain = self.exact_chain(&later).await;
                 }
@@ -269,14 +271,14 @@ impl Location {
     /// The files that a manifest references, oldest first, with their contents.
     pub(crate) async fn exact_chain(
         &self,
-        newest: &Newest,
-    ) -> Result<Vec<(FileName, Contents)>, CopyError> {
+        newest: &Manifest,
+    ) -> Result<Vec<(FileName, TableOfContents)>, BackupError> {
         let mut chain = Vec::new();
         let mut next = newest.file.clone();
         while let Some(file) = next.take() {
             let contents = self.read_contents(&newest.database, &file).await?;
             if contents.database != newest.database {
-                return Err(CopyError::Damaged(format!(
+                return Err(BackupError::Damaged(format!(
                     "file \"{}\" belongs to another backup",
                     file.name
                 )));

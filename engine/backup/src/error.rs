@@ -4,7 +4,7 @@ use rotabase_engine::db::StoreError;
 
 /// An error while reading or writing a backup.
 #[derive(Debug, thiserror::Error)]
-pub enum CopyError {
+pub enum BackupError {
     /// The storage failed or rejected a request.
     #[error("\"{place}\": {reason}")]
     Storage {
@@ -58,7 +58,7 @@ pub enum CopyError {
     Store(#[from] StoreError),
 }
 
-impl CopyError {
+impl BackupError {
     /// Adds the file name to a corruption error.
     pub(crate) fn in_file(self, name: &str) -> Self {
         match self {

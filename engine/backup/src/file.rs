@@ -18,7 +18,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::{Reader, write_bytes, write_unsigned};
 use serde::{Deserialize, Serialize};
 
-use crate::error::CopyError;
+use crate::error::BackupError;
 
 /// The version of the file format.
 const FORMAT: u32 = 1;
@@ -50,7 +50,7 @@ pub(crate) struct FileName {
 
 /// The table of contents of a data file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Contents {
+pub(crate) struct TableOfContents {
     format: u32,
     /// The cluster ID of the backed-up database.
     pub(crate) database: String,
@@ -96,9 +96,9 @@ impl Frame {
     }
 
     /// Verifies and decodes the frame's entries from its bytes.
-    pub(crate) fn read(&self, bytes: &[u8]) -> Result<Vec<LogRow>, CopyError> {
+    pub(crate) fn read(&self, bytes: &[u8]) -> Result<Vec<LogRow>, BackupError> {
         let damaged =
-            |what: String| CopyError::Damaged(format!("frame of shard {}: {what}", self.shard));
+            |what: String| BackupError::Damaged(format!("frame of shard {}: {what}", self.shard));
         if crc32c::crc32c(bytes) != self.checksum {
             return Err(damaged("checksum mismatch".to_owned()));
         }
@@ -148,7 +148,7 @@ fn write_row(row: &LogRow, out: &mut Vec<u8>) {
 
 /// One shard's buffered entries that are not yet compressed into a frame.
 #[derive(Debug, Default)]
-struct Waiting {
+struct FrameBuffer {
     first: u64,
     rows: u64,
     raw: Vec<u8>,
@@ -160,7 +160,7 @@ pub(crate) struct FileBuilder {
     bytes: Vec<u8>,
     frames: Vec<Frame>,
     catalogs: Vec<Catalog>,
-    waiting: BTreeMap<u16, Waiting>,
+    waiting: BTreeMap<u16, FrameBuffer>,
     waiting_bytes: usize,
 }
 
@@ -176,7 +176,7 @@ impl FileBuilder {
     }
 
     /// Appends an entry, which must directly follow the shard's previous one.
-    pub(crate) fn push(&mut self, shard: ShardId, row: &LogRow) -> Result<(), CopyError> {
+    pub(crate) fn push(&mut self, shard: ShardId, row: &LogRow) -> Result<(), BackupError> {
         let waiting = self.waiting.entry(shard.0).or_default();
         if waiting.rows == 0 {
             waiting.first = row.index.0;
@@ -203,7 +203,11 @@ impl FileBuilder {
     }
 
     /// Appends the contents of another file. Copies its frames unchanged, except for small ones.
-    pub(crate) fn append(&mut self, contents: &Contents, file: &[u8]) -> Result<(), CopyError> {
+    pub(crate) fn append(
+        &mut self,
+        contents: &TableOfContents,
+        file: &[u8],
+    ) -> Result<(), BackupError> {
         for frame in &contents.frames {
             let bytes = slice(file, frame.place())?;
             if frame.bytes < SMALL_FRAME_BYTES {
@@ -219,16 +223,18 @@ impl FileBuilder {
         Ok(())
     }
 
-    fn close_frames(&mut self) -> Result<(), CopyError> {
+    fn close_frames(&mut self) -> Result<(), BackupError> {
         let shards: Vec<u16> = self.waiting.keys().copied().collect();
         shards.into_iter().try_for_each(|shard| self.close_frame(shard))
     }
 
-    fn close_frame(&mut self, shard: u16) -> Result<(), CopyError> {
-        let Some(Waiting { first, rows, raw }) = self.waiting.remove(&shard) else { return Ok(()) };
+    fn close_frame(&mut self, shard: u16) -> Result<(), BackupError> {
+        let Some(FrameBuffer { first, rows, raw }) = self.waiting.remove(&shard) else {
+            return Ok(());
+        };
         self.waiting_bytes -= raw.len();
         let packed = zstd::encode_all(raw.as_slice(), COMPRESSION_LEVEL)
-            .map_err(|error| CopyError::Damaged(error.to_string()))?;
+            .map_err(|error| BackupError::Damaged(error.to_string()))?;
         let checksum = crc32c::crc32c(&packed);
         self.place(Frame { shard, first, rows, offset: 0, bytes: 0, checksum }, &packed);
         Ok(())
@@ -250,16 +256,17 @@ impl FileBuilder {
         database: &str,
         shards: u16,
         previous: Option<FileName>,
-    ) -> Result<(Contents, Vec<u8>), CopyError> {
+    ) -> Result<(TableOfContents, Vec<u8>), BackupError> {
         self.close_frames()?;
         let Self { mut bytes, frames, catalogs, .. } = self;
         if bytes.is_empty() {
             bytes.extend_from_slice(&MAGIC);
         }
         let database = database.to_owned();
-        let contents = Contents { format: FORMAT, database, shards, previous, frames, catalogs };
-        let text =
-            serde_json::to_vec(&contents).map_err(|error| CopyError::Damaged(error.to_string()))?;
+        let contents =
+            TableOfContents { format: FORMAT, database, shards, previous, frames, catalogs };
+        let text = serde_json::to_vec(&contents)
+            .map_err(|error| BackupError::Damaged(error.to_string()))?;
         let length = u32::try_from(text.len()).expect("the table of contents has a bounded length");
         bytes.extend_from_slice(&text);
         bytes.extend_from_slice(&length.to_be_bytes());
@@ -270,16 +277,16 @@ impl FileBuilder {
 }
 
 /// Returns a byte range of an in-memory file, or a corruption error if it is out of bounds.
-pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], CopyError> {
+pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], BackupError> {
     let at = |offset: u64| usize::try_from(offset).unwrap_or(usize::MAX);
     file.get(at(place.start)..at(place.end))
-        .ok_or_else(|| CopyError::Damaged("a frame extends past the end of the file".to_owned()))
+        .ok_or_else(|| BackupError::Damaged("a frame extends past the end of the file".to_owned()))
 }
 
-impl Contents {
+impl TableOfContents {
     /// Returns the length of the table of contents, given the last [`END_BYTES`] of a file.
-    pub(crate) fn length(end: &[u8]) -> Result<usize, CopyError> {
-        let damaged = || CopyError::Damaged("invalid backup file trailer".to_owned());
+    pub(crate) fn length(end: &[u8]) -> Result<usize, BackupError> {
+        let damaged = || BackupError::Damaged("invalid backup file trailer".to_owned());
         let end: &[u8; END_BYTES] = end.try_into().map_err(|_| damaged())?;
         let [a, b, c, d, _, _, _, _, magic @ ..] = end;
         if magic != &MAGIC {
@@ -289,9 +296,9 @@ impl Contents {
     }
 
     /// Parses the table of contents from the end of a file. `tail` must contain all of it and the footer.
-    pub(crate) fn read(tail: &[u8]) -> Result<Self, CopyError> {
+    pub(crate) fn read(tail: &[u8]) -> Result<Self, BackupError> {
         let damaged = |what: &str| {
-            CopyError::Damaged(format!("could not read the table of contents: {what}"))
+            BackupError::Damaged(format!("could not read the table of contents: {what}"))
         };
         let start =
             tail.len().checked_sub(END_BYTES).ok_or_else(|| damaged("file is too short"))?;
@@ -305,7 +312,7 @@ impl Contents {
         let contents: Self =
             serde_json::from_slice(text).map_err(|error| damaged(&error.to_string()))?;
         if contents.format != FORMAT {
-            return Err(CopyError::Newer(contents.format));
+            return Err(BackupError::Newer(contents.format));
         }
         Ok(contents)
     }
@@ -321,7 +328,7 @@ mod tests {
         LogRow { index: LogIndex(index), leader, kind: RowKind::Events, payload }
     }
 
-    fn rows_of(contents: &Contents, file: &[u8]) -> Vec<(u16, LogRow)> {
+    fn rows_of(contents: &TableOfContents, file: &[u8]) -> Vec<(u16, LogRow)> {
         let read = |frame: &Frame| {
             let rows = frame.read(slice(file, frame.place()).unwrap()).unwrap();
             rows.into_iter().map(|row| (frame.shard, row)).collect::<Vec<_>>()
@@ -337,7 +344,7 @@ mod tests {
         older.push(ShardId(0), &row(5, &long)).unwrap();
         older.push_catalog(Catalog { at: 1, text: "{}".to_owned() });
         let (contents, file) = older.finish("d", 3, None).unwrap();
-        assert_eq!(Contents::read(&file).unwrap(), contents);
+        assert_eq!(TableOfContents::read(&file).unwrap(), contents);
         let mut merged = FileBuilder::default();
         merged.append(&contents, &file).unwrap();
         merged.push(ShardId(2), &row(1, b"b")).unwrap();
@@ -356,11 +363,11 @@ mod tests {
         for at in MAGIC.len()..file.len() {
             let mut changed = file.clone();
             changed[at] ^= 1;
-            let found = Contents::read(&changed).and_then(|contents| {
+            let found = TableOfContents::read(&changed).and_then(|contents| {
                 contents.frames[0].read(slice(&changed, contents.frames[0].place())?).map(|_| ())
             });
             assert!(found.is_err(), "byte {at}");
         }
-        assert!(Contents::read(&file[..file.len() - 1]).is_err());
+        assert!(TableOfContents::read(&file[..file.len() - 1]).is_err());
     }
 }

@@ -11,7 +11,7 @@ use object_store::prefix::PrefixStore;
 use object_store::{ObjectStore, ObjectStoreScheme, parse_url_opts};
 use tokio_rustls::rustls::crypto::ring;
 
-use crate::error::CopyError;
+use crate::error::BackupError;
 
 /// The file that a writer locks to get exclusive access to a directory.
 const LOCK_FILE: &str = "lock";
@@ -112,14 +112,14 @@ impl Location {
 
     /// Locks a directory against other writers until the returned file is closed. Returns `None` for an object store,
     /// which uses conditional writes instead.
-    pub(crate) fn lock(&self) -> Result<Option<File>, CopyError> {
+    pub(crate) fn lock(&self) -> Result<Option<File>, BackupError> {
         let Some(directory) = &self.directory else { return Ok(None) };
-        let failed = |reason: String| CopyError::Storage { place: self.name.clone(), reason };
+        let failed = |reason: String| BackupError::Storage { place: self.name.clone(), reason };
         let file =
             File::create(directory.join(LOCK_FILE)).map_err(|error| failed(error.to_string()))?;
         match file.try_lock() {
             Ok(()) => Ok(Some(file)),
-            Err(TryLockError::WouldBlock) => Err(CopyError::Busy(self.name.clone())),
+            Err(TryLockError::WouldBlock) => Err(BackupError::Busy(self.name.clone())),
             Err(TryLockError::Error(error)) => Err(failed(error.to_string())),
         }
     }

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::entry::{EntryReader, Step};
+use rotabase_engine::entry::{CommitStep, EntryReader};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{Leader, LogRow, RowKind};
 use serde::{Deserialize, Serialize};
 
-use crate::error::CopyError;
+use crate::error::BackupError;
 
 /// The progress of a backup in one shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub(crate) struct ShardProgress {
     /// The index of the next log entry.
     pub(crate) next: u64,
     /// The Raft term of the last entry. `node` is the leader that proposed it.
@@ -30,14 +30,14 @@ pub(crate) struct Progress {
 
 /// The classification of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Seen {
+pub(crate) enum EntryClass {
     /// The entry has no events, or is void because its sequence number shows that a predecessor was lost.
     Nothing,
     /// A valid event entry, with its timestamp and its step in two-phase commit.
-    Entry(Timestamp, Step),
+    Entry(Timestamp, CommitStep),
 }
 
-impl Progress {
+impl ShardProgress {
     /// Whether `row` has the same index and leader as the last entry.
     pub(crate) fn is_last(&self, row: &LogRow) -> bool {
         row.index.0 + 1 == self.next && row.leader == Leader { term: self.term, node: self.node }
@@ -49,30 +49,30 @@ impl Progress {
     }
 
     /// Advances past the next log entry and classifies it.
-    pub(crate) fn take(&mut self, row: &LogRow) -> Result<Seen, CopyError> {
+    pub(crate) fn take(&mut self, row: &LogRow) -> Result<EntryClass, BackupError> {
         assert!(row.index.0 == self.next, "log entries are consecutive");
         self.next += 1;
         (self.term, self.node) = (row.leader.term, row.leader.node);
         if row.kind != RowKind::Events {
-            return Ok(Seen::Nothing);
+            return Ok(EntryClass::Nothing);
         }
         let entry = EntryReader::new(row.payload.clone())
-            .map_err(|error| CopyError::Damaged(format!("log entry {}: {error}", row.index.0)))?;
+            .map_err(|error| BackupError::Damaged(format!("log entry {}: {error}", row.index.0)))?;
         if entry.sequence() != self.entries {
-            return Ok(Seen::Nothing);
+            return Ok(EntryClass::Nothing);
         }
         self.entries += 1;
         self.latest = self.latest.max(entry.timestamp().0);
         let held = u64::try_from(entry.len()).expect("an entry has a bounded number of events");
         match entry.step() {
-            Step::Events | Step::Decision { commit: true, .. } => self.events += held,
-            Step::Decision { .. } => {}
-            Step::Prepare { .. } => drop(self.prepared.insert(row.index.0, held)),
-            Step::Outcome { commit, prepared, .. } => {
+            CommitStep::Events | CommitStep::Decision { commit: true, .. } => self.events += held,
+            CommitStep::Decision { .. } => {}
+            CommitStep::Prepare { .. } => drop(self.prepared.insert(row.index.0, held)),
+            CommitStep::Outcome { commit, prepared, .. } => {
                 let held = self.prepared.remove(&prepared.0).unwrap_or(0);
                 self.events += if *commit { held } else { 0 };
             }
         }
-        Ok(Seen::Entry(entry.timestamp(), entry.step().clone()))
+        Ok(EntryClass::Entry(entry.timestamp(), entry.step().clone()))
     }
 }

@@ -2,21 +2,21 @@
 
 use bytes::Bytes;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::{Attempt, Entry, Step, restamp};
+use rotabase_engine::entry::{Attempt, CommitStep, Entry, restamp};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::{Position, Positions, ShardId};
 
-use crate::copy::Copy;
-use crate::error::CopyError;
-use crate::progress::{Progress, Seen};
-use crate::selection::{Selection, Survey, Until};
+use crate::error::BackupError;
+use crate::progress::{EntryClass, ShardProgress};
+use crate::reader::Backup;
+use crate::selection::{RecoveryTarget, Selection, Survey};
 
 /// The parameters of a restore.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct RestoreTarget {
     /// The recovery target.
-    pub until: Until,
+    pub until: RecoveryTarget,
     /// An upper bound for timestamps, in microseconds since 2000-01-01 UTC. Later timestamps are moved back to it,
     /// which repairs a log written while a clock was ahead.
     pub latest_time: Option<i64>,
@@ -24,7 +24,7 @@ pub struct Wanted {
 
 /// The result of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoreSummary {
     /// The number of committed events.
     pub events: u64,
     /// The latest timestamp in the restored log, in microseconds since 2000-01-01 UTC.
@@ -37,18 +37,18 @@ pub struct Restored {
 #[derive(Debug, Default)]
 struct Rewritten {
     /// The progress in the backup's log.
-    before: Progress,
+    before: ShardProgress,
     /// The progress in the restored log.
-    after: Progress,
+    after: ShardProgress,
 }
 
-impl Copy {
+impl Backup {
     /// Passes the log entries of the restored database to `write`, in order within each shard.
     pub async fn restore(
         &self,
-        wanted: &Wanted,
+        wanted: &RestoreTarget,
         mut write: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), StoreError>,
-    ) -> Result<Restored, CopyError> {
+    ) -> Result<RestoreSummary, BackupError> {
         self.refuse_beyond_end(&wanted.until)?;
         let selection = self.survey(wanted).await?.select();
         let mut shards: Vec<Rewritten> = (0..self.shards()).map(|_| Rewritten::default()).collect();
@@ -66,28 +66,30 @@ impl Copy {
         let latest = shards.iter().map(|shard| shard.after.latest).max().filter(|it| *it > 0);
         let last = latest.map(|latest| Timestamp(latest).microseconds());
         let events = shards.iter().map(|shard| shard.after.events).sum();
-        Ok(Restored { events, last, catalog: self.catalog_at(&wanted.until, last) })
+        Ok(RestoreSummary { events, last, catalog: self.catalog_at(&wanted.until, last) })
     }
 
-    fn refuse_beyond_end(&self, until: &Until) -> Result<(), CopyError> {
-        let out_of_reach = |reason: &str| Err(CopyError::OutOfReach(reason.to_owned()));
+    fn refuse_beyond_end(&self, until: &RecoveryTarget) -> Result<(), BackupError> {
+        let out_of_reach = |reason: &str| Err(BackupError::OutOfReach(reason.to_owned()));
         match until {
-            Until::Instant(at) if self.at().is_none_or(|end| *at > end) => {
+            RecoveryTarget::Instant(at) if self.at().is_none_or(|end| *at > end) => {
                 out_of_reach("the backup ends before the requested time")
             }
-            Until::Position(positions) if !self.positions().covers(&whole(positions)) => {
+            RecoveryTarget::Position(positions) if !self.positions().covers(&whole(positions)) => {
                 out_of_reach("the backup ends before the requested position")
             }
             _ => Ok(()),
         }
     }
 
-    async fn survey(&self, wanted: &Wanted) -> Result<Survey, CopyError> {
+    async fn survey(&self, wanted: &RestoreTarget) -> Result<Survey, BackupError> {
         let mut survey = Survey::new(wanted.until.clone(), self.ends(), wanted.latest_time);
-        let mut shards = vec![Progress::default(); usize::from(self.shards())];
+        let mut shards = vec![ShardProgress::default(); usize::from(self.shards())];
         self.each(|shard, rows| {
             for row in rows {
-                if let Seen::Entry(timestamp, step) = shards[usize::from(shard.0)].take(&row)? {
+                if let EntryClass::Entry(timestamp, step) =
+                    shards[usize::from(shard.0)].take(&row)?
+                {
                     survey.see(shard, row.index.0, timestamp, step);
                 }
             }
@@ -98,11 +100,11 @@ impl Copy {
     }
 
     /// Returns the roles and views at the recovery target, or the oldest stored version if all are later.
-    fn catalog_at(&self, until: &Until, last: Option<i64>) -> Option<String> {
+    fn catalog_at(&self, until: &RecoveryTarget, last: Option<i64>) -> Option<String> {
         let at = match until {
-            Until::End => i64::MAX,
-            Until::Instant(at) => *at,
-            Until::Position(_) => last.unwrap_or(i64::MAX),
+            RecoveryTarget::End => i64::MAX,
+            RecoveryTarget::Instant(at) => *at,
+            RecoveryTarget::Position(_) => last.unwrap_or(i64::MAX),
         };
         let known = self.catalogs().rev().find(|catalog| catalog.at <= at);
         known.or_else(|| self.catalogs().next()).map(|catalog| catalog.text.clone())
@@ -125,20 +127,21 @@ impl Rewritten {
         shard: ShardId,
         row: LogRow,
         selection: &Selection,
-    ) -> Result<LogRow, CopyError> {
+    ) -> Result<LogRow, BackupError> {
         let seen = self.before.take(&row)?;
         if row.kind != RowKind::Events {
             return Ok(row);
         }
-        let Seen::Entry(timestamp, step) = seen else { return Ok(empty(row)) };
+        let EntryClass::Entry(timestamp, step) = seen else { return Ok(empty(row)) };
         if !selection.takes(shard, row.index.0, timestamp, &step) {
             return Ok(empty(row));
         }
         let damaged = |error: &dyn std::fmt::Display| {
-            CopyError::Damaged(format!("log entry {} of shard {shard}: {error}", row.index.0))
+            BackupError::Damaged(format!("log entry {} of shard {shard}: {error}", row.index.0))
         };
         let mut payload = row.payload.clone();
-        if let (Some(events), Step::Events) = (selection.covered_events(shard, row.index.0), &step)
+        if let (Some(events), CommitStep::Events) =
+            (selection.covered_events(shard, row.index.0), &step)
         {
             payload = beginning(payload, events).map_err(|error| damaged(&error))?;
         }
@@ -160,7 +163,7 @@ fn empty(row: LogRow) -> LogRow {
 
 /// Truncates an entry to its first `events` events, plus the rest of the last event's transaction.
 fn beginning(payload: Bytes, events: usize) -> Result<Bytes, String> {
-    let entry = Entry::decode_row(payload.clone()).map_err(|error| error.to_string())?;
+    let entry = Entry::decode_verified(payload.clone()).map_err(|error| error.to_string())?;
     let transaction = |number: usize| {
         let metadata = usize::from(entry.events.at(number).metadata);
         entry.metadata.get(metadata).and_then(|metadata| metadata.transaction)

@@ -13,8 +13,8 @@ use futures::TryStreamExt as _;
 use object_store::path::Path;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 
-use crate::chain::{Newest, READ_ATTEMPTS_MAX, path};
-use crate::error::CopyError;
+use crate::chain::{Manifest, READ_ATTEMPTS_MAX, path};
+use crate::error::BackupError;
 use crate::file::FileName;
 use crate::location::Location;
 
@@ -35,7 +35,7 @@ pub struct Removed {
 impl Location {
     /// Deletes the files that were merged into the newest file, from `before` back to the first one that is still
     /// referenced. After a failure, [`Location::keep_since`] deletes the rest.
-    pub(crate) async fn remove_merged(&self, newest: &Newest, before: Option<FileName>) {
+    pub(crate) async fn remove_merged(&self, newest: &Manifest, before: Option<FileName>) {
         let Some(file) = &newest.file else { return };
         let Ok(contents) = self.read_contents(&newest.database, file).await else { return };
         let mut next = before;
@@ -51,7 +51,7 @@ impl Location {
 
     /// Protects the files of a database from deletion. A node must call this before it reads the manifest to decide
     /// which local log entries to drop.
-    pub async fn mark_as_archive(&self, database: &str) -> Result<(), CopyError> {
+    pub async fn mark_as_archive(&self, database: &str) -> Result<(), BackupError> {
         if self.is_archive(database).await? {
             return Ok(());
         }
@@ -59,7 +59,7 @@ impl Location {
         self.upload(&path(database, ARCHIVE_MARKER), text.into()).await
     }
 
-    async fn is_archive(&self, database: &str) -> Result<bool, CopyError> {
+    async fn is_archive(&self, database: &str) -> Result<bool, BackupError> {
         match self.store().head(&path(database, ARCHIVE_MARKER)).await {
             Ok(_) => Ok(true),
             Err(object_store::Error::NotFound { .. }) => Ok(false),
@@ -69,9 +69,9 @@ impl Location {
 
     /// Deletes the files that no backup references or can come to reference. The age of a backup does not show that its
     /// database is retired, so only [`Location::delete_backup`] deletes entire backups.
-    pub async fn keep_since(&self, _since: i64) -> Result<Removed, CopyError> {
+    pub async fn keep_since(&self, _since: i64) -> Result<Removed, BackupError> {
         let mut removed = Removed::default();
-        for manifest in self.all_newest().await? {
+        for manifest in self.all_manifests().await? {
             self.remove_unreferenced(&manifest.database, &mut removed).await?;
         }
         Ok(removed)
@@ -79,20 +79,21 @@ impl Location {
 
     /// Deletes the backup of a retired database. Fails unless the backup ends before `since`, another backup ends later,
     /// and no node uses it as a log archive.
-    pub async fn delete_backup(&self, database: &str, since: i64) -> Result<Removed, CopyError> {
+    pub async fn delete_backup(&self, database: &str, since: i64) -> Result<Removed, BackupError> {
         let _lock = self.lock()?;
-        let found = self.read_newest(database).await?;
-        let (manifest, version) = found.ok_or_else(|| CopyError::Empty(self.name().to_owned()))?;
+        let found = self.read_manifest(database).await?;
+        let (manifest, version) =
+            found.ok_or_else(|| BackupError::Empty(self.name().to_owned()))?;
         if !manifest.is_deleted() {
-            let needed = |reason| CopyError::Needed { database: database.to_owned(), reason };
+            let needed = |reason| BackupError::Needed { database: database.to_owned(), reason };
             if let Some(reason) = self.reason_to_keep(&manifest, since).await? {
                 return Err(needed(reason));
             }
-            let mut empty = Newest::of_new(database, manifest.shards);
+            let mut empty = Manifest::of_new(database, manifest.shards);
             empty.next_number = manifest.next_number;
-            let version = self.write_newest(&empty, Some(&version)).await?;
+            let version = self.write_manifest(&empty, Some(&version)).await?;
             if self.is_archive(database).await? {
-                self.write_newest(&manifest, Some(&version)).await?;
+                self.write_manifest(&manifest, Some(&version)).await?;
                 return Err(needed("it has just become a log archive"));
             }
         }
@@ -103,9 +104,9 @@ impl Location {
 
     async fn reason_to_keep(
         &self,
-        manifest: &Newest,
+        manifest: &Manifest,
         since: i64,
-    ) -> Result<Option<&'static str>, CopyError> {
+    ) -> Result<Option<&'static str>, BackupError> {
         Ok(if self.is_archive(&manifest.database).await? {
             Some("it is a log archive")
         } else if !manifest.marks_archives {
@@ -123,7 +124,7 @@ impl Location {
         &self,
         database: &str,
         removed: &mut Removed,
-    ) -> Result<(), CopyError> {
+    ) -> Result<(), BackupError> {
         let Some((manifest, referenced)) = self.referenced_files(database).await? else {
             return Ok(());
         };
@@ -153,13 +154,13 @@ impl Location {
     async fn referenced_files(
         &self,
         database: &str,
-    ) -> Result<Option<(Newest, BTreeSet<Path>)>, CopyError> {
+    ) -> Result<Option<(Manifest, BTreeSet<Path>)>, BackupError> {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            let Some((manifest, _)) = self.read_newest(database).await? else { return Ok(None) };
+            let Some((manifest, _)) = self.read_manifest(database).await? else { return Ok(None) };
             match self.exact_chain(&manifest).await {
-                Err(CopyError::Missing(_)) if attempts < READ_ATTEMPTS_MAX => {}
+                Err(BackupError::Missing(_)) if attempts < READ_ATTEMPTS_MAX => {}
                 chain => {
                     let files = chain?.into_iter().map(|(file, _)| path(database, &file.name));
                     return Ok(Some((manifest, files.collect())));

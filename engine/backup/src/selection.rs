@@ -6,13 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::entry::{Attempt, Parts, Step};
+use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, Positions, ShardId};
 
 /// The recovery target of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Until {
+pub enum RecoveryTarget {
     /// The end of the backup.
     #[default]
     End,
@@ -24,20 +24,20 @@ pub enum Until {
 
 /// A two-phase commit step and its location in the log.
 #[derive(Clone, Debug)]
-struct Stepped {
+struct LoggedStep {
     shard: u16,
     index: u64,
     timestamp: u64,
-    step: Step,
+    step: CommitStep,
 }
 
 /// The facts collected in the first pass over all entries.
 #[derive(Debug)]
 pub(crate) struct Survey {
-    until: Until,
+    until: RecoveryTarget,
     /// The index after the last available entry of each shard.
     ends: Vec<u64>,
-    steps: Vec<Stepped>,
+    steps: Vec<LoggedStep>,
     /// The latest timestamp that the target position covers in the shards that it lists.
     latest_named: u64,
     /// The upper bound for timestamps, in microseconds.
@@ -57,13 +57,19 @@ fn end_of(microseconds: i64) -> u64 {
 }
 
 impl Survey {
-    pub(crate) fn new(until: Until, ends: Vec<u64>, latest: Option<i64>) -> Self {
+    pub(crate) fn new(until: RecoveryTarget, ends: Vec<u64>, latest: Option<i64>) -> Self {
         Self { until, ends, steps: Vec::new(), latest_named: 0, latest, late: BTreeSet::new() }
     }
 
     /// Records a valid event entry.
-    pub(crate) fn see(&mut self, shard: ShardId, index: u64, timestamp: Timestamp, step: Step) {
-        if let Until::Position(positions) = &self.until {
+    pub(crate) fn see(
+        &mut self,
+        shard: ShardId,
+        index: u64,
+        timestamp: Timestamp,
+        step: CommitStep,
+    ) {
+        if let RecoveryTarget::Position(positions) = &self.until {
             let position = positions.get(shard);
             if position > Position::START && index <= position.index().0 {
                 self.latest_named = self.latest_named.max(timestamp.0);
@@ -74,23 +80,25 @@ impl Survey {
             let about = end_of(latest.saturating_sub(ROOM_MICROSECONDS));
             self.late.extend(times.into_iter().flatten().filter(|time| *time > about));
         }
-        if step != Step::Events {
-            self.steps.push(Stepped { shard: shard.0, index, timestamp: timestamp.0, step });
+        if step != CommitStep::Events {
+            self.steps.push(LoggedStep { shard: shard.0, index, timestamp: timestamp.0, step });
         }
     }
 
     /// Computes the selection. Call this after all entries have been recorded.
     pub(crate) fn select(self) -> Selection {
         let rule = match &self.until {
-            Until::End => Rule::All,
-            Until::Instant(at) => Rule::Named(Positions::default(), end_of(*at)),
-            Until::Position(positions) => Rule::Named(positions.clone(), self.latest_named),
+            RecoveryTarget::End => Rule::All,
+            RecoveryTarget::Instant(at) => Rule::Named(Positions::default(), end_of(*at)),
+            RecoveryTarget::Position(positions) => {
+                Rule::Named(positions.clone(), self.latest_named)
+            }
         };
         let mut selection = Selection {
             rule,
             ends: self.ends,
             committed: BTreeSet::new(),
-            times: Times::new(self.latest.map_or(u64::MAX, end_of), self.late),
+            times: TimestampMap::new(self.latest.map_or(u64::MAX, end_of), self.late),
         };
         while selection.settle(&self.steps) {}
         selection
@@ -111,18 +119,18 @@ pub(crate) struct Selection {
     ends: Vec<u64>,
     /// The multi-entry transactions that are restored as committed.
     committed: BTreeSet<Attempt>,
-    times: Times,
+    times: TimestampMap,
 }
 
 /// Maps timestamps beyond the upper bound to consecutive values that end at the bound, preserving their order.
 #[derive(Debug)]
-struct Times {
+struct TimestampMap {
     latest: u64,
     /// The timestamps that change, in ascending order.
     moved: Vec<u64>,
 }
 
-impl Times {
+impl TimestampMap {
     fn new(latest: u64, late: BTreeSet<u64>) -> Self {
         let mut moved: Vec<u64> = late.into_iter().collect();
         if moved.last().is_none_or(|last| *last <= latest) {
@@ -148,23 +156,23 @@ impl Times {
 impl Selection {
     /// Finds the transactions that commit within the selection, and truncates logs at incomplete transactions. Returns
     /// whether a log was truncated, in which case another pass is needed.
-    fn settle(&mut self, steps: &[Stepped]) -> bool {
+    fn settle(&mut self, steps: &[LoggedStep]) -> bool {
         let mut prepared: BTreeMap<(Attempt, u16), u32> = BTreeMap::new();
-        for Stepped { shard, index, step, .. } in steps {
-            if let Step::Prepare { attempt, .. } = step
+        for LoggedStep { shard, index, step, .. } in steps {
+            if let CommitStep::Prepare { attempt, .. } = step
                 && *index < self.ends[usize::from(*shard)]
             {
                 *prepared.entry((*attempt, *shard)).or_default() += 1;
             }
         }
-        let is_whole = |attempt, deciding: u16, parts: &Parts| {
+        let is_whole = |attempt, deciding: u16, parts: &EntryCounts| {
             let there = |shard: ShardId| prepared.get(&(attempt, shard.0)).copied().unwrap_or(0);
             parts.0.iter().all(|(shard, count)| shard.0 == deciding || there(*shard) >= *count)
         };
         self.committed.clear();
         let mut cuts = Vec::new();
-        for Stepped { shard, index, timestamp, step } in steps {
-            if let Step::Decision { attempt, commit: true, parts } = step
+        for LoggedStep { shard, index, timestamp, step } in steps {
+            if let CommitStep::Decision { attempt, commit: true, parts } = step
                 && self.covers(*shard, *index, *timestamp)
             {
                 if is_whole(*attempt, *shard, parts) {
@@ -174,8 +182,8 @@ impl Selection {
                 }
             }
         }
-        for Stepped { shard, index, timestamp, step } in steps {
-            if let Step::Outcome { attempt, commit: true, .. } = step
+        for LoggedStep { shard, index, timestamp, step } in steps {
+            if let CommitStep::Outcome { attempt, commit: true, .. } = step
                 && self.covers(*shard, *index, *timestamp)
                 && !self.committed.contains(attempt)
             {
@@ -207,7 +215,7 @@ impl Selection {
         shard: ShardId,
         index: u64,
         timestamp: Timestamp,
-        step: &Step,
+        step: &CommitStep,
     ) -> bool {
         match (&self.rule, step.attempt()) {
             (Rule::Named(..), Some(attempt)) => {
@@ -249,27 +257,28 @@ mod tests {
         Timestamp::from_microseconds(microseconds)
     }
 
-    fn prepare(number: u64) -> Step {
-        Step::Prepare { attempt: attempt(number), deciding: ShardId(0) }
+    fn prepare(number: u64) -> CommitStep {
+        CommitStep::Prepare { attempt: attempt(number), deciding: ShardId(0) }
     }
 
-    fn decision(number: u64) -> Step {
-        let parts = Parts(vec![(ShardId(0), 1), (ShardId(1), 1)]);
-        Step::Decision { attempt: attempt(number), commit: true, parts }
+    fn decision(number: u64) -> CommitStep {
+        let parts = EntryCounts(vec![(ShardId(0), 1), (ShardId(1), 1)]);
+        CommitStep::Decision { attempt: attempt(number), commit: true, parts }
     }
 
-    fn outcome(number: u64, prepared: u64) -> Step {
-        let (prepared, parts) = (rotabase_engine::position::LogIndex(prepared), Parts::default());
-        Step::Outcome { attempt: attempt(number), commit: true, prepared, parts }
+    fn outcome(number: u64, prepared: u64) -> CommitStep {
+        let (prepared, parts) =
+            (rotabase_engine::position::LogIndex(prepared), EntryCounts::default());
+        CommitStep::Outcome { attempt: attempt(number), commit: true, prepared, parts }
     }
 
     #[test]
     fn time_target_selects_by_timestamp_and_keeps_transactions_whole() {
-        let mut survey = Survey::new(Until::Instant(20), vec![9, 9], None);
+        let mut survey = Survey::new(RecoveryTarget::Instant(20), vec![9, 9], None);
         let entries = [
             (1, 1, at(25), prepare(1)), // this node's clock is ahead
             (0, 1, at(20), decision(1)),
-            (1, 2, at(30), Step::Events),
+            (1, 2, at(30), CommitStep::Events),
             (1, 3, at(20), outcome(1, 1)),
             (1, 4, at(15), prepare(2)),
             (0, 2, at(21), decision(2)),
@@ -278,7 +287,7 @@ mod tests {
             survey.see(ShardId(*shard), *index, *time, step.clone());
         }
         let selection = survey.select();
-        let takes = |(shard, index, time, step): &(u16, u64, Timestamp, Step)| {
+        let takes = |(shard, index, time, step): &(u16, u64, Timestamp, CommitStep)| {
             selection.takes(ShardId(*shard), *index, *time, step)
         };
         assert_eq!(entries.each_ref().map(takes), [true, true, false, true, false, false]);
@@ -286,11 +295,11 @@ mod tests {
 
     #[test]
     fn incomplete_transaction_at_end_of_backup_is_excluded() {
-        let mut survey = Survey::new(Until::End, vec![9, 1], None);
+        let mut survey = Survey::new(RecoveryTarget::End, vec![9, 1], None);
         survey.see(ShardId(0), 3, at(1), decision(1));
         let selection = survey.select();
         assert_eq!((selection.end(ShardId(0)), selection.end(ShardId(1))), (3, 1));
-        let mut survey = Survey::new(Until::End, vec![9, 9], None);
+        let mut survey = Survey::new(RecoveryTarget::End, vec![9, 9], None);
         survey.see(ShardId(1), 1, at(1), prepare(1));
         survey.see(ShardId(0), 3, at(1), decision(1));
         assert_eq!(survey.select().end(ShardId(0)), 9);
@@ -300,25 +309,25 @@ mod tests {
     fn position_target_restores_unlisted_shards_to_the_same_time() {
         let mut positions = Positions::default();
         positions.advance(ShardId(0), Position::end_of(rotabase_engine::position::LogIndex(2)));
-        let mut survey = Survey::new(Until::Position(positions), vec![9, 9], None);
+        let mut survey = Survey::new(RecoveryTarget::Position(positions), vec![9, 9], None);
         let entries = [(0, 2, 20), (0, 3, 30), (1, 1, 20), (1, 2, 21)];
         for (shard, index, time) in entries {
-            survey.see(ShardId(shard), index, at(time), Step::Events);
+            survey.see(ShardId(shard), index, at(time), CommitStep::Events);
         }
         let selection = survey.select();
         let taken = entries.map(|(shard, index, time)| {
-            selection.takes(ShardId(shard), index, at(time), &Step::Events)
+            selection.takes(ShardId(shard), index, at(time), &CommitStep::Events)
         });
         assert_eq!(taken, [true, false, true, false]);
     }
 
     #[test]
     fn late_timestamps_are_clamped_in_order() {
-        let mut survey = Survey::new(Until::End, vec![9], Some(100));
+        let mut survey = Survey::new(RecoveryTarget::End, vec![9], Some(100));
         let late = end_of(100);
         let times = [10, late - 1, late, at(900).0, at(901).0];
         for time in times {
-            survey.see(ShardId(0), 1, Timestamp(time), Step::Events);
+            survey.see(ShardId(0), 1, Timestamp(time), CommitStep::Events);
         }
         let selection = survey.select();
         let becomes = times.map(|time| selection.time_of(Timestamp(time)).0);

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
 
-use crate::error::CopyError;
+use crate::error::BackupError;
 use crate::location::Location;
 
 /// The bytes per request: the smallest part that S3 accepts. One part takes 30 seconds at 1.4 Mbit/s.
@@ -12,7 +12,7 @@ const PART_BYTES: usize = 5 << 20;
 
 impl Location {
     /// Writes a file, which becomes visible only when it is complete.
-    pub(crate) async fn upload(&self, path: &Path, bytes: Bytes) -> Result<(), CopyError> {
+    pub(crate) async fn upload(&self, path: &Path, bytes: Bytes) -> Result<(), BackupError> {
         let failed = |error| self.failed(&error);
         if self.is_directory() || bytes.len() <= PART_BYTES {
             return self.store().put(path, bytes.into()).await.map(drop).map_err(failed);
@@ -28,7 +28,7 @@ impl Location {
     }
 
     /// Reads a file whose expected size is `length` bytes.
-    pub(crate) async fn download(&self, path: &Path, length: u64) -> Result<Bytes, CopyError> {
+    pub(crate) async fn download(&self, path: &Path, length: u64) -> Result<Bytes, BackupError> {
         let failed = |error| self.failed(&error);
         let part = u64::try_from(PART_BYTES).expect("the value fits 64 bits");
         if self.is_directory() || length <= part {

@@ -9,9 +9,9 @@ use std::fs::File;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 
-use crate::chain::{Newest, NoteVersion, hash_of, path};
-use crate::error::CopyError;
-use crate::file::{Catalog, Contents, FileBuilder, FileName};
+use crate::chain::{Manifest, ManifestVersion, hash_of, path};
+use crate::error::BackupError;
+use crate::file::{Catalog, FileBuilder, FileName, TableOfContents};
 use crate::location::Location;
 
 /// The size at which a new file is started.
@@ -19,14 +19,14 @@ pub(crate) const FILE_BYTES: usize = 64 << 20;
 
 /// Appends log entries to a backup.
 #[derive(Debug)]
-pub struct CopyWriter {
+pub struct BackupWriter {
     location: Location,
-    newest: Newest,
-    version: Option<NoteVersion>,
+    newest: Manifest,
+    version: Option<ManifestVersion>,
     /// The entries and catalog versions that have not been written yet.
     pending: FileBuilder,
     /// The manifest as it will be once `pending` is written.
-    ahead: Newest,
+    ahead: Manifest,
     /// The latest version of the roles and views.
     catalog: Option<String>,
     written_bytes: u64,
@@ -36,7 +36,7 @@ pub struct CopyWriter {
 
 /// The stored state of a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Saved {
+pub struct BackupState {
     /// The number of committed events.
     pub events: u64,
     /// The time up to which the backup is complete, in microseconds since 2000-01-01 UTC.
@@ -45,7 +45,7 @@ pub struct Saved {
     pub new_bytes: u64,
 }
 
-impl CopyWriter {
+impl BackupWriter {
     /// Resumes or starts the backup of a database. Rejects a location with other backups, unless the database descends
     /// from one of them (`origins`). After an error, discard the writer and open a new one.
     pub async fn open(
@@ -53,25 +53,25 @@ impl CopyWriter {
         database: &str,
         shards: u16,
         origins: &[String],
-    ) -> Result<Self, CopyError> {
+    ) -> Result<Self, BackupError> {
         let lock = location.lock()?;
-        let found = location.read_newest(database).await?;
+        let found = location.read_manifest(database).await?;
         let (newest, version) = match found {
             Some((newest, version)) => (newest, Some(version)),
             None => {
-                let others = location.all_newest().await?;
+                let others = location.all_manifests().await?;
                 let is_related = others.iter().any(|other| origins.contains(&other.database));
                 if let Some(other) = others.iter().find(|other| !is_related && !other.is_deleted())
                 {
                     let (place, database) = (location.name().to_owned(), other.database.clone());
-                    return Err(CopyError::Foreign { place, database });
+                    return Err(BackupError::Foreign { place, database });
                 }
-                (Newest::of_new(database, shards), None)
+                (Manifest::of_new(database, shards), None)
             }
         };
         if newest.shards != shards {
             let stored = newest.shards;
-            return Err(CopyError::OtherHistory(format!(
+            return Err(BackupError::OtherHistory(format!(
                 "the backup has {stored} shards, not {shards}"
             )));
         }
@@ -107,14 +107,14 @@ impl CopyWriter {
     }
 
     /// Appends consecutive entries of a shard. Skips entries that the backup already has.
-    pub async fn push(&mut self, shard: ShardId, rows: &[LogRow]) -> Result<(), CopyError> {
+    pub async fn push(&mut self, shard: ShardId, rows: &[LogRow]) -> Result<(), BackupError> {
         for row in rows {
             let progress = self.ahead.progress.get_mut(usize::from(shard.0));
             let progress = progress.ok_or_else(|| {
-                CopyError::OtherHistory(format!("shard {shard} does not exist in the backup"))
+                BackupError::OtherHistory(format!("shard {shard} does not exist in the backup"))
             })?;
             if row.index.0 + 1 == progress.next && !progress.is_last(row) {
-                return Err(CopyError::OtherHistory(format!(
+                return Err(BackupError::OtherHistory(format!(
                     "log entry {} of shard {shard} differs between the database and the backup",
                     row.index.0
                 )));
@@ -124,7 +124,7 @@ impl CopyWriter {
             }
             if row.index.0 > progress.next {
                 let next = progress.next;
-                return Err(CopyError::OtherHistory(format!(
+                return Err(BackupError::OtherHistory(format!(
                     "log entry {next} of shard {shard} is missing between the backup and the new entries"
                 )));
             }
@@ -152,7 +152,7 @@ impl CopyWriter {
     }
 
     /// Writes all pending data and marks the backup as complete up to `at`.
-    pub async fn save(&mut self, at: i64) -> Result<Saved, CopyError> {
+    pub async fn save(&mut self, at: i64) -> Result<BackupState, BackupError> {
         // Overwrite instead of taking the maximum, because an earlier clock may have been ahead.
         self.ahead.at = Some(at);
         if !self.pending.is_empty() {
@@ -164,14 +164,18 @@ impl CopyWriter {
     }
 
     /// Returns the stored state of the backup.
-    pub fn saved(&self) -> Saved {
-        Saved { events: self.newest.events(), at: self.newest.at, new_bytes: self.written_bytes }
+    pub fn saved(&self) -> BackupState {
+        BackupState {
+            events: self.newest.events(),
+            at: self.newest.at,
+            new_bytes: self.written_bytes,
+        }
     }
 
-    async fn write_pending(&mut self) -> Result<(), CopyError> {
+    async fn write_pending(&mut self) -> Result<(), BackupError> {
         let pending = std::mem::take(&mut self.pending);
         let (database, shards) = (self.newest.database.clone(), self.newest.shards);
-        let (previous, merged) = self.absorbed(pending.bytes()).await?;
+        let (previous, merged) = self.files_to_merge(pending.bytes()).await?;
         let builder = if merged.is_empty() {
             pending
         } else {
@@ -191,10 +195,10 @@ impl CopyWriter {
 
     /// Selects the files to merge with `bytes` of new data. Returns the newest file that is kept, and the files to
     /// merge, newest first.
-    async fn absorbed(
+    async fn files_to_merge(
         &self,
         mut bytes: usize,
-    ) -> Result<(Option<FileName>, Vec<(Contents, bytes::Bytes)>), CopyError> {
+    ) -> Result<(Option<FileName>, Vec<(TableOfContents, bytes::Bytes)>), BackupError> {
         let (mut previous, mut merged) = (self.newest.file.clone(), Vec::new());
         while let Some(file) = &previous {
             let length = usize::try_from(file.bytes).unwrap_or(usize::MAX);
@@ -210,7 +214,7 @@ impl CopyWriter {
     }
 
     /// Uploads a file and verifies it by reading it back, before a manifest references it.
-    async fn put(&mut self, bytes: Vec<u8>) -> Result<FileName, CopyError> {
+    async fn put(&mut self, bytes: Vec<u8>) -> Result<FileName, BackupError> {
         let hash = hash_of(&bytes);
         let number = self.ahead.next_number;
         self.ahead.next_number += 1;
@@ -225,8 +229,9 @@ impl CopyWriter {
     }
 
     /// Writes the manifest and removes the files that it no longer references.
-    async fn note(&mut self) -> Result<(), CopyError> {
-        self.version = Some(self.location.write_newest(&self.ahead, self.version.as_ref()).await?);
+    async fn note(&mut self) -> Result<(), BackupError> {
+        self.version =
+            Some(self.location.write_manifest(&self.ahead, self.version.as_ref()).await?);
         let before = std::mem::replace(&mut self.newest, self.ahead.clone());
         if before.file != self.newest.file {
             self.location.remove_merged(&self.newest, before.file).await;
@@ -240,7 +245,7 @@ async fn newest_catalog(
     location: &Location,
     database: &str,
     newest: FileName,
-) -> Result<Option<String>, CopyError> {
+) -> Result<Option<String>, BackupError> {
     let mut next = Some(newest);
     while let Some(file) = next {
         let contents = location.read_contents(database, &file).await?;

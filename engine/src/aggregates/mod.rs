@@ -15,9 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use self::cache::{Lru, SlotId};
-use crate::db::{Rows, StoreError};
+use crate::db::{RowBuffer, StoreError};
 use crate::domain::Domain;
-use crate::entry::{CommittedEntry, Entry, EntryReader, Resolved, StoredEvent};
+use crate::entry::{CommittedEntry, Entry, EntryReader, ResolvedEntry, StoredEvent};
 use crate::log::{LogRow, LogStore, RowKind};
 use crate::position::{LogIndex, ShardId, Version};
 use crate::writer::{LogWriter, SubmitError, WriteTask};
@@ -145,7 +145,7 @@ impl<D: Domain> Aggregates<D> {
 
     /// Returns the aggregate's cache slot and marks it as most recently used. Loads the aggregate on a miss.
     fn slot_of(&mut self, id: &D::Id) -> Result<SlotId, StoreError> {
-        if let Some(place) = self.here(id) {
+        if let Some(place) = self.cached_slot(id) {
             count(&self.counters.hits);
             self.cached.touch(place);
             return Ok(place);
@@ -159,7 +159,7 @@ impl<D: Domain> Aggregates<D> {
     /// Loads the aggregate if that needs no disk read, and returns whether it did. This succeeds if the aggregate is
     /// cached or is known to have no events, like most that are about to be created.
     pub fn load_without_disk(&mut self, id: &D::Id) -> Result<bool, StoreError> {
-        if self.here(id).is_some() {
+        if self.cached_slot(id).is_some() {
             return Ok(true);
         }
         self.encoded.clear();
@@ -175,7 +175,7 @@ impl<D: Domain> Aggregates<D> {
 
     /// Returns the aggregate if it is cached, without updating the LRU order.
     pub fn peek(&mut self, id: &D::Id) -> Option<LoadedAggregate<'_, D::State>> {
-        let place = self.here(id)?;
+        let place = self.cached_slot(id)?;
         let cached = self.cached.at(place);
         Some(LoadedAggregate { state: &cached.state, version: cached.version })
     }
@@ -192,7 +192,7 @@ impl<D: Domain> Aggregates<D> {
     }
 
     /// Returns the aggregate's slot if its state is cached and not lent.
-    fn here(&mut self, id: &D::Id) -> Option<SlotId> {
+    fn cached_slot(&mut self, id: &D::Id) -> Option<SlotId> {
         self.cached.find(id).filter(|place| !self.cached.at(*place).lent)
     }
 
@@ -208,12 +208,12 @@ impl<D: Domain> Aggregates<D> {
         }
         (known.state, known.version, known.lent) = (state, version, false);
         self.cached.touch(place);
-        self.measure(id, place);
+        self.update_size(id, place);
         self.passivate();
     }
 
     /// Updates the recorded size of a changed state, and writes a snapshot if one is due.
-    fn measure(&mut self, id: &D::Id, place: SlotId) {
+    fn update_size(&mut self, id: &D::Id, place: SlotId) {
         let cached = self.cached.at(place);
         let bytes = state_bytes::<D>(&cached.state);
         let due = is_snapshot_due(cached, bytes);
@@ -229,13 +229,13 @@ impl<D: Domain> Aggregates<D> {
         assert_eq!(entry.shard, self.shard, "the entry belongs to this shard");
         for (_, event) in entry.events() {
             let id = D::decode_id(event.aggregate)?;
-            let Some(place) = self.here(&id) else { continue };
+            let Some(place) = self.cached_slot(&id) else { continue };
             let cached = self.cached.at(place);
             if event.version <= cached.version {
                 continue;
             }
             evolve::<D>(&mut cached.state, &mut cached.version, event)?;
-            self.measure(&id, place);
+            self.update_size(&id, place);
         }
         self.passivate();
         Ok(())
@@ -304,7 +304,7 @@ impl<D: Domain> Aggregates<D> {
     fn submit_snapshot(&mut self, id: &D::Id, state: &D::State, version: Version) -> bool {
         self.encoded.clear();
         D::encode_id(id, &mut self.encoded);
-        let mut rows = Rows::default();
+        let mut rows = RowBuffer::default();
         snapshot::row::<D>(self.shard, &self.encoded, state, version, &mut rows);
         match self.writer.try_submit(WriteTask::Snapshots(rows)) {
             Ok(()) => {
@@ -330,7 +330,7 @@ pub(crate) fn read_entry(
     index: LogIndex,
 ) -> Result<(EntryReader, usize), StoreError> {
     let row = store.get(shard, index)?.filter(|row| row.kind == RowKind::Events);
-    let row = row.ok_or_else(|| misled(shard, index, "which has no events"))?;
+    let row = row.ok_or_else(|| corrupt_index(shard, index, "which has no events"))?;
     let bytes = row.bytes();
     Ok((EntryReader::new(row.payload)?, bytes))
 }
@@ -340,11 +340,11 @@ pub(crate) fn resolve(
     store: &LogStore,
     shard: ShardId,
     row: &LogRow,
-) -> Result<Resolved, StoreError> {
+) -> Result<ResolvedEntry, StoreError> {
     let entry = Entry::decode(row.payload.clone())?;
-    Resolved::new(row.index, entry, |prepared| {
+    ResolvedEntry::new(row.index, entry, |prepared| {
         let row = store.get(shard, prepared)?.filter(|row| row.kind == RowKind::Events);
-        let row = row.ok_or_else(|| misled(shard, prepared, "which is not a prepare"))?;
+        let row = row.ok_or_else(|| corrupt_index(shard, prepared, "which is not a prepare"))?;
         Ok(Entry::decode(row.payload)?)
     })
 }
@@ -369,7 +369,7 @@ pub(crate) fn fold<D: Domain>(
             }
             let event = entry.event(ordinal)?;
             if event.aggregate != aggregate || event.version != expected {
-                return Err(misled(shard, run.index, "which holds a different event"));
+                return Err(corrupt_index(shard, run.index, "which holds a different event"));
             }
             evolve::<D>(state, version, event)?;
         }
@@ -377,7 +377,7 @@ pub(crate) fn fold<D: Domain>(
     })
 }
 
-fn misled(shard: ShardId, index: LogIndex, why: &str) -> StoreError {
+fn corrupt_index(shard: ShardId, index: LogIndex, why: &str) -> StoreError {
     StoreError::Corrupted(format!(
         "the index of shard {shard} points to log entry {}, {why}",
         index.0

@@ -7,7 +7,7 @@
 //! value  format u8 . version u64 . state, as the domain encodes it . CRC-32C u32 over key and value
 //! ```
 
-use crate::db::{Db, Rows, StoreError};
+use crate::db::{Db, RowBuffer, StoreError};
 use crate::domain::Domain;
 use crate::log::Families;
 use crate::position::{ShardId, Version};
@@ -22,7 +22,7 @@ pub(crate) fn row<D: Domain>(
     aggregate: &[u8],
     state: &D::State,
     version: Version,
-    rows: &mut Rows,
+    rows: &mut RowBuffer,
 ) {
     let key = key(shard, aggregate);
     let mut value = vec![FORMAT];

@@ -19,9 +19,9 @@ static CLAIMED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// This process's exclusive claim on a directory, released on drop.
 #[derive(Debug)]
-pub(crate) struct Claim(PathBuf);
+pub(crate) struct DirectoryClaim(PathBuf);
 
-impl Claim {
+impl DirectoryClaim {
     /// Claims the directory, creating it if it is missing. Fails if any process, including this one, has it open.
     pub(crate) fn new(directory: &Path) -> Result<Self, StoreError> {
         let failed =
@@ -49,7 +49,7 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for DirectoryClaim {
     fn drop(&mut self) {
         CLAIMED.lock().remove(&self.0);
     }

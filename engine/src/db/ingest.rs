@@ -11,7 +11,7 @@ use crate::db::{Backend, Db, Family, StoreError};
 
 /// The number of level-0 files at which ingestion is refused. Files can be ingested faster than they are compacted, and
 /// each one slows every read. Ordinary writes, in contrast, stall until compaction catches up.
-const UNMERGED_FILES_MAX: u64 = 32;
+const LEVEL0_FILES_MAX: u64 = 32;
 
 /// The maximum number of files in one ingestion.
 pub const INGESTED_FILES_MAX: usize = 2;
@@ -25,7 +25,7 @@ pub struct Ingestion<'d> {
 }
 
 /// A writer for one SST file of an ingestion. Rows must be added in key order.
-pub struct IngestedFile<'d> {
+pub struct IngestionWriter<'d> {
     path: PathBuf,
     writer: SstFileWriter<'d>,
     is_empty: bool,
@@ -44,7 +44,7 @@ impl std::fmt::Debug for Ingestion<'_> {
     }
 }
 
-impl std::fmt::Debug for IngestedFile<'_> {
+impl std::fmt::Debug for IngestionWriter<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("IngestedFile").field("path", &self.path).finish_non_exhaustive()
     }
@@ -55,7 +55,7 @@ impl Db {
     /// memory; the caller must then use ordinary writes.
     pub fn ingestion(&self, family: Family) -> Result<Option<Ingestion<'_>>, StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(None) };
-        let is_behind = self.unmerged_files(raw, family) >= UNMERGED_FILES_MAX;
+        let is_behind = self.level0_files(raw, family) >= LEVEL0_FILES_MAX;
         Ok((!is_behind).then_some(Ingestion { db: self, raw, family }))
     }
 
@@ -82,12 +82,12 @@ fn file(directory: &Path, number: usize) -> PathBuf {
 impl<'d> Ingestion<'d> {
     /// Creates file `number`, which must be below [`INGESTED_FILES_MAX`]. Files may be written concurrently, but their
     /// key ranges must not overlap.
-    pub fn file(&self, number: usize) -> Result<IngestedFile<'d>, StoreError> {
+    pub fn file(&self, number: usize) -> Result<IngestionWriter<'d>, StoreError> {
         assert!(number < INGESTED_FILES_MAX, "files left by a crash must be found at startup");
         let path = file(self.raw.path(), number);
         let writer = SstFileWriter::create(self.db.tuned_options(self.family));
         writer.open(&path)?;
-        Ok(IngestedFile { path, writer, is_empty: true })
+        Ok(IngestionWriter { path, writer, is_empty: true })
     }
 
     /// Ingests the files atomically. On return, their rows and all earlier writes to the column family are durable.
@@ -103,14 +103,17 @@ impl<'d> Ingestion<'d> {
         let family = self.db.handle(self.raw, self.family);
         // Under universal compaction, RocksDB before 9.0 can give the files an old sequence number, so that reads return
         // overwritten values. An open snapshot forces a new one.
-        let _snapshot =
-            self.db.options_of(self.family).is_merged_late().then(|| self.raw.snapshot());
+        let _snapshot = self
+            .db
+            .options_of(self.family)
+            .uses_universal_compaction()
+            .then(|| self.raw.snapshot());
         let ingested = self.raw.ingest_external_file_cf_opts(family, &options, paths);
-        ingested.map_err(|error| self.db.note_damage(error))
+        ingested.map_err(|error| self.db.record_corruption(error))
     }
 }
 
-impl IngestedFile<'_> {
+impl IngestionWriter<'_> {
     /// Writes a row. `key` must be greater than all earlier keys of the file.
     pub fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), StoreError> {
         self.is_empty = false;

@@ -15,10 +15,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::db::{Direction, Durability, KeyRange, StoreError, Visit};
+use crate::db::{Direction, Durability, KeyRange, ScanVisitor, StoreError};
 use crate::planted::{self, Bug};
 
-type Rows = Arc<BTreeMap<Vec<u8>, Bytes>>;
+type RowMap = Arc<BTreeMap<Vec<u8>, Bytes>>;
 
 /// The simulated disk of one node.
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ pub struct DiskFaults {
 #[derive(Debug, Default)]
 struct Database {
     families: BTreeMap<String, Table>,
-    log: Vec<Record>,
+    log: Vec<WalRecord>,
     /// The number of durable records in `log`.
     synced: usize,
     /// The index of the first record whose sync failed. Later syncs do not make it or its successors durable.
@@ -59,27 +59,27 @@ struct Database {
 
 /// A batch in the write-ahead log.
 #[derive(Clone, Debug)]
-struct Record {
-    changes: Vec<Change>,
+struct WalRecord {
+    changes: Vec<BatchOperation>,
     /// The number of changes originally written. It acts as a checksum, because a torn record has fewer.
     count: usize,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Table {
-    current: Rows,
-    flushed: Rows,
+    current: RowMap,
+    flushed: RowMap,
 }
 
 /// One operation of a write batch. The first field is the column family's name.
 #[derive(Clone, Debug)]
-pub(crate) enum Change {
+pub(crate) enum BatchOperation {
     Put(String, Vec<u8>, Bytes),
     Delete(String, Vec<u8>),
     DeleteRange(String, Vec<u8>, Vec<u8>),
 }
 
-impl Change {
+impl BatchOperation {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Put(_, key, value) => key.len() + value.len(),
@@ -214,16 +214,16 @@ impl Database {
         (self.synced, self.lost) = (0, None);
     }
 
-    fn apply(&mut self, changes: &[Change]) {
+    fn apply(&mut self, changes: &[BatchOperation]) {
         for change in changes {
             match change {
-                Change::Put(family, key, value) => {
+                BatchOperation::Put(family, key, value) => {
                     self.table(family).insert(key.clone(), value.clone());
                 }
-                Change::Delete(family, key) => {
+                BatchOperation::Delete(family, key) => {
                     self.table(family).remove(key);
                 }
-                Change::DeleteRange(family, lower, upper) => {
+                BatchOperation::DeleteRange(family, lower, upper) => {
                     let rows = self.table(family);
                     let range = (Bound::Included(lower.clone()), Bound::Excluded(upper.clone()));
                     let gone: Vec<_> = rows.range(range).map(|(key, _)| key.clone()).collect();
@@ -248,7 +248,7 @@ impl Database {
             }
         }
         for change in self.log.iter_mut().flat_map(|record| &mut record.changes) {
-            if let Change::Put(of, at, stored) = change
+            if let BatchOperation::Put(of, at, stored) = change
                 && of == family
                 && at == key
             {
@@ -321,7 +321,7 @@ impl MemoryDb {
         Ok(work(disk.databases.get_mut(&self.path).expect("the database is open")))
     }
 
-    fn rows_of(&self, family: &str) -> Result<Rows, StoreError> {
+    fn rows_of(&self, family: &str) -> Result<RowMap, StoreError> {
         self.with(
             |faults| &mut faults.reads,
             |database| Arc::clone(&database.families[family].current),
@@ -340,7 +340,7 @@ impl MemoryDb {
         family: &str,
         range: &KeyRange,
         direction: Direction,
-        visit: &mut Visit<'_>,
+        visit: &mut ScanVisitor<'_>,
     ) -> Result<(), StoreError> {
         scan(&self.rows_of(family)?, range, direction, visit);
         Ok(())
@@ -348,7 +348,7 @@ impl MemoryDb {
 
     pub(crate) fn write(
         &self,
-        changes: Vec<Change>,
+        changes: Vec<BatchOperation>,
         durability: Durability,
     ) -> Result<(), StoreError> {
         self.with(
@@ -357,7 +357,7 @@ impl MemoryDb {
                 database.apply(&changes);
                 if durability == Durability::Wal {
                     let count = changes.len();
-                    database.log.push(Record { changes, count });
+                    database.log.push(WalRecord { changes, count });
                 }
             },
         )
@@ -400,7 +400,7 @@ impl MemoryDb {
     }
 
     pub(crate) fn family_bytes(&self, family: &str) -> u64 {
-        let bytes = |rows: Rows| rows.iter().map(|(key, value)| key.len() + value.len()).sum();
+        let bytes = |rows: RowMap| rows.iter().map(|(key, value)| key.len() + value.len()).sum();
         self.rows_of(family).map(bytes).map_or(0, |bytes: usize| bytes.try_into().unwrap_or(0))
     }
 
@@ -410,7 +410,7 @@ impl MemoryDb {
 }
 
 /// A consistent snapshot of all column families.
-pub(crate) struct MemorySnapshot(BTreeMap<String, Rows>);
+pub(crate) struct MemorySnapshot(BTreeMap<String, RowMap>);
 
 impl MemorySnapshot {
     pub(crate) fn get(&self, family: &str, key: &[u8]) -> Option<&Bytes> {
@@ -422,13 +422,13 @@ impl MemorySnapshot {
         family: &str,
         range: &KeyRange,
         direction: Direction,
-        visit: &mut Visit<'_>,
+        visit: &mut ScanVisitor<'_>,
     ) {
         scan(&self.0[family], range, direction, visit);
     }
 }
 
-fn scan(rows: &Rows, range: &KeyRange, direction: Direction, visit: &mut Visit<'_>) {
+fn scan(rows: &RowMap, range: &KeyRange, direction: Direction, visit: &mut ScanVisitor<'_>) {
     if range.upper.as_ref().is_some_and(|upper| *upper <= range.lower) {
         return;
     }

@@ -24,12 +24,12 @@
 //! records have an additional checksum ([`crate::record`]).
 
 mod claim;
-mod damage;
+mod corruption;
+mod disk_usage;
 mod ingest;
 mod memory;
 mod options;
 mod reserve;
-mod room;
 mod scan_guard;
 mod snapshot;
 mod wal;
@@ -46,23 +46,23 @@ use rocksdb::{
     ReadTier, WriteOptions,
 };
 
-use self::claim::Claim;
-use self::memory::{Change, MemoryDb};
+use self::claim::DirectoryClaim;
+use self::memory::{BatchOperation, MemoryDb};
 use self::options::{database_options, family_options, shared_resources};
 use self::scan_guard::ScanGuard;
-use self::wal::Note;
+use self::wal::DurableLengths;
 
-pub use self::damage::CorruptFile;
-pub use self::ingest::{CompleteFile, INGESTED_FILES_MAX, IngestedFile, Ingestion};
+pub use self::corruption::CorruptFile;
+pub use self::ingest::{CompleteFile, INGESTED_FILES_MAX, Ingestion, IngestionWriter};
 pub use self::memory::{DiskFaults, MemoryDisk};
 pub use self::options::{
     BLOCK_CACHE_BYTES_DEFAULT, DbOptions, FamilyOptions, OPEN_FILES_DEFAULT, ROCKSDB_VERSION,
     WRITE_BUFFER_BYTES_DEFAULT,
 };
-pub use self::reserve::{Disk, DiskSpace, RESERVE_BYTES_DEFAULT, Reserve};
-pub use self::snapshot::{Cursor, DbSnapshot, Rows};
+pub use self::reserve::{Disk, DiskReserve, DiskSpace, RESERVE_BYTES_DEFAULT};
+pub use self::snapshot::{Cursor, DbSnapshot, RowBuffer};
 pub use self::wal::TornTail;
-pub use self::walk::{Visit, Walk, WalkPrefixes};
+pub use self::walk::{PrefixVisitor, ScanVisitor, WalkVisitor};
 
 /// A failure of this node's storage, or stored data that cannot be used.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -183,9 +183,9 @@ pub struct Db {
     tuned: Vec<Options>,
     pub(crate) backend: Backend,
     /// The durable lengths of the write-ahead log files, as last recorded.
-    pub(crate) noted: Mutex<Note>,
+    pub(crate) noted: Mutex<DurableLengths>,
     torn_tail: Option<TornTail>,
-    reserve: Option<Arc<Reserve>>,
+    reserve: Option<Arc<DiskReserve>>,
     /// Whether compaction is paused for lack of disk space.
     rests: AtomicBool,
     /// The first corruption found.
@@ -196,7 +196,7 @@ pub struct Db {
     corrupt: Vec<CorruptFile>,
     scan_guard: ScanGuard,
     /// Declared last, so that the claim is released after RocksDB has closed the directory.
-    _claim: Option<Claim>,
+    _claim: Option<DirectoryClaim>,
 }
 
 /// The storage implementation behind a [`Db`].
@@ -227,7 +227,7 @@ impl Db {
             let opened = Self::new(families, Vec::new(), backend);
             return Ok(Arc::new(Self { reserve: options.reserve.clone(), ..opened }));
         }
-        let claim = Claim::new(path)?;
+        let claim = DirectoryClaim::new(path)?;
         let torn_tail = wal::recover(path)?;
         let shared = shared_resources(options);
         let mut stored = stored_families(path)?;
@@ -341,7 +341,7 @@ impl Db {
         &self.tuned[usize::from(family.0)]
     }
 
-    pub(crate) fn unmerged_files(&self, raw: &DB, family: Family) -> u64 {
+    pub(crate) fn level0_files(&self, raw: &DB, family: Family) -> u64 {
         self.property(raw, family, "rocksdb.num-files-at-level0")
     }
 
@@ -365,7 +365,7 @@ impl Db {
             Backend::Directory(raw) => {
                 let handle = self.handle(raw, family);
                 let pinned = raw.get_pinned_cf_opt(handle, key, &ReadOptions::default());
-                let pinned = pinned.map_err(|error| self.note_damage(error))?;
+                let pinned = pinned.map_err(|error| self.record_corruption(error))?;
                 Ok(pinned.map(|value| read(&value)))
             }
             Backend::Memory(db) => Ok(db.get(self.name(family), key)?.map(|value| read(&value))),
@@ -383,7 +383,7 @@ impl Db {
         match raw.get_pinned_cf_opt(self.handle(raw, family), key, &options) {
             Ok(found) => Ok(Some(found.is_some())),
             Err(error) if error.kind() == ErrorKind::Incomplete => Ok(None),
-            Err(error) => Err(self.note_damage(error)),
+            Err(error) => Err(self.record_corruption(error)),
         }
     }
 
@@ -415,7 +415,7 @@ impl Db {
         values
             .into_iter()
             .map(|value| {
-                let value = value.map_err(|error| self.note_damage(error))?;
+                let value = value.map_err(|error| self.record_corruption(error))?;
                 Ok(value.map(|value| Bytes::copy_from_slice(&value)))
             })
             .collect()
@@ -424,8 +424,8 @@ impl Db {
     /// Creates an empty batch for this database.
     pub fn batch(self: &Arc<Self>) -> WriteBatch {
         let changes = match &self.backend {
-            Backend::Directory(_) => Changes::Directory(rocksdb::WriteBatch::default()),
-            Backend::Memory(_) => Changes::Memory(Vec::new()),
+            Backend::Directory(_) => BatchBackend::Directory(rocksdb::WriteBatch::default()),
+            Backend::Memory(_) => BatchBackend::Memory(Vec::new()),
         };
         WriteBatch { db: Arc::clone(self), changes }
     }
@@ -440,12 +440,12 @@ impl Db {
             reserve.spend(batch.bytes());
         }
         match (&self.backend, batch.changes) {
-            (Backend::Directory(raw), Changes::Directory(changes)) => {
+            (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
                 let mut options = WriteOptions::default();
                 options.disable_wal(durability == Durability::NoWal);
-                raw.write_opt(changes, &options).map_err(|error| self.note_damage(error))
+                raw.write_opt(changes, &options).map_err(|error| self.record_corruption(error))
             }
-            (Backend::Memory(db), Changes::Memory(changes)) => db.write(changes, durability),
+            (Backend::Memory(db), BatchBackend::Memory(changes)) => db.write(changes, durability),
             _ => unreachable!("the batch and the database use the same backend"),
         }
     }
@@ -453,7 +453,9 @@ impl Db {
     /// Makes all earlier [`Durability::Wal`] writes durable. Concurrent writes are not blocked.
     pub fn sync_wal(&self) -> Result<(), StoreError> {
         match &self.backend {
-            Backend::Directory(raw) => raw.flush_wal(true).map_err(|error| self.note_damage(error)),
+            Backend::Directory(raw) => {
+                raw.flush_wal(true).map_err(|error| self.record_corruption(error))
+            }
             Backend::Memory(db) => db.sync(),
         }
     }
@@ -465,7 +467,7 @@ impl Db {
             match &self.backend {
                 Backend::Directory(raw) => raw
                     .flush_cf(self.handle(raw, *family))
-                    .map_err(|error| self.note_damage(error))?,
+                    .map_err(|error| self.record_corruption(error))?,
                 Backend::Memory(db) => db.flush(self.name(*family))?,
             }
         }
@@ -487,7 +489,7 @@ impl Db {
         families
             .iter()
             .try_for_each(|family| raw.flush_cf_opt(self.handle(raw, *family), &options))
-            .map_err(|error| self.note_damage(error))
+            .map_err(|error| self.record_corruption(error))
     }
 
     /// Deletes all rows of a column family and reclaims their disk space.
@@ -506,7 +508,12 @@ impl Db {
 
     /// Deletes the table files that lie entirely within `first..=last`. The caller must have deleted these rows. Rows
     /// that share a file with other keys are reclaimed by a later compaction.
-    pub fn free_rows(&self, family: Family, first: &[u8], last: &[u8]) -> Result<(), StoreError> {
+    pub fn delete_files_in_range(
+        &self,
+        family: Family,
+        first: &[u8],
+        last: &[u8],
+    ) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         Ok(raw.delete_file_in_range_cf(self.handle(raw, family), first, last)?)
     }
@@ -527,12 +534,12 @@ impl Db {
 /// Changes to one database that are applied atomically, in the order in which they were added.
 pub struct WriteBatch {
     db: Arc<Db>,
-    changes: Changes,
+    changes: BatchBackend,
 }
 
-enum Changes {
+enum BatchBackend {
     Directory(rocksdb::WriteBatch),
-    Memory(Vec<Change>),
+    Memory(Vec<BatchOperation>),
 }
 
 impl std::fmt::Debug for WriteBatch {
@@ -545,12 +552,16 @@ impl WriteBatch {
     /// Writes a row.
     pub fn put(&mut self, family: Family, key: &[u8], value: &[u8]) {
         match (&self.db.backend, &mut self.changes) {
-            (Backend::Directory(raw), Changes::Directory(changes)) => {
+            (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
                 changes.put_cf(self.db.handle(raw, family), key, value);
             }
-            (_, Changes::Memory(changes)) => {
+            (_, BatchBackend::Memory(changes)) => {
                 let name = self.db.name(family).to_owned();
-                changes.push(Change::Put(name, key.to_vec(), Bytes::copy_from_slice(value)));
+                changes.push(BatchOperation::Put(
+                    name,
+                    key.to_vec(),
+                    Bytes::copy_from_slice(value),
+                ));
             }
             _ => unreachable!("the batch and the database use the same backend"),
         }
@@ -559,11 +570,11 @@ impl WriteBatch {
     /// Deletes a row if it exists.
     pub fn delete(&mut self, family: Family, key: &[u8]) {
         match (&self.db.backend, &mut self.changes) {
-            (Backend::Directory(raw), Changes::Directory(changes)) => {
+            (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
                 changes.delete_cf(self.db.handle(raw, family), key);
             }
-            (_, Changes::Memory(changes)) => {
-                changes.push(Change::Delete(self.db.name(family).to_owned(), key.to_vec()));
+            (_, BatchBackend::Memory(changes)) => {
+                changes.push(BatchOperation::Delete(self.db.name(family).to_owned(), key.to_vec()));
             }
             _ => unreachable!("the batch and the database use the same backend"),
         }
@@ -573,13 +584,13 @@ impl WriteBatch {
     /// use this for single rows.
     pub fn delete_range(&mut self, family: Family, lower: &[u8], upper: &[u8]) {
         match (&self.db.backend, &mut self.changes) {
-            (Backend::Directory(raw), Changes::Directory(changes)) => {
+            (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
                 self.db.scan_guard.note_range_deletion(family);
                 changes.delete_range_cf(self.db.handle(raw, family), lower, upper);
             }
-            (_, Changes::Memory(changes)) => {
+            (_, BatchBackend::Memory(changes)) => {
                 let name = self.db.name(family).to_owned();
-                changes.push(Change::DeleteRange(name, lower.to_vec(), upper.to_vec()));
+                changes.push(BatchOperation::DeleteRange(name, lower.to_vec(), upper.to_vec()));
             }
             _ => unreachable!("the batch and the database use the same backend"),
         }
@@ -588,8 +599,8 @@ impl WriteBatch {
     /// Returns the number of changes.
     pub fn len(&self) -> usize {
         match &self.changes {
-            Changes::Directory(changes) => changes.len(),
-            Changes::Memory(changes) => changes.len(),
+            BatchBackend::Directory(changes) => changes.len(),
+            BatchBackend::Memory(changes) => changes.len(),
         }
     }
 
@@ -601,8 +612,8 @@ impl WriteBatch {
     /// Returns the approximate memory size of the batch in bytes.
     pub fn bytes(&self) -> usize {
         match &self.changes {
-            Changes::Directory(changes) => changes.size_in_bytes(),
-            Changes::Memory(changes) => changes.iter().map(Change::bytes).sum(),
+            BatchBackend::Directory(changes) => changes.size_in_bytes(),
+            BatchBackend::Memory(changes) => changes.iter().map(BatchOperation::bytes).sum(),
         }
     }
 }

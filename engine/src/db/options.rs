@@ -8,7 +8,7 @@ use rocksdb::{
 
 use std::sync::Arc;
 
-use crate::db::{KeyRange, MemoryDisk, Reserve, after_prefix};
+use crate::db::{DiskReserve, KeyRange, MemoryDisk, after_prefix};
 
 /// The version of the RocksDB library, and whether it is the system's or the bundled one.
 pub const ROCKSDB_VERSION: &str = env!("ROTABASE_ROCKSDB");
@@ -30,7 +30,7 @@ pub struct DbOptions {
     /// An in-memory disk to use instead of the file system, for simulations.
     pub memory: Option<Arc<MemoryDisk>>,
     /// The disk space reserve that writes are counted against. Callers check it before they write.
-    pub reserve: Option<Arc<Reserve>>,
+    pub reserve: Option<Arc<DiskReserve>>,
 }
 
 /// The default capacity of the block cache in bytes.
@@ -103,18 +103,18 @@ impl FamilyOptions {
     /// Uses universal compaction with a higher level-0 trigger, so that each row is rewritten less often. This suits
     /// bulk loads of scattered keys. Add a Bloom filter if absent keys are looked up.
     #[must_use]
-    pub fn merged_late(mut self) -> Self {
+    pub fn universal_compaction(mut self) -> Self {
         self.merged_late = true;
         self
     }
 
     /// Returns the maximum output size of one compaction, given the column family's size in `bytes`.
-    pub(crate) fn merged_bytes_max(&self, bytes: u64) -> u64 {
-        if self.merged_late { bytes } else { bytes.min(MERGED_BYTES_MAX) }
+    pub(crate) fn compaction_bytes_max(&self, bytes: u64) -> u64 {
+        if self.merged_late { bytes } else { bytes.min(COMPACTION_BYTES_MAX) }
     }
 
     /// Whether the family uses universal compaction.
-    pub(crate) fn is_merged_late(&self) -> bool {
+    pub(crate) fn uses_universal_compaction(&self) -> bool {
         self.merged_late
     }
 
@@ -132,12 +132,12 @@ impl FamilyOptions {
 }
 
 /// The block cache that all column families of a database share.
-pub(crate) struct Shared {
+pub(crate) struct SharedCache {
     cache: Cache,
 }
 
-pub(crate) fn shared_resources(options: &DbOptions) -> Shared {
-    Shared { cache: Cache::new_lru_cache(options.cache_bytes) }
+pub(crate) fn shared_resources(options: &DbOptions) -> SharedCache {
+    SharedCache { cache: Cache::new_lru_cache(options.cache_bytes) }
 }
 
 pub(crate) fn database_options(options: &DbOptions) -> Options {
@@ -178,15 +178,15 @@ const WAL_BYTES_MAX: u64 = 256 << 20;
 const MEMTABLE_BYTES_MAX: usize = 32 << 20;
 
 /// The maximum size of one levelled compaction: RocksDB's default `max_compaction_bytes`.
-const MERGED_BYTES_MAX: u64 = 25 * (64 << 20);
+const COMPACTION_BYTES_MAX: u64 = 25 * (64 << 20);
 
 /// The number of level-0 files that triggers a universal compaction: eight full ingestions.
-const MERGED_LATE_FILES: i32 = 16;
+const UNIVERSAL_TRIGGER_FILES: i32 = 16;
 
 pub(crate) fn family_options(
     family: &FamilyOptions,
     options: &DbOptions,
-    shared: &Shared,
+    shared: &SharedCache,
 ) -> Options {
     let mut table = BlockBasedOptions::default();
     table.set_block_cache(&shared.cache);
@@ -226,10 +226,10 @@ pub(crate) fn family_options(
     if family.merged_late {
         // Universal compaction merges files of similar size, so a little new data does not rewrite all old data.
         tuned.set_compaction_style(DBCompactionStyle::Universal);
-        tuned.set_level_zero_file_num_compaction_trigger(MERGED_LATE_FILES);
+        tuned.set_level_zero_file_num_compaction_trigger(UNIVERSAL_TRIGGER_FILES);
         // Raise the level-0 stall thresholds so that a new compaction does not throttle bulk writes.
-        tuned.set_level_zero_slowdown_writes_trigger(3 * MERGED_LATE_FILES);
-        tuned.set_level_zero_stop_writes_trigger(6 * MERGED_LATE_FILES);
+        tuned.set_level_zero_slowdown_writes_trigger(3 * UNIVERSAL_TRIGGER_FILES);
+        tuned.set_level_zero_stop_writes_trigger(6 * UNIVERSAL_TRIGGER_FILES);
     }
     if family.append_only {
         // A write stall would block the elections of all shards, so tolerate more level-0 files.

@@ -3,7 +3,7 @@
 //! A failed write leaves the store unusable, and accepted writes still need space for flushes, compactions and
 //! recovery. A part of the disk, the reserve, therefore stays free.
 //!
-//! The owner calls [`Reserve::measure`] periodically, and databases subtract their writes in between. Checking for
+//! The owner calls [`DiskReserve::measure`] periodically, and databases subtract their writes in between. Checking for
 //! space reads one atomic counter.
 
 use std::fmt::Debug;
@@ -19,10 +19,10 @@ use crate::db::Db;
 pub const RESERVE_BYTES_DEFAULT: u64 = 1 << 30;
 
 /// The default reserve is at most the disk's size divided by this number.
-const RESERVE_PART: u64 = 20;
+const RESERVE_DIVISOR: u64 = 20;
 
 /// Writes resume once the free space exceeds the reserve by the reserve's size divided by this number.
-const RETURN_PART: u64 = 16;
+const RESUME_MARGIN_DIVISOR: u64 = 16;
 
 /// The size and free space of a file system.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,7 +41,7 @@ pub trait Disk: Debug + Send + Sync {
 
 /// The disk space that is kept free, and an estimate of the space available beyond it.
 #[derive(Debug)]
-pub struct Reserve {
+pub struct DiskReserve {
     disk: Arc<dyn Disk>,
     /// The configured size of the reserve in bytes, or `None` for the default.
     wanted: Option<u64>,
@@ -57,15 +57,15 @@ pub struct Reserve {
 }
 
 /// Reserves are compared by identity.
-impl PartialEq for Reserve {
+impl PartialEq for DiskReserve {
     fn eq(&self, other: &Self) -> bool {
         std::ptr::eq(self, other)
     }
 }
 
-impl Eq for Reserve {}
+impl Eq for DiskReserve {}
 
-impl Reserve {
+impl DiskReserve {
     /// Creates a reserve of `wanted` bytes and measures the disk. The default is [`RESERVE_BYTES_DEFAULT`], but at most
     /// 5% of the disk.
     pub fn new(disk: Arc<dyn Disk>, wanted: Option<u64>) -> io::Result<Arc<Self>> {
@@ -88,7 +88,7 @@ impl Reserve {
     }
 
     /// Returns whether half of the reserve is used too, so that even entries replicated from other nodes must wait.
-    pub fn is_spent(&self) -> bool {
+    pub fn is_half_used(&self) -> bool {
         let half = signed(self.bytes.load(Ordering::Relaxed) / 2);
         self.left.load(Ordering::Relaxed) <= -half
     }
@@ -112,7 +112,7 @@ impl Reserve {
     /// changed, and `None` otherwise.
     pub fn measure(&self) -> io::Result<Option<bool>> {
         let DiskSpace { total, free } = self.disk.space()?;
-        let bytes = self.wanted.unwrap_or(RESERVE_BYTES_DEFAULT.min(total / RESERVE_PART));
+        let bytes = self.wanted.unwrap_or(RESERVE_BYTES_DEFAULT.min(total / RESERVE_DIVISOR));
         let databases: Vec<Arc<Db>> = {
             let mut databases = self.databases.lock();
             databases.retain(|db| db.strong_count() > 0);
@@ -122,13 +122,13 @@ impl Reserve {
         let left = signed(free) - signed(bytes) - signed(unwritten);
         let was_full = self.is_full.load(Ordering::Relaxed);
         // Hysteresis: a full disk stays full until there is a margin, so that the state does not flap.
-        let is_full = left <= if was_full { signed(bytes / RETURN_PART) } else { 0 };
+        let is_full = left <= if was_full { signed(bytes / RESUME_MARGIN_DIVISOR) } else { 0 };
         self.free.store(free, Ordering::Relaxed);
         self.bytes.store(bytes, Ordering::Relaxed);
         self.left.store(if is_full { left.min(0) } else { left }, Ordering::Relaxed);
         self.is_full.store(is_full, Ordering::Relaxed);
         for db in databases {
-            db.merge_while_there_is_room(left);
+            db.pause_or_resume_compaction(left);
         }
         Ok((was_full != is_full).then_some(is_full))
     }
@@ -149,9 +149,9 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Default)]
-    struct Told(AtomicU64);
+    struct FakeDisk(AtomicU64);
 
-    impl Disk for Told {
+    impl Disk for FakeDisk {
         fn space(&self) -> io::Result<DiskSpace> {
             Ok(DiskSpace { total: 2000, free: self.0.load(Ordering::Relaxed) })
         }
@@ -159,16 +159,19 @@ mod tests {
 
     #[test]
     fn writes_stop_at_the_reserve_and_resume_with_hysteresis() {
-        let disk = Arc::new(Told(AtomicU64::new(1000)));
-        let reserve = Reserve::new(Arc::<Told>::clone(&disk), None).unwrap();
+        let disk = Arc::new(FakeDisk(AtomicU64::new(1000)));
+        let reserve = DiskReserve::new(Arc::<FakeDisk>::clone(&disk), None).unwrap();
         assert_eq!((reserve.bytes(), reserve.free_bytes()), (100, 1000), "a twentieth");
         assert!(!reserve.is_full());
         reserve.spend(899);
         assert!(!reserve.is_full());
         reserve.spend(1);
-        assert!(reserve.is_full() && !reserve.is_spent(), "written bytes are counted immediately");
+        assert!(
+            reserve.is_full() && !reserve.is_half_used(),
+            "written bytes are counted immediately"
+        );
         reserve.spend(50);
-        assert!(reserve.is_spent());
+        assert!(reserve.is_half_used());
         let measure = |free| {
             disk.0.store(free, Ordering::Relaxed);
             (reserve.measure().unwrap(), reserve.is_full())
@@ -177,7 +180,7 @@ mod tests {
         assert_eq!(measure(100), (Some(true), true));
         assert_eq!(measure(103), (None, true), "a little more is not enough");
         assert_eq!(measure(107), (Some(false), false));
-        let asked = Reserve::new(disk, Some(0)).unwrap();
+        let asked = DiskReserve::new(disk, Some(0)).unwrap();
         assert!(!asked.is_full() && asked.bytes() == 0);
     }
 }

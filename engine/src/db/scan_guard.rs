@@ -78,7 +78,7 @@ impl Db {
         (family, direction): (Family, Direction),
         range: impl FnOnce() -> KeyRange,
     ) -> Result<(), StoreError> {
-        rows.status().map_err(|error| self.note_damage(error))?;
+        rows.status().map_err(|error| self.record_corruption(error))?;
         if self.scan_guard.has_range_deletions(family) != Some(true) {
             return Ok(());
         }
@@ -99,7 +99,7 @@ impl Db {
         while reread.valid() {
             reread.next();
         }
-        reread.status().map_err(|error| self.note_damage(error))
+        reread.status().map_err(|error| self.record_corruption(error))
     }
 }
 

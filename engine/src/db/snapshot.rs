@@ -21,7 +21,7 @@ use rocksdb::ReadOptions;
 
 use crate::db::memory::MemorySnapshot;
 use crate::db::walk::walk_singly;
-use crate::db::{Backend, Db, Direction, Family, KeyRange, StoreError, Visit, Walk};
+use crate::db::{Backend, Db, Direction, Family, KeyRange, ScanVisitor, StoreError, WalkVisitor};
 
 /// A consistent snapshot of all column families. Clones share it, and dropping the last clone releases it.
 #[derive(Clone)]
@@ -36,7 +36,7 @@ enum PinnedRows {
     Directory {
         /// Read options bound to the snapshot, so that point lookups need not lock the keeper.
         point: ReadOptions,
-        keeper: Mutex<Keeper>,
+        keeper: Mutex<SnapshotOwner>,
     },
     Memory(MemorySnapshot),
 }
@@ -51,7 +51,7 @@ impl DbSnapshot {
     pub(crate) fn new(db: Arc<Db>) -> Self {
         let rows = match &db.backend {
             Backend::Directory(_) => {
-                let mut keeper = Keeper::new(Arc::clone(&db));
+                let mut keeper = SnapshotOwner::new(Arc::clone(&db));
                 PinnedRows::Directory { point: keeper.read_options(), keeper: Mutex::new(keeper) }
             }
             Backend::Memory(memory) => PinnedRows::Memory(memory.snapshot()),
@@ -80,7 +80,7 @@ impl DbSnapshot {
         match (&db.backend, rows) {
             (Backend::Directory(raw), PinnedRows::Directory { point, .. }) => {
                 let pinned = raw.get_pinned_cf_opt(db.handle(raw, family), key, point);
-                let pinned = pinned.map_err(|error| db.note_damage(error))?;
+                let pinned = pinned.map_err(|error| db.record_corruption(error))?;
                 Ok(pinned.map(|value| read(&value)))
             }
             (_, PinnedRows::Memory(rows)) => {
@@ -109,7 +109,7 @@ impl DbSnapshot {
         &self,
         family: Family,
         keys: &[K],
-        visit: &mut Walk<'_>,
+        visit: &mut WalkVisitor<'_>,
     ) -> Result<(), StoreError> {
         let PinnedDb { db, rows } = &*self.0;
         match (&db.backend, rows) {
@@ -125,7 +125,7 @@ impl DbSnapshot {
         &self,
         range: &KeyRange,
         direction: Direction,
-        visit: &mut Visit<'_>,
+        visit: &mut ScanVisitor<'_>,
     ) -> Result<(), StoreError> {
         let PinnedDb { db, rows } = &*self.0;
         match (&db.backend, rows) {
@@ -147,12 +147,12 @@ impl DbSnapshot {
 }
 
 /// A suspended future that owns the database and its RocksDB snapshot. See the module documentation.
-struct Keeper {
+struct SnapshotOwner {
     state: Pin<Box<dyn Future<Output = ()> + Send>>,
     handed_out: Arc<Mutex<Option<ReadOptions>>>,
 }
 
-impl Keeper {
+impl SnapshotOwner {
     fn new(db: Arc<Db>) -> Self {
         let handed_out = Arc::new(Mutex::new(None));
         let hand_out = Arc::clone(&handed_out);
@@ -204,7 +204,7 @@ impl Cursor {
         &mut self,
         rows_max: usize,
         bytes_max: usize,
-        out: &mut Rows,
+        out: &mut RowBuffer,
     ) -> Result<(), StoreError> {
         assert!(rows_max > 0, "a chunk holds at least one row");
         out.clear();
@@ -237,13 +237,13 @@ impl Cursor {
 
 /// Key-value pairs packed into one buffer, such as a chunk of a scan or the rows for a write batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rows {
+pub struct RowBuffer {
     buffer: Vec<u8>,
     /// The end offsets of each row's key and value in `buffer`.
     ends: Vec<(usize, usize)>,
 }
 
-impl Rows {
+impl RowBuffer {
     /// Adds a row.
     pub fn push(&mut self, key: &[u8], value: &[u8]) {
         self.buffer.extend_from_slice(key);

@@ -1,6 +1,6 @@
 //! Checks at startup that RocksDB's write-ahead log (WAL) has lost no durable data, and truncates a torn last write.
 //!
-//! RocksDB cannot detect a truncated WAL, nor distinguish a torn last write from corruption. [`Db::note_durable`]
+//! RocksDB cannot detect a truncated WAL, nor distinguish a torn last write from corruption. [`Db::record_durable_lengths`]
 //! therefore records the synced length of each WAL file in a separate file, the note. [`recover`] compares the files
 //! with the note before RocksDB reads them:
 //!
@@ -65,7 +65,7 @@ type Lengths = BTreeMap<u64, u64>;
 
 /// The contents of the `DURABLE` file: the lengths of the WAL files that are known to be synced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Note {
+pub(crate) struct DurableLengths {
     lengths: Lengths,
     /// Whether all WAL records had also been flushed to table files, as after a clean shutdown. Recovery can then skip
     /// reading the WAL.
@@ -75,11 +75,11 @@ pub(crate) struct Note {
 impl Db {
     /// Syncs the WAL and records the lengths of its files. `is_flushed` states that every column family has been
     /// flushed. Does nothing if the note is up to date.
-    pub(crate) fn note_durable(&self, is_flushed: bool) -> Result<(), StoreError> {
+    pub(crate) fn record_durable_lengths(&self, is_flushed: bool) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         let mut noted = self.noted.lock();
         // Measure before the sync, which may not cover concurrent writes.
-        let note = Note { lengths: lengths(raw.path())?, is_flushed };
+        let note = DurableLengths { lengths: lengths(raw.path())?, is_flushed };
         if noted.lengths == note.lengths && noted.is_flushed >= is_flushed {
             return Ok(());
         }
@@ -93,16 +93,16 @@ impl Db {
 /// Checks the WAL files against their recorded durable lengths, and truncates a torn tail.
 pub(crate) fn recover(directory: &Path) -> Result<Option<TornTail>, StoreError> {
     let stored = lengths(directory)?;
-    let note = Note::read(directory)?;
+    let note = DurableLengths::read(directory)?;
     if let Some(note) = &note {
-        note.refuse_shortened(directory, &stored)?;
+        note.check_lengths(directory, &stored)?;
         if note.is_flushed && note.lengths == stored {
             return Ok(None);
         }
     }
     for (number, length) in &stored {
         let path = wal_path(directory, *number);
-        let readable = Readable::of(&path)?;
+        let readable = WalScan::of(&path)?;
         if readable.bytes == *length {
             continue;
         }
@@ -129,13 +129,13 @@ pub(crate) fn recover(directory: &Path) -> Result<Option<TornTail>, StoreError> 
     Ok(None)
 }
 
-impl Note {
+impl DurableLengths {
     /// Fails if a WAL file is shorter than its recorded length, or is missing although RocksDB cannot have deleted it.
     ///
     /// RocksDB deletes a file once its records are flushed. It deletes obsolete files newest first, so a crash may
     /// leave older ones, but it keeps the current file until a newer one exists. A file lost between two others leaves
     /// a gap in a shard's log, which readers detect.
-    fn refuse_shortened(&self, directory: &Path, stored: &Lengths) -> Result<(), StoreError> {
+    fn check_lengths(&self, directory: &Path, stored: &Lengths) -> Result<(), StoreError> {
         let newest = stored.keys().next_back().copied().unwrap_or(0);
         for (number, durable) in &self.lengths {
             let length = stored.get(number).copied();
@@ -208,14 +208,14 @@ impl Note {
 }
 
 /// The result of checking the records of a WAL file.
-struct Readable {
+struct WalScan {
     /// The end offset of the last complete record.
     bytes: u64,
     /// Whether a valid fragment follows an invalid one.
     has_more: bool,
 }
 
-impl Readable {
+impl WalScan {
     fn of(path: &Path) -> Result<Self, StoreError> {
         let mut file = File::open(path).map_err(|error| failed(path, &error))?;
         let mut readable = Self { bytes: 0, has_more: false };
@@ -242,7 +242,7 @@ impl Readable {
     fn read_block(&mut self, block: &[u8], start: u64) -> bool {
         let mut at = 0;
         while block.len() - at >= HEADER_BYTES {
-            let Some(Piece { bytes, ends_record }) = piece(&block[at..]) else {
+            let Some(Fragment { bytes, ends_record }) = piece(&block[at..]) else {
                 self.has_more = (at + 1..block.len()).any(|next| piece(&block[next..]).is_some());
                 return false;
             };
@@ -262,13 +262,13 @@ impl Readable {
 }
 
 /// A fragment of a WAL record, or an unfragmented record.
-struct Piece {
+struct Fragment {
     bytes: usize,
     ends_record: bool,
 }
 
 /// Parses the fragment at the start of `bytes`. Returns `None` if it is incomplete or corrupt.
-fn piece(bytes: &[u8]) -> Option<Piece> {
+fn piece(bytes: &[u8]) -> Option<Fragment> {
     let (header, _) = bytes.split_first_chunk::<HEADER_BYTES>()?;
     let [c0, c1, c2, c3, l0, l1, kind] = *header;
     let header_bytes = match kind {
@@ -281,7 +281,7 @@ fn piece(bytes: &[u8]) -> Option<Piece> {
     let checksum = crc32c::crc32c(sealed).rotate_right(15).wrapping_add(0xa282_ead8);
     let ends_record = !matches!(kind, 2 | 3 | 6 | 7);
     (checksum == u32::from_le_bytes([c0, c1, c2, c3]))
-        .then_some(Piece { bytes: length, ends_record })
+        .then_some(Fragment { bytes: length, ends_record })
 }
 
 fn wal_path(directory: &Path, number: u64) -> PathBuf {
@@ -328,9 +328,10 @@ mod tests {
 
     #[test]
     fn only_obsolete_wal_files_may_be_missing_after_a_crash() {
-        let noted = Note { lengths: [(95, 7), (96, 7), (97, 7)].into(), is_flushed: false };
+        let noted =
+            DurableLengths { lengths: [(95, 7), (96, 7), (97, 7)].into(), is_flushed: false };
         let opens = |stored: &[(u64, u64)]| {
-            noted.refuse_shortened(Path::new(""), &stored.iter().copied().collect()).is_ok()
+            noted.check_lengths(Path::new(""), &stored.iter().copied().collect()).is_ok()
         };
         assert!(opens(&[(95, 7), (96, 7), (97, 9)]));
         assert!(opens(&[(95, 7), (98, 0)]), "of three, two are deleted");

@@ -12,13 +12,13 @@ use rocksdb::{DB, DBRawIterator, ReadOptions};
 use crate::db::{Backend, Db, Direction, Family, KeyRange, StoreError, after_prefix};
 
 /// The callback of a scan, which receives each row's key and value.
-pub type Visit<'v> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'v;
+pub type ScanVisitor<'v> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'v;
 
 /// The callback of a walk, which receives the index and value of each requested key that exists.
-pub type Walk<'v> = dyn FnMut(usize, &[u8]) -> ControlFlow<()> + 'v;
+pub type WalkVisitor<'v> = dyn FnMut(usize, &[u8]) -> ControlFlow<()> + 'v;
 
 /// The callback of a prefix walk, which receives the index of the matching prefix, the key and the value.
-pub type WalkPrefixes<'v> = dyn FnMut(usize, &[u8], &[u8]) -> ControlFlow<()> + 'v;
+pub type PrefixVisitor<'v> = dyn FnMut(usize, &[u8], &[u8]) -> ControlFlow<()> + 'v;
 
 /// A walk of at least this many keys covers much of a table. It uses readahead and does not fill the block cache, to
 /// avoid evicting frequently read blocks.
@@ -37,7 +37,7 @@ impl Db {
         &self,
         family: Family,
         keys: &[K],
-        visit: &mut Walk<'_>,
+        visit: &mut WalkVisitor<'_>,
     ) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => {
@@ -55,7 +55,7 @@ impl Db {
         family: Family,
         keys: &[K],
         options: &dyn Fn() -> ReadOptions,
-        visit: &mut Walk<'_>,
+        visit: &mut WalkVisitor<'_>,
     ) -> Result<(), StoreError> {
         let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return Ok(()) };
         let (first, last, count) = (first.as_ref(), last.as_ref(), keys.len());
@@ -92,7 +92,7 @@ impl Db {
         &self,
         family: Family,
         prefixes: &[K],
-        visit: &mut WalkPrefixes<'_>,
+        visit: &mut PrefixVisitor<'_>,
     ) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => self.walk_rows_of_prefixes(raw, family, prefixes, visit),
@@ -112,7 +112,7 @@ impl Db {
         raw: &DB,
         family: Family,
         prefixes: &[K],
-        visit: &mut WalkPrefixes<'_>,
+        visit: &mut PrefixVisitor<'_>,
     ) -> Result<(), StoreError> {
         let (Some(first), Some(last)) = (prefixes.first(), prefixes.last()) else { return Ok(()) };
         let (first, last) = (first.as_ref(), last.as_ref());
@@ -145,7 +145,7 @@ impl Db {
         &self,
         range: &KeyRange,
         direction: Direction,
-        visit: &mut Visit<'_>,
+        visit: &mut ScanVisitor<'_>,
     ) -> Result<(), StoreError> {
         match &self.backend {
             Backend::Directory(raw) => {
@@ -161,7 +161,7 @@ impl Db {
         range: &KeyRange,
         direction: Direction,
         options: &dyn Fn() -> ReadOptions,
-        visit: &mut Visit<'_>,
+        visit: &mut ScanVisitor<'_>,
     ) -> Result<(), StoreError> {
         if range.upper.as_ref().is_some_and(|upper| *upper <= range.lower) {
             return Ok(());

@@ -7,8 +7,8 @@ use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 
 use super::{
-    CHECKSUM_BYTES, ENTRY_BYTES_MAX, EVENT_BYTES_MAX, FORMAT_VERSION, HEADER_BYTES,
-    METADATA_BYTES_MAX, Metadata, OFFSET_BYTES, Step, record_checksum,
+    CHECKSUM_BYTES, CommitStep, ENTRY_BYTES_MAX, EVENT_BYTES_MAX, FORMAT_VERSION, HEADER_BYTES,
+    METADATA_BYTES_MAX, Metadata, OFFSET_BYTES, record_checksum,
 };
 use crate::domain::{AGGREGATE_ID_BYTES_MAX, Domain, EventKind};
 use crate::env::Timestamp;
@@ -50,7 +50,7 @@ pub struct EntryBuilder {
 
 /// A savepoint for [`EntryBuilder::rollback`].
 #[derive(Clone, Copy, Debug)]
-pub struct Mark {
+pub struct Savepoint {
     events: usize,
     metadata: usize,
 }
@@ -192,12 +192,12 @@ impl EntryBuilder {
     }
 
     /// Returns a savepoint at the current end of the entry.
-    pub fn mark(&self) -> Mark {
-        Mark { events: self.offsets.len(), metadata: self.metadata_starts.len() }
+    pub fn mark(&self) -> Savepoint {
+        Savepoint { events: self.offsets.len(), metadata: self.metadata_starts.len() }
     }
 
     /// Removes the events and metadata that were added after `mark`.
-    pub fn rollback(&mut self, mark: Mark) {
+    pub fn rollback(&mut self, mark: Savepoint) {
         assert!(mark.events <= self.offsets.len(), "the savepoint belongs to this entry");
         assert!(mark.metadata <= self.metadata_starts.len(), "the savepoint belongs to this entry");
         if let Some(first) = self.offsets.get(mark.events) {
@@ -219,11 +219,11 @@ impl EntryBuilder {
 
     /// Returns the encoded entry. Its events take effect as soon as it is committed.
     pub fn finish(self, timestamp: Timestamp, sequence: u64) -> Bytes {
-        self.finish_step(timestamp, sequence, &Step::Events)
+        self.finish_step(timestamp, sequence, &CommitStep::Events)
     }
 
     /// Returns the entry encoded as a two-phase commit step, which adds up to [`super::STEP_BYTES_MAX`] bytes.
-    pub fn finish_step(self, timestamp: Timestamp, sequence: u64, step: &Step) -> Bytes {
+    pub fn finish_step(self, timestamp: Timestamp, sequence: u64, step: &CommitStep) -> Bytes {
         let mut count = Vec::with_capacity(3);
         write_unsigned(
             u64::try_from(self.metadata_starts.len()).expect("the value fits 64 bits"),

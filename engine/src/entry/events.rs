@@ -26,15 +26,15 @@ pub struct StoredEvent<'e> {
 
 /// An event's fixed-size fields, and the locations of its id and payload in the entry's buffer.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct EventPlace {
+pub(super) struct EventLocation {
     pub(super) version: Version,
-    pub(super) aggregate: BytesPlace,
-    pub(super) payload: BytesPlace,
+    pub(super) aggregate: ByteRange,
+    pub(super) payload: ByteRange,
     pub(super) kind: EventKind,
     pub(super) metadata: u16,
 }
 
-impl EventPlace {
+impl EventLocation {
     /// Returns the event, borrowing its id and payload from `bytes`, the entry's buffer.
     pub(super) fn stored<'e>(&self, bytes: &'e [u8]) -> StoredEvent<'e> {
         let Self { version, aggregate, payload, kind, metadata } = *self;
@@ -45,12 +45,12 @@ impl EventPlace {
 
 /// A byte range within an entry's buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct BytesPlace {
+pub(super) struct ByteRange {
     start: u32,
     length: u32,
 }
 
-impl BytesPlace {
+impl ByteRange {
     /// Both values fit in 32 bits, because an entry is at most [`super::ENTRY_BYTES_MAX`] plus a step.
     pub(super) fn new(start: usize, length: usize) -> Self {
         let number = |number| u32::try_from(number).expect("an entry is below 4 GB");
@@ -67,12 +67,12 @@ impl BytesPlace {
 #[derive(Clone, Default)]
 pub struct StoredEvents {
     bytes: Bytes,
-    places: Vec<EventPlace>,
+    places: Vec<EventLocation>,
 }
 
 impl StoredEvents {
     /// Creates the list from a buffer and the locations of the events in it.
-    pub(super) fn new(bytes: Bytes, places: Vec<EventPlace>) -> Self {
+    pub(super) fn new(bytes: Bytes, places: Vec<EventLocation>) -> Self {
         Self { bytes, places }
     }
 
@@ -105,10 +105,11 @@ impl StoredEvents {
 
     /// Returns the ordinal range of each run of consecutive events of the same aggregate.
     pub fn by_aggregate(&self) -> impl Iterator<Item = Range<usize>> {
-        let id = |place: &EventPlace| place.aggregate.of(&self.bytes);
+        let id = |place: &EventLocation| place.aggregate.of(&self.bytes);
         // Equal ids usually share one byte range, so compare the ranges first.
-        let same =
-            move |a: &EventPlace, b: &EventPlace| a.aggregate == b.aggregate || id(a) == id(b);
+        let same = move |a: &EventLocation, b: &EventLocation| {
+            a.aggregate == b.aggregate || id(a) == id(b)
+        };
         let mut next = 0;
         self.places.chunk_by(same).map(move |events| {
             let first = next;
@@ -137,14 +138,14 @@ impl<'e> FromIterator<StoredEvent<'e>> for StoredEvents {
     fn from_iter<I: IntoIterator<Item = StoredEvent<'e>>>(events: I) -> Self {
         let mut bytes = Vec::new();
         let mut copy = |copied: &[u8]| {
-            let place = BytesPlace::new(bytes.len(), copied.len());
+            let place = ByteRange::new(bytes.len(), copied.len());
             bytes.extend_from_slice(copied);
             place
         };
         let places = events.into_iter().map(|event| {
             let StoredEvent { aggregate, version, kind, payload, metadata } = event;
             let (aggregate, payload) = (copy(aggregate), copy(payload));
-            EventPlace { version, aggregate, payload, kind, metadata }
+            EventLocation { version, aggregate, payload, kind, metadata }
         });
         let places = places.collect();
         Self { bytes: bytes.into(), places }

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! format version   1 byte      1
-//! kind             1 byte      0: events; 1, 2, 3: prepare, decision, outcome ([`Step`])
+//! kind             1 byte      0: events; 1, 2, 3: prepare, decision, outcome ([`CommitStep`])
 //! timestamp        8 bytes     all numbers of fixed width are big-endian
 //! sequence         8 bytes
 //! event count      4 bytes
@@ -14,7 +14,7 @@
 //! event bytes      4 bytes     length of all event records
 //! metadata table               a count, and for each: flags, user, application, [correlation], [transaction], [note],
 //!                              [undoes]
-//! step             kinds 1 to 3 only, see [`Step`]
+//! step             kinds 1 to 3 only, see [`CommitStep`]
 //! header crc32c    4 bytes     of all preceding bytes
 //! offset table     4 bytes/event, each record's offset from the first record
 //! event records                one after the other, without gaps
@@ -36,11 +36,11 @@ mod reader;
 mod restamp;
 mod step;
 
-pub use builder::{EntryBuilder, EntryError, Mark};
+pub use builder::{EntryBuilder, EntryError, Savepoint};
 pub use events::{StoredEvent, StoredEvents};
 pub use reader::EntryReader;
 pub use restamp::restamp;
-pub use step::{Attempt, Parts, STEP_BYTES_MAX, Step};
+pub use step::{Attempt, CommitStep, EntryCounts, STEP_BYTES_MAX};
 
 use std::sync::Arc;
 
@@ -117,7 +117,7 @@ pub struct Entry {
     /// The events in order. Events of the same aggregate have consecutive versions.
     pub events: StoredEvents,
     /// The entry's role in two-phase commit, if any.
-    pub step: Step,
+    pub step: CommitStep,
 }
 
 impl Entry {
@@ -151,16 +151,16 @@ impl Entry {
 
     /// Like [`Entry::decode`], but skips the per-event checksums. Use it for bytes that the checksum of the stored log
     /// entry has already verified.
-    pub fn decode_row(bytes: Bytes) -> Result<Self, DecodeError> {
+    pub fn decode_verified(bytes: Bytes) -> Result<Self, DecodeError> {
         let reader = EntryReader::new(bytes)?;
         let events = reader.events_of_verified()?;
         Ok(Self::of(reader, events))
     }
 
-    /// Like [`Entry::decode_row`], but omits the events of a prepare, which take effect only with its outcome.
-    pub fn decode_happening(bytes: Bytes) -> Result<Self, DecodeError> {
+    /// Like [`Entry::decode_verified`], but omits the events of a prepare, which take effect only with its outcome.
+    pub fn decode_effective(bytes: Bytes) -> Result<Self, DecodeError> {
         let reader = EntryReader::new(bytes)?;
-        let only_prepares = matches!(reader.step(), Step::Prepare { .. });
+        let only_prepares = matches!(reader.step(), CommitStep::Prepare { .. });
         let events =
             if only_prepares { StoredEvents::default() } else { reader.events_of_verified()? };
         Ok(Self::of(reader, events))
@@ -179,9 +179,9 @@ impl Entry {
 
     /// Returns the index of the prepare that holds this entry's events, if this entry is a commit outcome without
     /// events of its own.
-    pub fn pending_on(&self) -> Option<LogIndex> {
+    pub fn required_prepare(&self) -> Option<LogIndex> {
         match &self.step {
-            Step::Outcome { commit: true, prepared, .. } if self.events.is_empty() => {
+            CommitStep::Outcome { commit: true, prepared, .. } if self.events.is_empty() => {
                 Some(*prepared)
             }
             _ => None,
@@ -198,14 +198,14 @@ impl Entry {
 
 /// An entry together with the events that take effect with it, and the location of those events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Resolved {
+pub struct ResolvedEntry {
     /// The entry. A commit outcome includes the events of its prepare.
     pub entry: Arc<Entry>,
     /// The index of the log entry that stores the events: this entry or its prepare.
     pub held_at: LogIndex,
 }
 
-impl Resolved {
+impl ResolvedEntry {
     /// Resolves the entry at `index`. If it needs the events of its prepare, calls `prepare` to read that earlier entry
     /// from the same log.
     pub fn new<E>(
@@ -213,7 +213,7 @@ impl Resolved {
         entry: Entry,
         prepare: impl FnOnce(LogIndex) -> Result<Entry, E>,
     ) -> Result<Self, E> {
-        let Some(prepared) = entry.pending_on() else {
+        let Some(prepared) = entry.required_prepare() else {
             return Ok(Self { entry: Arc::new(entry), held_at: index });
         };
         let prepare = prepare(prepared)?;
@@ -222,10 +222,10 @@ impl Resolved {
 
     /// Returns whether the entry appears in the feed: it is a single-round entry, or a two-phase commit step with which
     /// events take effect.
-    pub fn happens(&self) -> bool {
+    pub fn is_in_feed(&self) -> bool {
         match self.entry.step {
-            Step::Events => true,
-            _ => self.entry.step.lets_happen() && !self.entry.events.is_empty(),
+            CommitStep::Events => true,
+            _ => self.entry.step.takes_effect() && !self.entry.events.is_empty(),
         }
     }
 }

@@ -5,10 +5,10 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::builder::{CORRELATION, NOTE, TRANSACTION, UNDOES};
-use super::events::{BytesPlace, EventPlace};
+use super::events::{ByteRange, EventLocation};
 use super::{
-    CHECKSUM_BYTES, ENTRY_BYTES_MAX, FORMAT_VERSION, HEADER_BYTES, Metadata, OFFSET_BYTES,
-    STEP_BYTES_MAX, Step, StoredEvent, StoredEvents, record_checksum,
+    CHECKSUM_BYTES, CommitStep, ENTRY_BYTES_MAX, FORMAT_VERSION, HEADER_BYTES, Metadata,
+    OFFSET_BYTES, STEP_BYTES_MAX, StoredEvent, StoredEvents, record_checksum,
 };
 use crate::domain::{AGGREGATE_ID_BYTES_MAX, DecodeError, EventKind};
 use crate::env::Timestamp;
@@ -24,7 +24,7 @@ pub struct EntryReader {
     timestamp: Timestamp,
     sequence: u64,
     metadata: Vec<Metadata>,
-    step: Step,
+    step: CommitStep,
     count: usize,
     offsets_at: usize,
     records_at: usize,
@@ -48,7 +48,7 @@ impl EntryReader {
         let metadata_bytes = fixed(&mut reader)?;
         let record_bytes = fixed(&mut reader)?;
         let table = reader.take(metadata_bytes)?;
-        let (step, step_bytes) = Step::decode(kind, &bytes[HEADER_BYTES + metadata_bytes..])?;
+        let (step, step_bytes) = CommitStep::decode(kind, &bytes[HEADER_BYTES + metadata_bytes..])?;
         reader.take(step_bytes)?;
         let checksum_at = HEADER_BYTES + metadata_bytes + step_bytes;
         if crc32c::crc32c(&bytes[..checksum_at]) != u32::from_be_bytes(reader.array()?) {
@@ -74,7 +74,7 @@ impl EntryReader {
     }
 
     /// Returns the entry's role in two-phase commit.
-    pub fn step(&self) -> &Step {
+    pub fn step(&self) -> &CommitStep {
         &self.step
     }
 
@@ -149,9 +149,9 @@ impl EntryReader {
         &self,
         ordinal: usize,
         offset: usize,
-        holder: &mut Option<Holder>,
+        holder: &mut Option<IdRecord>,
         verifies: bool,
-    ) -> Result<(EventPlace, usize), DecodeError> {
+    ) -> Result<(EventLocation, usize), DecodeError> {
         let records = &self.bytes[self.records_at..];
         let record = records
             .get(offset..)
@@ -162,13 +162,13 @@ impl EntryReader {
         let at =
             offset.checked_sub(distance).ok_or_else(|| error("aggregate id is out of bounds"))?;
         let aggregate = if at == offset {
-            self.id_behind(&mut reader, at, record.len())?
+            self.read_id(&mut reader, at, record.len())?
         } else if let Some(holder) = holder.filter(|holder| holder.at == at) {
             holder.id
         } else {
             self.id_held_at(at)?
         };
-        *holder = Some(Holder { at, id: aggregate });
+        *holder = Some(IdRecord { at, id: aggregate });
         let version = Version(reader.unsigned()?);
         let kind =
             EventKind { event_type: reader.unsigned_as()?, schema_version: reader.unsigned_as()? };
@@ -176,7 +176,7 @@ impl EntryReader {
         let payload = reader.bytes()?;
         let length = record.len() - reader.remaining();
         let payload =
-            BytesPlace::new(self.records_at + offset + length - payload.len(), payload.len());
+            ByteRange::new(self.records_at + offset + length - payload.len(), payload.len());
         let number = u32::try_from(ordinal).expect("the ordinal is below ENTRY_EVENTS_MAX");
         if verifies
             && record_checksum(number, aggregate.of(&self.bytes), &record[CHECKSUM_BYTES..length])
@@ -187,42 +187,42 @@ impl EntryReader {
         if usize::from(metadata) >= self.metadata.len() || version == Version::default() {
             return Err(error(format!("event {ordinal} is malformed")));
         }
-        Ok((EventPlace { version, aggregate, payload, kind, metadata }, length))
+        Ok((EventLocation { version, aggregate, payload, kind, metadata }, length))
     }
 
     /// Returns the location of the aggregate id stored in the record at `offset`.
-    fn id_held_at(&self, offset: usize) -> Result<BytesPlace, DecodeError> {
+    fn id_held_at(&self, offset: usize) -> Result<ByteRange, DecodeError> {
         let record = &self.bytes[self.records_at + offset..];
         let mut reader = Reader::new(WHAT, record);
         reader.take(CHECKSUM_BYTES)?;
         if reader.byte()? != 0 {
             return Err(error("aggregate id has an invalid offset"));
         }
-        self.id_behind(&mut reader, offset, record.len())
+        self.read_id(&mut reader, offset, record.len())
     }
 
     /// Reads an aggregate id from `reader` and returns its location. `reader` was created over the `bytes` bytes that
     /// start at the record at `offset`.
-    fn id_behind(
+    fn read_id(
         &self,
         reader: &mut Reader<'_>,
         offset: usize,
         bytes: usize,
-    ) -> Result<BytesPlace, DecodeError> {
+    ) -> Result<ByteRange, DecodeError> {
         let id = reader.bytes()?;
         if id.len() > AGGREGATE_ID_BYTES_MAX {
             return Err(error("aggregate id is too long"));
         }
         let end = self.records_at + offset + bytes - reader.remaining();
-        Ok(BytesPlace::new(end - id.len(), id.len()))
+        Ok(ByteRange::new(end - id.len(), id.len()))
     }
 }
 
 /// The offset of a record that stores an aggregate id, and the location of that id.
 #[derive(Clone, Copy, Debug)]
-struct Holder {
+struct IdRecord {
     at: usize,
-    id: BytesPlace,
+    id: ByteRange,
 }
 
 fn read_metadata(table: &[u8]) -> Result<Vec<Metadata>, DecodeError> {

@@ -42,15 +42,18 @@ pub fn restamp(
 mod tests {
     use super::*;
     use crate::domain::EventKind;
-    use crate::entry::{Entry, EntryBuilder, Metadata, Parts, Step};
+    use crate::entry::{CommitStep, Entry, EntryBuilder, EntryCounts, Metadata};
     use crate::position::{ShardId, Version};
 
     #[test]
     fn restamp_changes_only_timestamp_sequence_and_attempt() {
         let (then, now) = (Timestamp(90), Timestamp(7));
         let attempt = Attempt::new(Timestamp(80), 3);
-        let parts = Parts(vec![(ShardId(1), 2)]);
-        for step in [Step::Events, Step::Decision { attempt, commit: true, parts: parts.clone() }] {
+        let parts = EntryCounts(vec![(ShardId(1), 2)]);
+        for step in [
+            CommitStep::Events,
+            CommitStep::Decision { attempt, commit: true, parts: parts.clone() },
+        ] {
             let mut builder = EntryBuilder::new();
             let metadata = builder.metadata(&Metadata::default()).unwrap();
             let kind = EventKind { event_type: 1, schema_version: 1 };
@@ -59,8 +62,8 @@ mod tests {
             let earlier = |it: Attempt| Attempt::new(Timestamp(it.timestamp().0 - 75), 3);
             let changed = restamp(&bytes, now, 4, earlier).unwrap();
             let expected_step = match step {
-                Step::Decision { commit, parts, .. } => {
-                    Step::Decision { attempt: Attempt::new(Timestamp(5), 3), commit, parts }
+                CommitStep::Decision { commit, parts, .. } => {
+                    CommitStep::Decision { attempt: Attempt::new(Timestamp(5), 3), commit, parts }
                 }
                 step => step,
             };

@@ -80,9 +80,9 @@ impl fmt::Display for Attempt {
 /// For each shard, the number of entries with which a transaction's events take effect. A reader that has applied all
 /// of these entries has seen the whole transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Parts(pub Vec<(ShardId, u32)>);
+pub struct EntryCounts(pub Vec<(ShardId, u32)>);
 
-impl Parts {
+impl EntryCounts {
     /// Returns the number of entries in `shard`.
     pub fn of(&self, shard: ShardId) -> u32 {
         self.0.iter().find(|(of, _)| *of == shard).map_or(0, |(_, entries)| *entries)
@@ -96,7 +96,7 @@ impl Parts {
 
 /// An entry's role in two-phase commit, which determines when its events take effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Step {
+pub enum CommitStep {
     /// An ordinary batch of one shard. Its events take effect as soon as the entry is committed.
     #[default]
     Events,
@@ -114,7 +114,7 @@ pub enum Step {
         /// Whether the transaction commits.
         commit: bool,
         /// The transaction's number of entries per shard. Empty on abort.
-        parts: Parts,
+        parts: EntryCounts,
     },
     /// Commits or aborts the events of an earlier prepare, according to the decision.
     Outcome {
@@ -125,11 +125,11 @@ pub enum Step {
         /// The index of the prepare in the same log.
         prepared: LogIndex,
         /// The transaction's number of entries per shard. Empty on abort.
-        parts: Parts,
+        parts: EntryCounts,
     },
 }
 
-impl Step {
+impl CommitStep {
     /// Returns the attempt id, or `None` if the entry is not part of a two-phase commit.
     pub fn attempt(&self) -> Option<Attempt> {
         match self {
@@ -141,7 +141,7 @@ impl Step {
     }
 
     /// Returns whether the events that the entry stores or refers to take effect with it.
-    pub fn lets_happen(&self) -> bool {
+    pub fn takes_effect(&self) -> bool {
         match self {
             Self::Events => true,
             Self::Prepare { .. } => false,
@@ -150,7 +150,7 @@ impl Step {
     }
 
     /// Returns the attempt id and the entry counts if this is a decision or an outcome that commits.
-    pub fn committed(&self) -> Option<(Attempt, &Parts)> {
+    pub fn committed(&self) -> Option<(Attempt, &EntryCounts)> {
         match self {
             Self::Decision { attempt, commit: true, parts }
             | Self::Outcome { attempt, commit: true, parts, .. } => Some((*attempt, parts)),
@@ -167,7 +167,7 @@ impl Step {
         }
     }
 
-    /// Appends the step's fields, but not its kind. Appends nothing for [`Step::Events`].
+    /// Appends the step's fields, but not its kind. Appends nothing for [`CommitStep::Events`].
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         let Some(attempt) = self.attempt() else { return };
         let start = out.len();
@@ -191,7 +191,7 @@ impl Step {
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
     }
 
-    /// Decodes the output of [`Step::encode`] for `kind`. Also returns the number of bytes read.
+    /// Decodes the output of [`CommitStep::encode`] for `kind`. Also returns the number of bytes read.
     pub(super) fn decode(kind: u8, bytes: &[u8]) -> Result<(Self, usize), DecodeError> {
         if kind == KIND_EVENTS {
             return Ok((Self::Events, 0));
@@ -223,7 +223,7 @@ impl Step {
     }
 }
 
-fn encode_parts(parts: &Parts, out: &mut Vec<u8>) {
+fn encode_parts(parts: &EntryCounts, out: &mut Vec<u8>) {
     write_unsigned(
         u64::try_from(parts.0.len()).expect("the shard count is at most SHARDS_MAX"),
         out,
@@ -242,7 +242,7 @@ fn read_flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
     }
 }
 
-fn read_parts(reader: &mut Reader<'_>) -> Result<Parts, DecodeError> {
+fn read_parts(reader: &mut Reader<'_>) -> Result<EntryCounts, DecodeError> {
     let count: u16 = reader.unsigned_as()?;
     if count > SHARDS_MAX {
         return Err(reader.error(format!("too many parts: {count}")));
@@ -251,7 +251,7 @@ fn read_parts(reader: &mut Reader<'_>) -> Result<Parts, DecodeError> {
     for _ in 0..count {
         parts.push((ShardId(reader.unsigned_as()?), reader.unsigned_as()?));
     }
-    Ok(Parts(parts))
+    Ok(EntryCounts(parts))
 }
 
 #[cfg(test)]
@@ -259,17 +259,18 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn steps() -> impl Strategy<Value = Step> {
+    fn steps() -> impl Strategy<Value = CommitStep> {
         let attempt = any::<u128>().prop_map(|id| Attempt(Uuid::from_u128(id)));
         let part = (0..SHARDS_MAX, any::<u32>()).prop_map(|(shard, n)| (ShardId(shard), n));
-        let parts = proptest::collection::vec(part, 0..40).prop_map(Parts);
+        let parts = proptest::collection::vec(part, 0..40).prop_map(EntryCounts);
         prop_oneof![
             (attempt.clone(), 0..SHARDS_MAX)
-                .prop_map(|(attempt, of)| Step::Prepare { attempt, deciding: ShardId(of) }),
-            (attempt.clone(), any::<bool>(), parts.clone())
-                .prop_map(|(attempt, commit, parts)| Step::Decision { attempt, commit, parts }),
+                .prop_map(|(attempt, of)| CommitStep::Prepare { attempt, deciding: ShardId(of) }),
+            (attempt.clone(), any::<bool>(), parts.clone()).prop_map(|(attempt, commit, parts)| {
+                CommitStep::Decision { attempt, commit, parts }
+            }),
             (attempt, any::<bool>(), any::<u64>(), parts).prop_map(
-                |(attempt, commit, prepared, parts)| Step::Outcome {
+                |(attempt, commit, prepared, parts)| CommitStep::Outcome {
                     attempt,
                     commit,
                     prepared: LogIndex(prepared),
@@ -285,12 +286,12 @@ mod tests {
             let mut bytes = Vec::new();
             step.encode(&mut bytes);
             bytes.push(7);
-            prop_assert_eq!(Step::decode(step.kind(), &bytes), Ok((step, bytes.len() - 1)));
+            prop_assert_eq!(CommitStep::decode(step.kind(), &bytes), Ok((step, bytes.len() - 1)));
         }
 
         #[test]
         fn decoding_arbitrary_bytes_does_not_panic(kind: u8, bytes: Vec<u8>) {
-            let _ = Step::decode(kind, &bytes);
+            let _ = CommitStep::decode(kind, &bytes);
         }
     }
 }

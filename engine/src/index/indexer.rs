@@ -2,12 +2,12 @@
 
 use rustc_hash::FxHashMap;
 
-use super::Applied;
+use super::IndexProgress;
 use super::row::{
     applied_key, decision_key, encode_applied, events_key, prepared_key, void_key, write_ordinals,
 };
-use crate::db::Rows;
-use crate::entry::{Attempt, Entry, Resolved, Step, StoredEvent};
+use crate::db::RowBuffer;
+use crate::entry::{Attempt, CommitStep, Entry, ResolvedEntry, StoredEvent};
 use crate::env::Timestamp;
 use crate::log::{Leader, LogRow, RowKind};
 use crate::position::{LogIndex, ShardId};
@@ -29,8 +29,8 @@ pub enum Effect {
 #[derive(Debug)]
 pub struct Indexer {
     shard: ShardId,
-    applied: Option<Applied>,
-    rows: Rows,
+    applied: Option<IndexProgress>,
+    rows: RowBuffer,
     /// The keys of the index rows to delete.
     deleted: Vec<Vec<u8>>,
 }
@@ -39,8 +39,8 @@ pub struct Indexer {
 #[derive(Debug)]
 pub struct IndexUpdate {
     shard: ShardId,
-    applied: Applied,
-    rows: Rows,
+    applied: IndexProgress,
+    rows: RowBuffer,
     /// The indices into `rows`, sorted by key.
     order: Vec<usize>,
     /// The keys of the rows to delete: prepares whose outcome has been logged.
@@ -54,7 +54,7 @@ impl IndexUpdate {
     }
 
     /// Returns the progress of the index after this update.
-    pub fn applied(&self) -> Applied {
+    pub fn applied(&self) -> IndexProgress {
         self.applied
     }
 
@@ -89,12 +89,12 @@ const ROW_OVERHEAD_BYTES: usize = 24;
 
 impl Indexer {
     /// Creates an indexer that resumes after `applied`.
-    pub fn new(shard: ShardId, applied: Option<Applied>) -> Self {
-        Self { shard, applied, rows: Rows::default(), deleted: Vec::new() }
+    pub fn new(shard: ShardId, applied: Option<IndexProgress>) -> Self {
+        Self { shard, applied, rows: RowBuffer::default(), deleted: Vec::new() }
     }
 
     /// Returns the progress after the last applied entry.
-    pub fn applied(&self) -> Option<Applied> {
+    pub fn applied(&self) -> Option<IndexProgress> {
         self.applied
     }
 
@@ -105,7 +105,7 @@ impl Indexer {
 
     /// Applies the next committed log entry. `resolved` is its decoded content, and must be given exactly for
     /// [`RowKind::Events`].
-    pub fn apply(&mut self, row: &LogRow, resolved: Option<&Resolved>) -> Effect {
+    pub fn apply(&mut self, row: &LogRow, resolved: Option<&ResolvedEntry>) -> Effect {
         assert!(
             self.applied.is_none_or(|applied| applied.index.0 + 1 == row.index.0),
             "log entries are applied consecutively"
@@ -116,7 +116,7 @@ impl Indexer {
             "a log row with events comes with its decoded entry"
         );
         let before = self.applied.unwrap_or(NOTHING_APPLIED);
-        let mut applied = Applied { index: row.index, leader: row.leader, ..before };
+        let mut applied = IndexProgress { index: row.index, leader: row.leader, ..before };
         let effect = match resolved {
             None => Effect::None,
             Some(resolved) if resolved.entry.sequence == before.entries => {
@@ -126,7 +126,7 @@ impl Indexer {
                 let name = resolved.entry.step.attempt().map_or(Timestamp(0), Attempt::timestamp);
                 applied.timestamp = before.timestamp.max(resolved.entry.timestamp).max(name);
                 self.note_step(row.index, &resolved.entry.step);
-                if resolved.happens() {
+                if resolved.is_in_feed() {
                     self.add_events(resolved.held_at, &resolved.entry);
                     Effect::Events
                 } else {
@@ -158,18 +158,18 @@ impl Indexer {
         Some(IndexUpdate { shard: self.shard, applied, rows, order, deleted })
     }
 
-    fn note_step(&mut self, index: LogIndex, step: &Step) {
+    fn note_step(&mut self, index: LogIndex, step: &CommitStep) {
         match step {
-            Step::Events => {}
-            Step::Prepare { attempt, deciding } => {
+            CommitStep::Events => {}
+            CommitStep::Prepare { attempt, deciding } => {
                 let key = prepared_key(self.shard, *attempt, index);
                 self.push(&key, deciding.0.to_be_bytes().to_vec());
             }
-            Step::Decision { attempt, .. } => {
+            CommitStep::Decision { attempt, .. } => {
                 let key = decision_key(self.shard, *attempt);
                 self.push(&key, index.0.to_be_bytes().to_vec());
             }
-            Step::Outcome { attempt, prepared, .. } => {
+            CommitStep::Outcome { attempt, prepared, .. } => {
                 self.deleted.push(prepared_key(self.shard, *attempt, *prepared));
             }
         }
@@ -231,7 +231,7 @@ pub(crate) fn has_consecutive_versions(entry: &Entry) -> bool {
     groups.all(|group| are_consecutive(entry, group))
 }
 
-const NOTHING_APPLIED: Applied = Applied {
+const NOTHING_APPLIED: IndexProgress = IndexProgress {
     index: LogIndex(0),
     leader: Leader { term: 0, node: 0 },
     entries: 0,

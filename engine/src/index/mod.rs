@@ -1,7 +1,7 @@
 //! The event index, which maps an aggregate and version to the location of its events in the shard's log.
 //!
 //! The [`Indexer`] derives the index from committed log entries in order. It is written after them, and can be deleted
-//! and rebuilt at any time. Its progress ([`Applied`]) is written in the same batch, so it always matches a prefix of
+//! and rebuilt at any time. Its progress ([`IndexProgress`]) is written in the same batch, so it always matches a prefix of
 //! the log exactly.
 //!
 //! One row locates all events of one aggregate in one log entry. Loading a million legs into a thousand flights
@@ -51,7 +51,7 @@ use crate::varint::Reader;
 
 /// The progress of a shard's index: the last applied log entry and the state accumulated up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct IndexProgress {
     /// The index of the last applied log entry.
     pub index: LogIndex,
     /// The leader that created that entry.
@@ -77,7 +77,7 @@ pub struct Prepared {
 
 /// The location of one aggregate's events in one log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct EventRun {
     /// The version of the first event. The other versions are consecutive.
     pub first: Version,
     /// The index of the log entry.
@@ -86,7 +86,7 @@ pub struct Run {
     pub ordinals: Vec<Range<usize>>,
 }
 
-impl Run {
+impl EventRun {
     /// Returns the number of events.
     pub fn len(&self) -> u64 {
         self.ordinals
@@ -115,25 +115,26 @@ impl Run {
 type VisitRow<'v> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError> + 'v;
 
 /// A callback that receives an aggregate id and one of its runs, or the error from decoding the run.
-pub(crate) type VisitRun<'v> = dyn FnMut(&[u8], Result<Run, StoreError>) -> ControlFlow<()> + 'v;
+pub(crate) type VisitRun<'v> =
+    dyn FnMut(&[u8], Result<EventRun, StoreError>) -> ControlFlow<()> + 'v;
 
 /// The event index of all shards of a store.
 #[derive(Debug)]
 pub struct Index {
     db: Arc<Db>,
     families: Families,
-    shards: Vec<Mutex<Recent>>,
+    shards: Vec<Mutex<PendingUpdates>>,
 }
 
 /// The in-memory state of one shard's index.
 #[derive(Debug, Default)]
-struct Recent {
-    applied: Option<Applied>,
+struct PendingUpdates {
+    applied: Option<IndexProgress>,
     /// Updates that are submitted but not yet written, oldest first.
     updates: VecDeque<Arc<IndexUpdate>>,
 }
 
-impl Recent {
+impl PendingUpdates {
     /// Returns the unwritten rows with `prefix`, starting at the key `from`. They are in key order, because later
     /// updates only add later versions.
     fn rows<'r>(
@@ -150,7 +151,7 @@ impl Recent {
 impl Index {
     pub(crate) fn load(db: Arc<Db>, families: Families, shards: u16) -> Result<Self, StoreError> {
         let load = |shard| {
-            Ok(Mutex::new(Recent {
+            Ok(Mutex::new(PendingUpdates {
                 applied: read_applied(&db, families, ShardId(shard))?,
                 updates: VecDeque::new(),
             }))
@@ -159,12 +160,12 @@ impl Index {
         Ok(Self { db, families, shards })
     }
 
-    fn shard(&self, shard: ShardId) -> &Mutex<Recent> {
+    fn shard(&self, shard: ShardId) -> &Mutex<PendingUpdates> {
         self.shards.get(usize::from(shard.0)).expect("the shard exists in this store")
     }
 
     /// Returns the progress of the shard's index, including submitted updates that are not yet written.
-    pub fn applied(&self, shard: ShardId) -> Option<Applied> {
+    pub fn applied(&self, shard: ShardId) -> Option<IndexProgress> {
         self.shard(shard).lock().applied
     }
 
@@ -231,7 +232,11 @@ impl Index {
     }
 
     /// Returns the location of the aggregate's newest events.
-    pub fn newest_run(&self, shard: ShardId, aggregate: &[u8]) -> Result<Option<Run>, StoreError> {
+    pub fn newest_run(
+        &self,
+        shard: ShardId,
+        aggregate: &[u8],
+    ) -> Result<Option<EventRun>, StoreError> {
         let prefix = events_prefix(shard, aggregate);
         let range = KeyRange::prefix(self.families.index, prefix.clone());
         let recent = {
@@ -262,7 +267,7 @@ impl Index {
         shard: ShardId,
         aggregate: &[u8],
         after: Version,
-        visit: &mut dyn FnMut(Run) -> Result<ControlFlow<()>, StoreError>,
+        visit: &mut dyn FnMut(EventRun) -> Result<ControlFlow<()>, StoreError>,
     ) -> Result<(), StoreError> {
         let prefix = events_prefix(shard, aggregate);
         let from = if after.0 == 0 {
@@ -367,7 +372,7 @@ impl Index {
     /// Clears the in-memory state after the index's column family was emptied.
     pub(crate) fn reset(&self) {
         for shard in &self.shards {
-            *shard.lock() = Recent::default();
+            *shard.lock() = PendingUpdates::default();
         }
     }
 

@@ -9,7 +9,7 @@ use crate::position::{LogIndex, ShardId, Version};
 use crate::record;
 use crate::varint::{self, Reader};
 
-use super::{Applied, Prepared, Run};
+use super::{EventRun, IndexProgress, Prepared};
 
 const APPLIED: u8 = 0;
 pub(super) const VOID: u8 = 1;
@@ -80,9 +80,9 @@ pub(super) fn write_ordinals(ordinals: &[usize], out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn decode_run(key: &[u8], value: &[u8]) -> Result<Run, StoreError> {
+pub(super) fn decode_run(key: &[u8], value: &[u8]) -> Result<EventRun, StoreError> {
     let content = record::unseal_or_corrupted("an index row", key, value)?;
-    let decode = || -> Result<Run, DecodeError> {
+    let decode = || -> Result<EventRun, DecodeError> {
         let mut reader = Reader::new("an index row", content);
         let version = key.last_chunk().ok_or_else(|| reader.error("key is too short"))?;
         let index = LogIndex(reader.unsigned()?);
@@ -95,12 +95,12 @@ pub(super) fn decode_run(key: &[u8], value: &[u8]) -> Result<Run, StoreError> {
             end = start + number(length);
             ordinals.push(start..end);
         }
-        Ok(Run { first: Version(u64::from_be_bytes(*version)), index, ordinals })
+        Ok(EventRun { first: Version(u64::from_be_bytes(*version)), index, ordinals })
     };
     Ok(decode()?)
 }
 
-pub(super) fn encode_applied(applied: &Applied) -> Vec<u8> {
+pub(super) fn encode_applied(applied: &IndexProgress) -> Vec<u8> {
     let mut value = applied.index.0.to_be_bytes().to_vec();
     applied.leader.write(&mut value);
     value.extend_from_slice(&applied.entries.to_be_bytes());
@@ -113,12 +113,12 @@ pub(super) fn read_applied(
     db: &Db,
     families: Families,
     shard: ShardId,
-) -> Result<Option<Applied>, StoreError> {
+) -> Result<Option<IndexProgress>, StoreError> {
     let key = applied_key(shard);
     let Some(value) = db.get(families.index, &key)? else { return Ok(None) };
     let content = record::unseal_or_corrupted("the applied position of the index", &key, &value)?;
     let mut reader = Reader::new("the applied position of the index", content);
-    let applied = Applied {
+    let applied = IndexProgress {
         index: LogIndex(u64::from_be_bytes(reader.array()?)),
         leader: Leader::read(&mut reader)?,
         entries: u64::from_be_bytes(reader.array()?),

@@ -57,7 +57,7 @@ impl LogStore {
 
     /// Deletes the local entries before `first`, which must be archived, committed and indexed. The last durable entry
     /// is always kept.
-    pub fn give_away(&self, shard: ShardId, first: LogIndex) -> Result<(), StoreError> {
+    pub fn purge_archived(&self, shard: ShardId, first: LogIndex) -> Result<(), StoreError> {
         let before = self.first(shard);
         let newest = self.marks(shard).durable.unwrap_or_default();
         let first = first.min(newest);
@@ -86,7 +86,7 @@ impl LogStore {
         self.db.sync_wal()?;
         self.shard(shard).lock().first = first;
         let last = row::key(shard, LogIndex(first.0 - 1));
-        self.db.free_rows(self.families.log, &row::key(shard, LogIndex(0)), &last)
+        self.db.delete_files_in_range(self.families.log, &row::key(shard, LogIndex(0)), &last)
     }
 
     fn applied_membership(&self, shard: ShardId) -> Option<LogIndex> {

@@ -44,7 +44,7 @@ pub use self::row::{Leader, LogRow, RowKind};
 pub const TAIL_BYTES_DEFAULT: usize = 64 << 20;
 
 /// The minimum memtable size for a flush while the store is idle. Even empty memtables count toward it.
-const RESTED_BYTES_MIN: u64 = 8 << 20;
+const IDLE_FLUSH_BYTES_MIN: u64 = 8 << 20;
 
 /// Options for opening a [`LogStore`].
 #[derive(Clone, Debug)]
@@ -160,7 +160,7 @@ pub(crate) enum LogChange {
 
 /// The watermark that a shard's log reaches once an append is written.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Mark {
+pub(crate) struct AppendWatermark {
     shard: ShardId,
     epoch: u64,
     index: LogIndex,
@@ -225,8 +225,8 @@ impl LogStore {
     }
 
     /// Describes the first corruption found in the store, if any.
-    pub fn damage(&self) -> Option<&str> {
-        self.db.damage()
+    pub fn corruption(&self) -> Option<&str> {
+        self.db.corruption()
     }
 
     /// Reads a metadata record of the replication layer, such as the Raft vote.
@@ -279,12 +279,12 @@ impl LogStore {
         let Families { log, meta, index, snapshots } = self.families;
         self.db.sync_wal()?;
         self.db.flush(&[log, meta, index, snapshots])?;
-        self.db.note_durable(true)
+        self.db.record_durable_lengths(true)
     }
 
     /// Syncs the write-ahead log and records its length, so that the next open detects any loss of that data.
-    pub fn note_durable(&self) -> Result<(), StoreError> {
-        self.db.note_durable(false)
+    pub fn record_durable_lengths(&self) -> Result<(), StoreError> {
+        self.db.record_durable_lengths(false)
     }
 
     /// Returns the torn tail that was truncated from the write-ahead log at the open, if any.
@@ -295,7 +295,7 @@ impl LogStore {
     /// Starts a background flush to shorten crash recovery. Call it when the store is idle.
     pub(crate) fn begin_flush(&self) -> Result<(), StoreError> {
         let Families { log, meta, index, snapshots } = self.families;
-        self.db.begin_flush(&[log, meta, index, snapshots], RESTED_BYTES_MIN)
+        self.db.begin_flush(&[log, meta, index, snapshots], IDLE_FLUSH_BYTES_MIN)
     }
 
     /// Appends entries in memory, where they are readable at once. Returns the change to write.
@@ -340,7 +340,7 @@ impl LogStore {
         change: &LogChange,
         batch: &mut WriteBatch,
         encoded: &mut Vec<u8>,
-    ) -> Option<Mark> {
+    ) -> Option<AppendWatermark> {
         let Families { log, meta, .. } = self.families;
         match change {
             LogChange::Append { shard, epoch, rows, new_leaders } => {
@@ -356,7 +356,7 @@ impl LogStore {
                     batch.put(meta, &key, &value);
                 }
                 let index = rows.last()?.index;
-                Some(Mark { shard: *shard, epoch: *epoch, index })
+                Some(AppendWatermark { shard: *shard, epoch: *epoch, index })
             }
             LogChange::Truncate { .. } if planted::has(Bug::TruncationForgotten) => None,
             LogChange::Truncate { shard, rows, leaders } => {
@@ -381,7 +381,7 @@ impl LogStore {
     }
 
     /// Records that the entries up to `mark` are written to RocksDB.
-    pub(crate) fn mark_written(&self, mark: Mark) {
+    pub(crate) fn mark_written(&self, mark: AppendWatermark) {
         let mut log = self.shard(mark.shard).lock();
         if log.epoch == mark.epoch {
             log.written = log.written.max(Some(mark.index));
@@ -390,7 +390,7 @@ impl LogStore {
     }
 
     /// Records that the entries up to `mark` are synced to disk.
-    pub(crate) fn mark_durable(&self, mark: Mark) {
+    pub(crate) fn mark_durable(&self, mark: AppendWatermark) {
         let mut log = self.shard(mark.shard).lock();
         if log.epoch == mark.epoch {
             log.durable = log.durable.max(Some(mark.index));

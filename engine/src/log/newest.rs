@@ -3,7 +3,7 @@
 use super::{LogStore, RowKind};
 use crate::aggregates::resolve;
 use crate::db::StoreError;
-use crate::entry::Step;
+use crate::entry::CommitStep;
 use crate::env::Timestamp;
 use crate::position::{LogIndex, ShardId};
 
@@ -25,7 +25,7 @@ impl LogStore {
                 row.map(|row| resolve(self, shard, &row)).transpose()
             });
             let resolved = match resolved {
-                Ok(Some(it)) if it.happens() => it,
+                Ok(Some(it)) if it.is_in_feed() => it,
                 Ok(_) => continue,
                 // The rest is in an archive that is not attached. The index covers all archived entries.
                 Err(StoreError::Incompatible(_)) => {
@@ -37,7 +37,7 @@ impl LogStore {
             newest = newest.max(Some(resolved.entry.timestamp));
             compared += 1;
             // A single-shard entry is no older than any entry before it.
-            if resolved.entry.step == Step::Events || compared == COMPARED_ENTRIES_MAX {
+            if resolved.entry.step == CommitStep::Events || compared == COMPARED_ENTRIES_MAX {
                 break;
             }
         }

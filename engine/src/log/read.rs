@@ -30,10 +30,10 @@ impl LogStore {
         if row.is_none() && self.shard(shard).lock().epoch == epoch {
             // The entry may have been moved to the archive concurrently.
             let is_archived = index < self.first(shard);
-            let missing = || Err(self.db.note_damage(hole(shard, index)));
+            let missing = || Err(self.db.record_corruption(missing_entry(shard, index)));
             return if is_archived { self.get(shard, index) } else { missing() };
         }
-        row.transpose().map_err(|error| self.db.note_damage(error))
+        row.transpose().map_err(|error| self.db.record_corruption(error))
     }
 
     /// Reads and verifies the entries of `range` in order. Stops at the end of the log, or after the entry that reaches
@@ -47,7 +47,7 @@ impl LogStore {
         loop {
             let first = self.first(shard);
             if range.start >= first {
-                match self.read_here(shard, range.clone(), bytes_max) {
+                match self.read_local(shard, range.clone(), bytes_max) {
                     // The entries were moved to the archive during the read, so retry.
                     Err(_) if range.start < self.first(shard) => continue,
                     read => return read,
@@ -64,7 +64,7 @@ impl LogStore {
     }
 
     /// Like [`LogStore::read`], for locally stored entries.
-    fn read_here(
+    fn read_local(
         &self,
         shard: ShardId,
         range: Range<LogIndex>,
@@ -92,7 +92,7 @@ impl LogStore {
             let (mut rows, bytes) = match read {
                 // Entries that were archived during the read do not indicate corruption.
                 Err(error) if range.start < log.first => return Err(error),
-                read => read.map_err(|error| self.db.note_damage(error))?,
+                read => read.map_err(|error| self.db.record_corruption(error))?,
             };
             if bytes < bytes_max && stored.end < end && log.tail.start() <= stored.end {
                 rows.extend(rows_of_tail(&log.tail, stored.end..end, bytes_max - bytes));
@@ -123,7 +123,7 @@ impl LogStore {
                 if bytes < bytes_max { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             }
             Ok(_) => {
-                failed = Some(hole(shard, next));
+                failed = Some(missing_entry(shard, next));
                 ControlFlow::Break(())
             }
             Err(error) => {
@@ -135,7 +135,7 @@ impl LogStore {
             return Err(error);
         }
         if bytes < bytes_max && next < range.end {
-            return Err(hole(shard, next));
+            return Err(missing_entry(shard, next));
         }
         Ok((rows, bytes))
     }
@@ -176,6 +176,6 @@ fn rows_of_tail(tail: &Tail, range: Range<LogIndex>, bytes_max: usize) -> Vec<Lo
     rows
 }
 
-fn hole(shard: ShardId, index: LogIndex) -> StoreError {
+fn missing_entry(shard: ShardId, index: LogIndex) -> StoreError {
     StoreError::Corrupted(format!("entry {} is missing from the log of shard {shard}", index.0))
 }

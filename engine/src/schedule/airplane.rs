@@ -16,7 +16,7 @@ use super::{AggregateId, AircraftType, Event, MinimumGroundTime, Refusal, Rotati
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Airplane {
-    registered: Option<Registered>,
+    registered: Option<RegisteredAirplane>,
 }
 
 /// The rotations of an airplane, by id. Most airplanes have one, or a few.
@@ -24,7 +24,7 @@ pub(super) type Rotations = SmallVec<[RotationId; 1]>;
 
 /// The attributes of a registered airplane.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Registered {
+pub struct RegisteredAirplane {
     /// The aircraft type, if known.
     pub aircraft_type: Option<AircraftType>,
     /// The minimum time on the ground between two legs.
@@ -38,11 +38,11 @@ pub struct Registered {
 /// Accessors and command handlers.
 impl Airplane {
     /// Returns the airplane's attributes, or `None` if it is not registered.
-    pub fn registered(&self) -> Option<&Registered> {
+    pub fn registered(&self) -> Option<&RegisteredAirplane> {
         self.registered.as_ref()
     }
 
-    fn existing(&self, id: AggregateId) -> Result<&Registered, Refusal> {
+    fn existing(&self, id: AggregateId) -> Result<&RegisteredAirplane, Refusal> {
         self.registered.as_ref().ok_or(Refusal::Missing(id))
     }
 
@@ -109,7 +109,7 @@ impl Airplane {
         rotation: RotationId,
     ) -> Result<Decision, Refusal> {
         let current = self.existing(id)?;
-        if current.flies(rotation) {
+        if current.has_rotation(rotation) {
             return Ok(Decision::new());
         }
         let beside = !current.rotations.is_empty();
@@ -138,9 +138,9 @@ fn unassigned<'r>(rotations: impl Iterator<Item = &'r RotationId>) -> Decision {
     rotations.map(|rotation| Event::RotationUnassigned { rotation: *rotation }).collect()
 }
 
-impl Registered {
+impl RegisteredAirplane {
     /// Returns whether `rotation` is assigned to the airplane.
-    pub fn flies(&self, rotation: RotationId) -> bool {
+    pub fn has_rotation(&self, rotation: RotationId) -> bool {
         self.rotations.binary_search(&rotation).is_ok()
     }
 
@@ -151,7 +151,7 @@ impl Registered {
         id: AggregateId,
         rotation: Option<RotationId>,
     ) -> Result<Decision, Refusal> {
-        if rotation.is_some_and(|rotation| self.flies(rotation)) {
+        if rotation.is_some_and(|rotation| self.has_rotation(rotation)) {
             return Ok(Decision::new());
         }
         if self.rotations.len() > 1 {
@@ -173,7 +173,7 @@ impl Airplane {
         assert!(self.registered.is_none(), "an airplane is registered once");
         let (rotations, revision) = (Rotations::new(), 1);
         self.registered =
-            Some(Registered { aircraft_type, minimum_ground_time, rotations, revision });
+            Some(RegisteredAirplane { aircraft_type, minimum_ground_time, rotations, revision });
     }
 
     pub(super) fn changed(
@@ -218,7 +218,7 @@ impl Airplane {
     }
 
     /// Creates the state from a decoded snapshot.
-    pub(super) fn restored(registered: Option<Registered>) -> Self {
+    pub(super) fn restored(registered: Option<RegisteredAirplane>) -> Self {
         Self { registered }
     }
 }

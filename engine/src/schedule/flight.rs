@@ -117,7 +117,9 @@ impl Flight {
         expected: Option<&Leg>,
     ) -> Result<Decision, Refusal> {
         let current = self.leg(leg.id);
-        let Some(changed) = leg.changing(current, expected)? else { return Ok(Decision::new()) };
+        let Some(changed) = leg.updated_from(current, expected)? else {
+            return Ok(Decision::new());
+        };
         let before = current.expect("a changed leg exists in the aggregate").designator;
         if before.flight != leg.designator.flight {
             return Err(Refusal::DesignatorChanged(leg.id));
@@ -129,7 +131,7 @@ impl Flight {
     }
 
     pub(super) fn cancel(&self, id: LegId, expected: Option<&Leg>) -> Result<Decision, Refusal> {
-        Leg::as_expected(self.leg(id), id, expected)?;
+        Leg::check_expected(self.leg(id), id, expected)?;
         Ok(Decision::from_buf([Event::OpenLegCancelled { id }]))
     }
 }

@@ -115,7 +115,7 @@ impl Leg {
     }
 
     /// Returns the aggregate's `current` leg. Refuses if it is missing or differs from `expected`.
-    pub(super) fn as_expected<'l>(
+    pub(super) fn check_expected<'l>(
         current: Option<&'l Self>,
         id: LegId,
         expected: Option<&Self>,
@@ -130,14 +130,14 @@ impl Leg {
     /// Returns the leg that results from updating `current` to `self`, with the next revision, or `None` if nothing
     /// changes. A revision that differs from the one in `expected` counts as a change, even if all other fields are
     /// equal.
-    pub(super) fn changing(
+    pub(super) fn updated_from(
         &self,
         current: Option<&Self>,
         expected: Option<&Self>,
     ) -> Result<Option<Self>, Refusal> {
-        let current = Self::as_expected(current, self.id, expected)?;
+        let current = Self::check_expected(current, self.id, expected)?;
         let is_revised = expected.is_some_and(|expected| expected.revision != self.revision);
-        let is_changed = is_revised || !self.says_as(current);
+        let is_changed = is_revised || !self.eq_ignoring_revision(current);
         Ok(is_changed.then(|| Self { revision: current.next_revision(), ..*self }))
     }
 
@@ -147,7 +147,7 @@ impl Leg {
     }
 
     /// Returns whether the two legs are equal apart from their revisions.
-    pub fn says_as(&self, other: &Self) -> bool {
+    pub fn eq_ignoring_revision(&self, other: &Self) -> bool {
         Self { revision: other.revision, ..*self } == *other
     }
 }

@@ -21,7 +21,7 @@ mod refusal;
 mod rotation;
 mod value;
 
-pub use airplane::{Airplane, Registered};
+pub use airplane::{Airplane, RegisteredAirplane};
 pub use airport::Airport;
 pub use calendar::DAY_MINUTES;
 pub use codec::event::{EVENT_TYPES, EventType, event_name, leg_of_event};

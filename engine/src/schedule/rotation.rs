@@ -130,7 +130,9 @@ impl Rotation {
     ) -> Result<Decision, Refusal> {
         self.require(id)?;
         let current = self.leg(leg.id);
-        let Some(changed) = leg.changing(current, expected)? else { return Ok(Decision::new()) };
+        let Some(changed) = leg.updated_from(current, expected)? else {
+            return Ok(Decision::new());
+        };
         self.refuse_overlap(leg)?;
         let keeps_designator = current.is_some_and(|it| it.designator == leg.designator);
         let event = if keeps_designator { Event::LegRescheduled } else { Event::LegRedesignated };
@@ -144,7 +146,7 @@ impl Rotation {
         expected: Option<&Leg>,
     ) -> Result<Decision, Refusal> {
         self.require(id)?;
-        Leg::as_expected(self.leg(leg), leg, expected)?;
+        Leg::check_expected(self.leg(leg), leg, expected)?;
         Ok(Decision::from_buf([Event::LegRemoved { id: leg }]))
     }
 

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::Shared;
-use crate::db::{Durability, Rows, StoreError};
+use super::WriterState;
+use crate::db::{Durability, RowBuffer, StoreError};
 use crate::index::IndexUpdate;
 use crate::log::{Families, LogStore};
 
@@ -13,7 +13,7 @@ use crate::log::{Families, LogStore};
 pub(super) struct Derived {
     /// The index updates in submission order.
     updates: Vec<Arc<IndexUpdate>>,
-    snapshots: Vec<Rows>,
+    snapshots: Vec<RowBuffer>,
     pub(super) bytes: usize,
 }
 
@@ -23,7 +23,7 @@ impl Derived {
         self.bytes += bytes;
     }
 
-    pub(super) fn add_snapshots(&mut self, rows: Rows, bytes: usize) {
+    pub(super) fn add_snapshots(&mut self, rows: RowBuffer, bytes: usize) {
         self.snapshots.push(rows);
         self.bytes += bytes;
     }
@@ -57,7 +57,7 @@ impl Derived {
                 None => batch.delete(index, key),
             }
         }
-        let of_aggregates = self.snapshots.iter().flat_map(Rows::iter);
+        let of_aggregates = self.snapshots.iter().flat_map(RowBuffer::iter);
         of_aggregates.for_each(|(key, value)| batch.put(snapshots, key, value));
         store.db().write(batch, Durability::NoWal)?;
         self.updates.iter().for_each(|update| store.index().forget(update));
@@ -65,7 +65,7 @@ impl Derived {
     }
 }
 
-impl Shared {
+impl WriterState {
     /// Writes the derived data of durable log entries. Returns `false` if there was none.
     pub(super) fn step_derive(&self) -> bool {
         let (derived, failed) = {

@@ -23,7 +23,7 @@
 //! [`LogWriter::start`] starts two identical worker threads. The thread that wrote a batch also syncs it, unless
 //! the other is already syncing and so syncs again. A single task therefore needs only one thread handoff, and under
 //! load one thread writes while the other syncs. A third thread records every second how much of the storage engine's
-//! WAL is durable ([`LogStore::note_durable`]). [`LogWriter::stepped`] starts no threads: a simulation calls
+//! WAL is durable ([`LogStore::record_durable_lengths`]). [`LogWriter::stepped`] starts no threads: a simulation calls
 //! [`LogWriter::step_write`] and [`LogWriter::step_sync`], which run the same steps as the worker threads.
 
 mod derived;
@@ -38,9 +38,9 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
 use self::derived::Derived;
-use crate::db::{Durability, Rows, StoreError};
+use crate::db::{Durability, RowBuffer, StoreError};
 use crate::index::IndexUpdate;
-use crate::log::{Committed, LogChange, LogRow, LogStore, Mark, meta};
+use crate::log::{AppendWatermark, Committed, LogChange, LogRow, LogStore, meta};
 use crate::planted::{self, Bug};
 use crate::position::{LogIndex, ShardId};
 
@@ -55,7 +55,7 @@ pub const BATCH_BYTES_MAX: usize = 8 << 20;
 pub const DERIVED_BYTES_MAX: usize = 128 << 10;
 
 /// The callback for a task that became durable or failed. It runs on the syncing thread, so it must be short.
-pub type Done = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
+pub type OnDurable = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 /// The callback for the store's first failure. In production it ends the process.
 pub type OnFatal = Box<dyn Fn(&StoreError) + Send + Sync>;
@@ -72,7 +72,7 @@ pub enum WriteTask {
         /// The log entries, in order.
         rows: Vec<LogRow>,
         /// Called when the entries are durable.
-        done: Done,
+        done: OnDurable,
     },
     /// Removes the end of a shard's log.
     Truncate {
@@ -81,7 +81,7 @@ pub enum WriteTask {
         /// The index of the last entry to keep, or `None` to remove all entries.
         keep: Option<LogIndex>,
         /// Called when the truncation is durable.
-        done: Done,
+        done: OnDurable,
     },
     /// Stores a metadata record of the replication layer, such as the Raft vote.
     Meta {
@@ -92,16 +92,16 @@ pub enum WriteTask {
         /// The record's value.
         value: Bytes,
         /// Called when the record is durable.
-        done: Done,
+        done: OnDurable,
     },
     /// Records a shard's commit position. It has no callback and becomes durable with a later task.
     Committed(ShardId, Committed),
     /// Updates the index for applied entries. The update bypasses the WAL and is recomputed after a crash.
     Index(IndexUpdate),
     /// Stores aggregate snapshots, which must reflect only applied entries.
-    Snapshots(Rows),
+    Snapshots(RowBuffer),
     /// Writes nothing, and calls back once all earlier tasks are durable.
-    Sync(Done),
+    Sync(OnDurable),
 }
 
 impl fmt::Debug for WriteTask {
@@ -129,7 +129,7 @@ pub enum SubmitError {
 
 /// The group-commit writer of a log store.
 pub struct LogWriter {
-    shared: Arc<Shared>,
+    shared: Arc<WriterState>,
     threads: Mutex<Vec<JoinHandle<()>>>,
     stepped: bool,
 }
@@ -140,7 +140,7 @@ impl fmt::Debug for LogWriter {
     }
 }
 
-struct Shared {
+struct WriterState {
     store: Arc<LogStore>,
     queue: Mutex<Queue>,
     /// Wakes the worker threads when there is unclaimed work or the writer shuts down.
@@ -160,9 +160,9 @@ struct Shared {
     reason = "each flag is independent state of the two threads"
 )]
 struct Queue {
-    tasks: VecDeque<Pending>,
+    tasks: VecDeque<QueuedTask>,
     /// Batches that are written but not yet durable.
-    unsynced: VecDeque<Written>,
+    unsynced: VecDeque<WrittenBatch>,
     /// Derived data whose preceding log entries are durable, so it may be written.
     derived: Derived,
     /// The total size of `tasks`, `unsynced` and `derived`.
@@ -186,22 +186,22 @@ struct Queue {
 enum Action {
     Log(LogChange),
     Index(Arc<IndexUpdate>),
-    Snapshots(Rows),
+    Snapshots(RowBuffer),
     Sync,
 }
 
 /// An accepted task.
-struct Pending {
+struct QueuedTask {
     action: Action,
     bytes: usize,
-    done: Option<Done>,
+    done: Option<OnDurable>,
 }
 
 /// A written batch, with the log marks to advance and the callbacks to run after its sync.
 #[derive(Default)]
-struct Written {
-    marks: Vec<Mark>,
-    done: Vec<Done>,
+struct WrittenBatch {
+    marks: Vec<AppendWatermark>,
+    done: Vec<OnDurable>,
     bytes: usize,
     derived: Derived,
 }
@@ -210,13 +210,13 @@ impl LogWriter {
     /// Creates a writer and starts its threads.
     pub fn start(store: Arc<LogStore>, on_fatal: OnFatal) -> Result<Arc<Self>, StoreError> {
         let writer = Self::new(store, on_fatal, false, None);
-        writer.spawn("log-writer", Shared::work_loop)?;
-        writer.spawn("log-writer", Shared::work_loop)?;
-        writer.spawn("log-noter", Shared::note_loop)?;
+        writer.spawn("log-writer", WriterState::work_loop)?;
+        writer.spawn("log-writer", WriterState::work_loop)?;
+        writer.spawn("log-noter", WriterState::record_durable_loop)?;
         Ok(writer)
     }
 
-    fn spawn(&self, name: &str, work: fn(&Shared)) -> Result<(), StoreError> {
+    fn spawn(&self, name: &str, work: fn(&WriterState)) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
         let thread = std::thread::Builder::new().name(name.to_owned());
         let thread = thread.spawn(move || work(&shared));
@@ -244,7 +244,7 @@ impl LogWriter {
     ) -> Arc<Self> {
         let queue = Mutex::default();
         let (work, room, noting) = (Condvar::new(), Condvar::new(), Condvar::new());
-        let shared = Arc::new(Shared { store, queue, work, room, noting, on_fatal, on_due });
+        let shared = Arc::new(WriterState { store, queue, work, room, noting, on_fatal, on_due });
         Arc::new(Self { shared, threads: Mutex::default(), stepped })
     }
 
@@ -280,7 +280,7 @@ impl LogWriter {
 
     /// Calls `notify` as soon as the queue has free capacity, which may be immediately, or when the store fails or
     /// shuts down. For callers that must not block.
-    pub fn when_room(&self, notify: Box<dyn FnOnce() + Send>) {
+    pub fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>) {
         let mut queue = self.shared.queue.lock();
         if queue.bytes >= QUEUE_BYTES_MAX && queue.failed.is_none() && !queue.closing {
             queue.waiting.push(notify);
@@ -353,7 +353,7 @@ impl Drop for LogWriter {
     }
 }
 
-impl Shared {
+impl WriterState {
     /// Accepts a task while holding the queue's lock, so that the log and the queue see tasks in the same order.
     fn accept(
         &self,
@@ -385,16 +385,16 @@ impl Shared {
         Ok(())
     }
 
-    fn pending(&self, task: WriteTask) -> Pending {
+    fn pending(&self, task: WriteTask) -> QueuedTask {
         match task {
             WriteTask::Append { shard, rows, done } => {
                 let bytes = rows.iter().map(LogRow::bytes).sum();
                 let change = self.store.accept_append(shard, rows);
-                Pending { action: Action::Log(change), bytes, done: Some(done) }
+                QueuedTask { action: Action::Log(change), bytes, done: Some(done) }
             }
             WriteTask::Truncate { shard, keep, done } => {
                 let change = self.store.accept_truncate(shard, keep);
-                Pending { action: Action::Log(change), bytes: 0, done: Some(done) }
+                QueuedTask { action: Action::Log(change), bytes: 0, done: Some(done) }
             }
             WriteTask::Meta { shard, name, value, done } => {
                 meta_task(shard, name, &value, Some(done))
@@ -405,12 +405,14 @@ impl Shared {
             WriteTask::Index(update) => {
                 let update = Arc::new(update);
                 self.store.index().remember(&update);
-                Pending { bytes: update.bytes(), action: Action::Index(update), done: None }
+                QueuedTask { bytes: update.bytes(), action: Action::Index(update), done: None }
             }
             WriteTask::Snapshots(rows) => {
-                Pending { bytes: rows.bytes(), action: Action::Snapshots(rows), done: None }
+                QueuedTask { bytes: rows.bytes(), action: Action::Snapshots(rows), done: None }
             }
-            WriteTask::Sync(done) => Pending { action: Action::Sync, bytes: 0, done: Some(done) },
+            WriteTask::Sync(done) => {
+                QueuedTask { action: Action::Sync, bytes: 0, done: Some(done) }
+            }
         }
     }
 
@@ -421,9 +423,9 @@ impl Shared {
             return false;
         }
         let mut batch = self.store.db().batch();
-        let (mut written, mut derived) = (Written::default(), Derived::default());
+        let (mut written, mut derived) = (WrittenBatch::default(), Derived::default());
         let mut encoded = Vec::new();
-        for Pending { action, bytes, done } in tasks {
+        for QueuedTask { action, bytes, done } in tasks {
             written.bytes += bytes;
             written.done.extend(done);
             match action {
@@ -498,10 +500,10 @@ impl Shared {
         queue.bytes -= bytes;
         let waiting = queue.take_waiting();
         drop(queue);
-        self.tell_room(waiting);
+        self.wake_submitters(waiting);
     }
 
-    fn take_tasks(&self) -> Vec<Pending> {
+    fn take_tasks(&self) -> Vec<QueuedTask> {
         let mut queue = self.queue.lock();
         let mut bytes = 0;
         let mut tasks = Vec::new();
@@ -524,13 +526,13 @@ impl Shared {
         let waiting = queue.take_waiting();
         drop(queue);
         self.work.notify_all();
-        self.tell_room(waiting);
+        self.wake_submitters(waiting);
         if first {
             (self.on_fatal)(error);
         }
     }
 
-    fn tell_room(&self, waiting: Vec<Box<dyn FnOnce() + Send>>) {
+    fn wake_submitters(&self, waiting: Vec<Box<dyn FnOnce() + Send>>) {
         self.room.notify_all();
         for notify in waiting {
             notify();
@@ -549,10 +551,10 @@ impl Queue {
 }
 
 /// Builds the task that stores a metadata record of the replication layer.
-fn meta_task(shard: ShardId, name: &str, value: &[u8], done: Option<Done>) -> Pending {
+fn meta_task(shard: ShardId, name: &str, value: &[u8], done: Option<OnDurable>) -> QueuedTask {
     let key = meta::key(shard, name.as_bytes());
     let mut value = value.to_vec();
     crate::record::seal(&key, &mut value);
     let bytes = key.len() + value.len();
-    Pending { bytes, action: Action::Log(LogChange::Meta { key, value }), done }
+    QueuedTask { bytes, action: Action::Log(LogChange::Meta { key, value }), done }
 }

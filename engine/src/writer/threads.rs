@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use super::{DERIVED_BYTES_MAX, Queue, Shared};
+use super::{DERIVED_BYTES_MAX, Queue, WriterState};
 
 /// The idle time after which memtables are flushed.
-const REST: Duration = Duration::from_secs(1);
+const IDLE_FLUSH_DELAY: Duration = Duration::from_secs(1);
 
 /// The interval for recording the durable WAL position, which lets recovery detect the loss of synced data.
 const NOTE_EVERY: Duration = Duration::from_secs(1);
 
-impl Shared {
+impl WriterState {
     /// Runs a worker thread: syncs, writes derived data and writes batches until shutdown or failure.
     pub(super) fn work_loop(&self) {
         let mut queue = self.queue.lock();
@@ -46,7 +46,7 @@ impl Shared {
                 self.work.wait(&mut queue);
             } else {
                 let seen = queue.accepted;
-                let has_waited = self.work.wait_for(&mut queue, REST).timed_out();
+                let has_waited = self.work.wait_for(&mut queue, IDLE_FLUSH_DELAY).timed_out();
                 if has_waited && queue.accepted == seen && queue.rested != seen {
                     queue.rested = seen;
                     drop(queue);
@@ -58,7 +58,7 @@ impl Shared {
     }
 
     /// Periodically records how much of the WAL is durable.
-    pub(super) fn note_loop(&self) {
+    pub(super) fn record_durable_loop(&self) {
         let mut queue = self.queue.lock();
         let mut noted = 0;
         while !queue.closing && queue.failed.is_none() {
@@ -66,7 +66,7 @@ impl Shared {
             let accepted = queue.accepted;
             if accepted != noted && !queue.closing {
                 drop(queue);
-                if let Err(error) = self.store.note_durable() {
+                if let Err(error) = self.store.record_durable_lengths() {
                     self.fail(&error);
                 }
                 noted = accepted;

@@ -6,8 +6,8 @@ use proptest::option;
 use proptest::prelude::*;
 use rotabase_engine::domain::{Domain, EventKind};
 use rotabase_engine::entry::{
-    ENTRY_BYTES_MAX, EVENT_BYTES_MAX, Entry, EntryBuilder, EntryError, EntryReader, Metadata, Step,
-    StoredEvent,
+    CommitStep, ENTRY_BYTES_MAX, EVENT_BYTES_MAX, Entry, EntryBuilder, EntryError, EntryReader,
+    Metadata, StoredEvent,
 };
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
@@ -64,7 +64,7 @@ fn entry() -> impl Strategy<Value = Entry> {
                 sequence,
                 metadata,
                 events,
-                step: Step::Events,
+                step: CommitStep::Events,
             }
         },
     )

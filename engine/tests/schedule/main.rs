@@ -5,5 +5,5 @@
 mod arbitrary;
 mod entry;
 mod golden;
-mod laws;
+mod properties;
 mod scripts;

@@ -12,7 +12,7 @@ use crate::support::{SHARD, Shard, entry, step};
 const NAMES: [&str; 6] = ["a", "ab", "b", "ba", "c", "\u{1}"];
 
 #[derive(Clone, Debug)]
-enum Step {
+enum Operation {
     Add(Vec<(usize, i64)>),
     Load(usize),
     /// Borrows the state, and returns it to the cache if the flag is set.
@@ -21,13 +21,13 @@ enum Step {
     Reopen,
 }
 
-fn any_step() -> impl Strategy<Value = Step> {
+fn any_step() -> impl Strategy<Value = Operation> {
     prop_oneof![
-        6 => proptest::collection::vec((0..NAMES.len(), any::<i64>()), 1..20).prop_map(Step::Add),
-        3 => (0..NAMES.len()).prop_map(Step::Load),
-        2 => (0..NAMES.len(), any::<bool>()).prop_map(|(name, back)| Step::Lend(name, back)),
-        2 => Just(Step::Write),
-        1 => Just(Step::Reopen),
+        6 => proptest::collection::vec((0..NAMES.len(), any::<i64>()), 1..20).prop_map(Operation::Add),
+        3 => (0..NAMES.len()).prop_map(Operation::Load),
+        2 => (0..NAMES.len(), any::<bool>()).prop_map(|(name, back)| Operation::Lend(name, back)),
+        2 => Just(Operation::Write),
+        1 => Just(Operation::Reopen),
     ]
 }
 
@@ -44,20 +44,20 @@ proptest! {
         let mut model: BTreeMap<&str, Vec<i64>> = BTreeMap::new();
         for it in steps {
             match it {
-                Step::Add(added) => {
+                Operation::Add(added) => {
                     let added: Vec<(&str, i64)> = added.into_iter().map(|(name, number)| (NAMES[name], number)).collect();
                     shard.add(&added);
                     for (name, number) in added {
                         model.entry(name).or_default().push(number);
                     }
                 }
-                Step::Load(name) => {
+                Operation::Load(name) => {
                     let loaded = shard.aggregates.load(&NAMES[name].to_owned()).unwrap();
                     let expected = model.get(NAMES[name]).cloned().unwrap_or_default();
                     prop_assert_eq!(loaded.version, Version(u64::try_from(expected.len()).unwrap()));
                     prop_assert_eq!(loaded.state, &expected);
                 }
-                Step::Lend(name, back) => {
+                Operation::Lend(name, back) => {
                     let id = NAMES[name].to_owned();
                     let version = shard.aggregates.load(&id).unwrap().version;
                     let state = shard.aggregates.lend(&id).unwrap();
@@ -67,10 +67,10 @@ proptest! {
                         shard.aggregates.put(&id, state, version);
                     }
                 }
-                Step::Write => {
+                Operation::Write => {
                     shard.writer.step_write();
                 }
-                Step::Reopen => {
+                Operation::Reopen => {
                     shard.writer.shutdown();
                     drop(shard);
                     shard = Shard::open(directory.path(), cache_bytes);

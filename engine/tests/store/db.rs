@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use rotabase_engine::db::{
-    Db, DbOptions, Direction, Durability, FamilyOptions, KeyRange, Rows, StoreError, after_prefix,
+    Db, DbOptions, Direction, Durability, FamilyOptions, KeyRange, RowBuffer, StoreError,
+    after_prefix,
 };
 
 fn open(
@@ -47,7 +48,7 @@ fn snapshot_is_consistent_across_families_and_outlives_the_db_handle() {
     );
     let mut cursor = snapshot.cursor(KeyRange::all(rotations), Direction::Forward);
     drop(snapshot);
-    let mut rows = Rows::default();
+    let mut rows = RowBuffer::default();
     cursor.next_chunk(10, usize::MAX, &mut rows).unwrap();
     assert!(rows.is_empty());
 }
@@ -157,7 +158,7 @@ proptest! {
             expected.reverse();
         }
         let mut cursor = snapshot.cursor(range, direction);
-        let (mut rows, mut read) = (Rows::default(), Vec::new());
+        let (mut rows, mut read) = (RowBuffer::default(), Vec::new());
         loop {
             cursor.next_chunk(rows_max, usize::MAX, &mut rows).unwrap();
             if rows.is_empty() {

@@ -5,7 +5,9 @@ use std::path::Path;
 
 use proptest::prelude::*;
 use rotabase_engine::db::{Direction, Durability, KeyRange};
-use rotabase_engine::rebuild::{RebuildReport, complete_index, noted_end, rebuild_derived};
+use rotabase_engine::rebuild::{
+    RebuildReport, complete_index, rebuild_derived, recorded_commit_index,
+};
 use rotabase_engine::verify::verify;
 
 use crate::support::{Counters, SHARD, Shard, append, entry, open, open_raw, row, step};
@@ -57,7 +59,7 @@ proptest! {
         prop_assert!(report.is_sound(), "{:?}", report);
         prop_assert_eq!(report.void_entries, u64::from(void_after < entries.len()));
         prop_assert_eq!(report.events, u64::try_from(entries.iter().map(Vec::len).sum::<usize>()).unwrap());
-        let RebuildReport { rows, events } = rebuild_derived(&store, &noted_end).unwrap();
+        let RebuildReport { rows, events } = rebuild_derived(&store, &recorded_commit_index).unwrap();
         prop_assert_eq!(rows, report.entries + report.void_entries);
         prop_assert_eq!(events, report.events);
         prop_assert_eq!(report.rows, rows + 1);
@@ -88,13 +90,13 @@ fn index_lost_in_a_crash_is_rebuilt_from_the_log() {
     // Verification also covers entries that are not indexed.
     let unindexed = verify::<Counters>(&store, 10).unwrap();
     assert!(unindexed.is_sound(), "{unindexed:?}");
-    let RebuildReport { rows, events } = complete_index(&store, &noted_end).unwrap();
+    let RebuildReport { rows, events } = complete_index(&store, &recorded_commit_index).unwrap();
     assert_eq!((rows, events), (20, 40));
     assert_eq!(store.index().applied(SHARD), shard.store.index().applied(SHARD));
     let indexed = verify::<Counters>(&store, 10).unwrap();
     assert_eq!((indexed.events, indexed.aggregates), (40, 2));
     assert_eq!(indexed, unindexed);
-    rebuild_derived(&store, &noted_end).unwrap();
+    rebuild_derived(&store, &recorded_commit_index).unwrap();
     assert_eq!(store.index().applied(SHARD), shard.store.index().applied(SHARD));
     assert!(verify::<Counters>(&store, 10).unwrap().is_sound());
 }

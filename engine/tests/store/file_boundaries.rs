@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rotabase_engine::db::{
-    Db, DbOptions, Direction, Durability, FamilyOptions, KeyRange, Rows, StoreError,
+    Db, DbOptions, Direction, Durability, FamilyOptions, KeyRange, RowBuffer, StoreError,
 };
 
 const FILES: u8 = 3;
@@ -69,12 +69,12 @@ fn assert_all_scans_fail(db: &Arc<Db>) {
         ("walk", db.walk(family, &keys(), &mut |_, _| next)),
         ("snapshot walk", db.snapshot().walk(family, &keys(), &mut |_, _| next)),
         ("prefixes", db.walk_prefixes(family, &[[0], [1], [2]], &mut |_, _, _| next)),
-        ("cursor", cursor.next_chunk(1000, usize::MAX, &mut Rows::default())),
+        ("cursor", cursor.next_chunk(1000, usize::MAX, &mut RowBuffer::default())),
     ];
     for (scan, result) in results {
         assert!(matches!(result, Err(StoreError::Corrupted(_))), "{scan}: {result:?}");
     }
-    assert!(db.damage().is_some());
+    assert!(db.corruption().is_some());
 }
 
 #[test]
@@ -121,10 +121,10 @@ fn a_corrupt_file_stays_recorded_until_it_is_replaced() {
     assert_all_scans_fail(&open(directory.path()));
     let recorded = Db::corrupt_files(directory.path());
     assert!(matches!(&recorded[..], [it] if it.family == "rows" && file.ends_with(&it.name)));
-    assert!(open(directory.path()).damage().is_some());
+    assert!(open(directory.path()).corruption().is_some());
     std::fs::write(&file, intact).unwrap();
     // The file system's clock may not have advanced since the corruption.
     let replaced = std::fs::File::options().write(true).open(&file).unwrap();
     replaced.set_modified(std::time::UNIX_EPOCH).unwrap();
-    assert_eq!(open(directory.path()).damage(), None);
+    assert_eq!(open(directory.path()).corruption(), None);
 }

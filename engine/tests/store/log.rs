@@ -10,7 +10,7 @@ use rotabase_engine::writer::{LogWriter, WriteTask};
 use crate::support::{SHARD, append, open, row, step, stepped};
 
 #[derive(Clone, Debug)]
-enum Step {
+enum Operation {
     Append {
         rows: u64,
         new_term: bool,
@@ -26,16 +26,16 @@ enum Step {
     Shutdown,
 }
 
-fn any_step() -> impl Strategy<Value = Step> {
+fn any_step() -> impl Strategy<Value = Operation> {
     prop_oneof![
-        6 => (1..5_u64, prop::bool::weighted(0.3), 0..300_usize).prop_map(|(rows, new_term, bytes)| Step::Append { rows, new_term, bytes }),
-        2 => any::<prop::sample::Index>().prop_map(Step::Truncate),
-        1 => any::<prop::sample::Index>().prop_map(Step::Committed),
-        1 => any::<u8>().prop_map(Step::Vote),
-        4 => Just(Step::Write),
-        3 => Just(Step::Sync),
-        1 => Just(Step::Crash),
-        1 => Just(Step::Shutdown),
+        6 => (1..5_u64, prop::bool::weighted(0.3), 0..300_usize).prop_map(|(rows, new_term, bytes)| Operation::Append { rows, new_term, bytes }),
+        2 => any::<prop::sample::Index>().prop_map(Operation::Truncate),
+        1 => any::<prop::sample::Index>().prop_map(Operation::Committed),
+        1 => any::<u8>().prop_map(Operation::Vote),
+        4 => Just(Operation::Write),
+        3 => Just(Operation::Sync),
+        1 => Just(Operation::Crash),
+        1 => Just(Operation::Shutdown),
     ]
 }
 
@@ -61,10 +61,10 @@ impl Model {
     }
 }
 
-fn apply(model: &mut Model, writer: &LogWriter, step: &Step) {
+fn apply(model: &mut Model, writer: &LogWriter, step: &Operation) {
     let next = u64::try_from(model.rows.len()).unwrap();
     match step {
-        Step::Append { rows, new_term, bytes } => {
+        Operation::Append { rows, new_term, bytes } => {
             model.term += u64::from(*new_term);
             let rows: Vec<LogRow> = (next..next + rows)
                 .map(|index| row(index, model.term, vec![0xAB; *bytes]))
@@ -72,7 +72,7 @@ fn apply(model: &mut Model, writer: &LogWriter, step: &Step) {
             append(writer, SHARD, rows.clone());
             model.rows.extend(rows);
         }
-        Step::Truncate(at) => {
+        Operation::Truncate(at) => {
             let kept = at.index(model.rows.len() + 1);
             model.rows.truncate(kept);
             model.term += 1;
@@ -80,13 +80,13 @@ fn apply(model: &mut Model, writer: &LogWriter, step: &Step) {
             let done = Box::new(|result: Result<(), _>| result.unwrap());
             writer.submit(WriteTask::Truncate { shard: SHARD, keep, done }).unwrap();
         }
-        Step::Committed(at) if !model.rows.is_empty() => {
+        Operation::Committed(at) if !model.rows.is_empty() => {
             let row = &model.rows[at.index(model.rows.len())];
             let committed = Committed { index: row.index, leader: row.leader };
             model.committed = Some(committed);
             writer.submit(WriteTask::Committed(SHARD, committed)).unwrap();
         }
-        Step::Vote(vote) => {
+        Operation::Vote(vote) => {
             model.vote = Some(*vote);
             let done = Box::new(|result: Result<(), _>| result.unwrap());
             writer
@@ -143,15 +143,15 @@ proptest! {
         for (it, from, to, bytes_max) in steps {
             apply(&mut accepted, &writer, &it);
             match it {
-                Step::Write => {
+                Operation::Write => {
                     writer.step_write();
                     written = accepted.clone();
                 }
-                Step::Sync => {
+                Operation::Sync => {
                     writer.step_sync();
                 }
-                Step::Crash | Step::Shutdown => {
-                    if matches!(it, Step::Shutdown) {
+                Operation::Crash | Operation::Shutdown => {
+                    if matches!(it, Operation::Shutdown) {
                         writer.shutdown();
                         written = accepted.clone();
                     }

@@ -3,12 +3,12 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod aggregates;
-mod damage;
+mod corruption;
 mod db;
 mod derived;
 mod file_boundaries;
 mod identity;
 mod log;
-mod mending;
+mod repair;
 mod support;
 mod writer;

@@ -7,14 +7,14 @@ use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::{
-    BATCH_BYTES_MAX, Done, LogWriter, QUEUE_BYTES_MAX, SubmitError, WriteTask,
+    BATCH_BYTES_MAX, LogWriter, OnDurable, QUEUE_BYTES_MAX, SubmitError, WriteTask,
 };
 
 use crate::support::{SHARD, append, open, row, stepped};
 
 type Calls = Arc<Mutex<Vec<(u32, bool)>>>;
 
-fn noting(calls: &Calls, number: u32) -> Done {
+fn noting(calls: &Calls, number: u32) -> OnDurable {
     let calls = Arc::clone(calls);
     Box::new(move |result| calls.lock().push((number, result.is_ok())))
 }
@@ -95,7 +95,7 @@ fn full_queue_rejects_tasks_until_a_sync_frees_capacity() {
     let refused = writer.try_submit(WriteTask::Sync(noting(&calls, 1)));
     assert!(matches!(refused, Err(SubmitError::Full(task)) if matches!(*task, WriteTask::Sync(_))));
     let (room, told) = mpsc::channel();
-    writer.when_room(Box::new(move || room.send(()).unwrap()));
+    writer.on_capacity(Box::new(move || room.send(()).unwrap()));
     writer.step_write();
     assert!(told.try_recv().is_err(), "written is not durable");
     writer.step_sync();

@@ -1,7 +1,7 @@
 //! Generates the SQL definitions of objects, for functions such as `pg_get_indexdef`.
 
 use super::names;
-use super::objects::{Class, Found, Objects};
+use super::objects::{Class, ClassOrIndex, Objects};
 use crate::relation::{ForeignKey, Index};
 use crate::types::PgType;
 use crate::types::context::Settings;
@@ -9,7 +9,7 @@ use crate::types::text;
 
 /// Returns the `CREATE INDEX` statement of an index.
 pub(crate) fn index(objects: &Objects, oid: u32) -> Option<String> {
-    let Some(Found::Index(class, index)) = objects.found(oid) else { return None };
+    let Some(ClassOrIndex::Index(class, index)) = objects.found(oid) else { return None };
     let unique = if index.unique { "UNIQUE " } else { "" };
     let name = names::quote(index.name);
     let table = names::qualified(&class.schema, &class.name);
@@ -19,7 +19,7 @@ pub(crate) fn index(objects: &Objects, oid: u32) -> Option<String> {
 
 /// Returns the quoted name of an index's column. `number` is 1-based.
 pub(crate) fn index_column(objects: &Objects, oid: u32, number: usize) -> Option<String> {
-    let Some(Found::Index(class, index)) = objects.found(oid) else { return None };
+    let Some(ClassOrIndex::Index(class, index)) = objects.found(oid) else { return None };
     let column = *index.columns.get(number.checked_sub(1)?)?;
     Some(names::quote(&objects.attributes(class)[column].name))
 }

@@ -52,7 +52,7 @@ pub(crate) struct Class {
 
 /// The object that a `pg_class` OID refers to.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Found<'a> {
+pub(crate) enum ClassOrIndex<'a> {
     Class(&'a Class),
     Index(&'a Class, &'a Index),
 }
@@ -93,7 +93,7 @@ impl Class {
 
     /// Presents a `public` relation as a table for `pg_dump`, because it has no query from which to restore it as a
     /// view.
-    fn be_restorable(&mut self) {
+    fn adapt_for_dump(&mut self) {
         if self.schema == PUBLIC && self.relation().is_some() {
             self.kind = b'r';
         }
@@ -223,7 +223,7 @@ impl Objects {
         let entries = entries.filter(|entry| !is_dump || !is_history(entry));
         let mut classes: Vec<Class> = entries.map(Class::new).collect();
         if is_dump {
-            classes.iter_mut().for_each(Class::be_restorable);
+            classes.iter_mut().for_each(Class::adapt_for_dump);
         }
         classes.sort_by_key(|class| class.oid);
         let mut by_oid = FxHashMap::default();
@@ -245,7 +245,7 @@ impl Objects {
     }
 
     /// Returns the OIDs of the relations that a view's query refers to.
-    pub(crate) fn needed_by(&self, class: &Class) -> Vec<u32> {
+    pub(crate) fn view_dependencies(&self, class: &Class) -> Vec<u32> {
         let Some(view) = class.view() else { return Vec::new() };
         let path = [view.schema.clone(), PUBLIC.to_owned()];
         let named = sql::named_relations(&self.catalog, &view.query, &path);
@@ -274,20 +274,20 @@ impl Objects {
     }
 
     /// Looks up a relation, view or index by OID.
-    pub(crate) fn found(&self, oid: u32) -> Option<Found<'_>> {
+    pub(crate) fn found(&self, oid: u32) -> Option<ClassOrIndex<'_>> {
         let (class, index) = *self.by_oid.get(&oid)?;
         let class = &self.classes[class];
         Some(match index {
-            Some(index) => Found::Index(class, &class.indexes()[index]),
-            None => Found::Class(class),
+            Some(index) => ClassOrIndex::Index(class, &class.indexes()[index]),
+            None => ClassOrIndex::Class(class),
         })
     }
 
     /// Looks up a relation or view by OID.
     pub(crate) fn class(&self, oid: u32) -> Option<&Class> {
         match self.found(oid)? {
-            Found::Class(class) => Some(class),
-            Found::Index(..) => None,
+            ClassOrIndex::Class(class) => Some(class),
+            ClassOrIndex::Index(..) => None,
         }
     }
 
@@ -325,8 +325,8 @@ impl Objects {
     /// Whether the object's unqualified name resolves to it on the search path. Returns `None` for an unknown OID.
     pub(crate) fn is_visible(&self, oid: u32, path: &[String]) -> Option<bool> {
         let name = match self.found(oid)? {
-            Found::Class(class) => &class.name,
-            Found::Index(_, index) => index.name,
+            ClassOrIndex::Class(class) => &class.name,
+            ClassOrIndex::Index(_, index) => index.name,
         };
         Some(self.lookup(None, name, path) == Some(oid))
     }
@@ -378,8 +378,8 @@ impl Objects {
     pub(crate) fn class_name(&self, oid: u32) -> Option<String> {
         let path = [PUBLIC.to_owned()];
         let (class, name) = match self.found(oid)? {
-            Found::Class(class) => (class, class.name.as_str()),
-            Found::Index(class, index) => (class, index.name),
+            ClassOrIndex::Class(class) => (class, class.name.as_str()),
+            ClassOrIndex::Index(class, index) => (class, index.name),
         };
         let visible = self.is_visible(oid, &path).unwrap_or(false);
         Some(if visible { names::quote(name) } else { names::qualified(&class.schema, name) })

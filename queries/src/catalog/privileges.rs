@@ -19,7 +19,7 @@ pub(crate) fn is_superuser(state: &dyn SystemState, name: &str) -> bool {
 }
 
 /// Returns the role and the roles whose privileges it inherits. With `all`, also includes those that need `SET ROLE`.
-pub(crate) fn privileged_as(state: &dyn SystemState, name: &str, all: bool) -> Vec<String> {
+pub(crate) fn effective_roles(state: &dyn SystemState, name: &str, all: bool) -> Vec<String> {
     let roles = state.roles();
     let mut found = vec![name.to_owned()];
     let mut next = 0;
@@ -49,7 +49,7 @@ pub(crate) struct VisibleSessions {
 
 impl VisibleSessions {
     pub(crate) fn of(state: &dyn SystemState, role: &str) -> Self {
-        Self { users: (!is_superuser(state, role)).then(|| privileged_as(state, role, false)) }
+        Self { users: (!is_superuser(state, role)).then(|| effective_roles(state, role, false)) }
     }
 
     pub(crate) fn contains(&self, session: &SessionRow) -> bool {
@@ -81,7 +81,7 @@ pub(crate) fn allows(
             || granted(objects, class, role, privilege)
             || legs.is_some_and(|legs| granted(objects, legs, role, privilege))
     };
-    privileged_as(state, user, false).iter().any(has)
+    effective_roles(state, user, false).iter().any(has)
 }
 
 /// Whether `privilege` on a relation was granted directly to `user` or to PUBLIC.

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::maker::{Maker, Scope, Source};
+use super::generator::{RowGenerator, Scope, Source};
 use super::shapes::{self, Shape};
 use super::system::System;
-use super::table::{Rows, Table};
+use super::table::{Table, TableBuilder};
 use super::{information_schema, pg, rotabase, static_rows};
 use crate::error::Result;
 use crate::exec::ExecContext;
@@ -19,7 +19,7 @@ pub(crate) struct SystemRelation {
     shape: &'static Shape,
     /// The relation's index in `shapes::all()`.
     place: usize,
-    maker: Option<&'static Maker>,
+    maker: Option<&'static RowGenerator>,
 }
 
 /// Returns all virtual relations.
@@ -55,10 +55,10 @@ impl SystemRelation {
     /// Creates the relation for the shape at index `place`.
     fn at(place: usize) -> Self {
         let shape = &shapes::all()[place];
-        let makers: &[&[Maker]] = match shape.schema.schema {
-            "pg_catalog" => pg::MAKERS,
-            "information_schema" => information_schema::MAKERS,
-            _ => &[rotabase::MAKERS],
+        let makers: &[&[RowGenerator]] = match shape.schema.schema {
+            "pg_catalog" => pg::GENERATORS,
+            "information_schema" => information_schema::GENERATORS,
+            _ => &[rotabase::GENERATORS],
         };
         let maker = makers.iter().copied().flatten().find(|maker| maker.name == shape.schema.name);
         Self { shape, place, maker }
@@ -70,21 +70,21 @@ impl SystemRelation {
         let schema = &self.shape.schema;
         match self.maker {
             None => objects.table(self.place, || {
-                let mut rows = Rows::new(schema, &[]);
+                let mut rows = TableBuilder::new(schema, &[]);
                 if schema.schema == "pg_catalog" {
                     rows.push_text(static_rows::of(schema.name));
                 }
                 rows.finish()
             }),
-            Some(Maker { columns, source: Source::Names(make), .. }) => {
+            Some(RowGenerator { columns, source: Source::Names(make), .. }) => {
                 objects.table(self.place, || {
-                    let mut rows = Rows::new(schema, columns);
+                    let mut rows = TableBuilder::new(schema, columns);
                     make(&objects, &mut rows);
                     rows.finish()
                 })
             }
-            Some(Maker { columns, source: Source::Live(make), .. }) => {
-                let mut rows = Rows::new(schema, columns);
+            Some(RowGenerator { columns, source: Source::Live(make), .. }) => {
+                let mut rows = TableBuilder::new(schema, columns);
                 let (state, settings) = (system.state(), &*context.settings);
                 make(&Scope { objects: &objects, state, settings, context }, &mut rows);
                 Arc::new(rows.finish())
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn every_row_generator_names_an_existing_relation_and_columns() {
-        let check = |schema: &str, makers: &[Maker]| {
+        let check = |schema: &str, makers: &[RowGenerator]| {
             for maker in makers {
                 let found = |shape: &&Shape| {
                     shape.schema.schema == schema && shape.schema.name == maker.name
@@ -139,12 +139,12 @@ mod tests {
                 }
             }
         };
-        for makers in pg::MAKERS {
+        for makers in pg::GENERATORS {
             check("pg_catalog", makers);
         }
-        for makers in information_schema::MAKERS {
+        for makers in information_schema::GENERATORS {
             check("information_schema", makers);
         }
-        check("rotabase", rotabase::MAKERS);
+        check("rotabase", rotabase::GENERATORS);
     }
 }

@@ -1,14 +1,14 @@
 //! The rows of the `rotabase` schema, which shows operators the state of nodes, shards, projections and sessions.
 
 use super::cell::{bool, int4, int8, text, text_or_null, time};
-use super::maker::{Maker, Scope};
+use super::generator::{RowGenerator, Scope};
 use super::privileges::{INSUFFICIENT_PRIVILEGE, VisibleSessions};
 use super::setting_unit::SettingUnit;
-use super::table::Rows;
+use super::table::TableBuilder;
 use crate::types::Datum;
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live(
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live(
         "nodes",
         &[
             "node",
@@ -23,27 +23,27 @@ pub(super) static MAKERS: &[Maker] = &[
         ],
         nodes,
     ),
-    Maker::live("replicas", &["shard", "node", "role", "placed"], replicas),
-    Maker::live(
+    RowGenerator::live("replicas", &["shard", "node", "role", "placed"], replicas),
+    RowGenerator::live(
         "shards",
         &["shard", "leader", "leading", "term", "last_index", "committed", "applied", "size_bytes"],
         shards,
     ),
-    Maker::live(
+    RowGenerator::live(
         "projections",
         &["projection", "shard", "position", "committed", "lag_events", "lag", "awaited"],
         projections,
     ),
-    Maker::live("sessions", SESSION, sessions),
-    Maker::live(
+    RowGenerator::live("sessions", SESSION, sessions),
+    RowGenerator::live(
         "settings",
         &["name", "setting", "description", "unit", "default_setting", "needs_restart"],
         settings,
     ),
-    Maker::live("storage", &["part", "bytes", "rows", "files"], storage),
+    RowGenerator::live("storage", &["part", "bytes", "rows", "files"], storage),
 ];
 
-fn nodes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn nodes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for node in scope.state.nodes() {
         rows.push([
             int8(node.node),
@@ -59,7 +59,7 @@ fn nodes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn replicas(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn replicas(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for replica in scope.state.replicas() {
         rows.push([
             int4(replica.shard),
@@ -70,7 +70,7 @@ fn replicas(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn shards(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn shards(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for shard in scope.state.shards() {
         rows.push([
             int4(shard.shard),
@@ -85,7 +85,7 @@ fn shards(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn projections(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn projections(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in scope.state.projections() {
         rows.push([
             text(&row.projection),
@@ -112,7 +112,7 @@ const SESSION: &[&str] = &[
     "query",
 ];
 
-fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn sessions(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let visible = VisibleSessions::of(scope.state, &scope.settings.user);
     for session in scope.state.sessions() {
         let is_visible = visible.contains(&session);
@@ -137,7 +137,7 @@ fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
 }
 
 /// Lists the session's settings, followed by the server settings from `rotabase.toml`.
-fn settings(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn settings(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in super::pg::described_settings(scope) {
         let value = scope.settings.all.get(&row.name.to_lowercase()).unwrap_or(&row.default);
         rows.push([
@@ -161,7 +161,7 @@ fn settings(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn storage(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn storage(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let or_null = |number: Option<i64>| number.map_or(Datum::Null, int8);
     for row in scope.state.storage() {
         rows.push([text(row.part), int8(row.bytes), or_null(row.rows), or_null(row.files)]);

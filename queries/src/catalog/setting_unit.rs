@@ -30,7 +30,7 @@ const SIZES: &[Factor] = &[
 
 /// The reason why an integer setting could not be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unreadable {
+pub enum ParseSettingError {
     /// The text is not a number.
     Malformed,
     /// The unit is unknown. The string is a hint that lists the valid units.
@@ -39,7 +39,7 @@ pub enum Unreadable {
     Range,
 }
 
-impl Unreadable {
+impl ParseSettingError {
     /// Returns PostgreSQL's hint for this error, if any.
     pub fn hint(self) -> Option<&'static str> {
         match self {
@@ -93,21 +93,21 @@ impl SettingUnit {
 
 /// Parses an integer setting into its base unit. Accepts decimal, hexadecimal and octal as in C, rounds fractions, and
 /// allows a unit suffix if `unit` is given.
-pub fn read_integer(text: &str, unit: Option<SettingUnit>) -> Result<i64, Unreadable> {
+pub fn read_integer(text: &str, unit: Option<SettingUnit>) -> Result<i64, ParseSettingError> {
     let text = text.trim_start();
-    let (number, rest) = number(text).ok_or(Unreadable::Malformed)?;
+    let (number, rest) = number(text).ok_or(ParseSettingError::Malformed)?;
     let rest = rest.trim();
     let factor = match (rest, unit) {
         ("", _) => 1.0,
-        (_, None) => return Err(Unreadable::Malformed),
+        (_, None) => return Err(ParseSettingError::Malformed),
         (name, Some(unit)) => {
             let found = unit.factors().iter().find(|(known, _)| *known == name);
-            found.ok_or(Unreadable::Unit(unit.hint()))?.1
+            found.ok_or(ParseSettingError::Unit(unit.hint()))?.1
         }
     };
     integer((number * factor).round_ties_even())
         .filter(|it| i32::try_from(*it).is_ok())
-        .ok_or(Unreadable::Range)
+        .ok_or(ParseSettingError::Range)
 }
 
 /// Parses a leading number. Returns it and the remaining text.
@@ -169,11 +169,11 @@ mod tests {
             assert_eq!(time(shown), Ok(read));
         }
         for text in ["1 sec", "1kB"] {
-            assert!(matches!(time(text), Err(Unreadable::Unit(_))), "{text}");
+            assert!(matches!(time(text), Err(ParseSettingError::Unit(_))), "{text}");
         }
-        assert_eq!(time("30d"), Err(Unreadable::Range));
-        assert_eq!(time(""), Err(Unreadable::Malformed));
-        assert_eq!(time("soon"), Err(Unreadable::Malformed));
+        assert_eq!(time("30d"), Err(ParseSettingError::Range));
+        assert_eq!(time(""), Err(ParseSettingError::Malformed));
+        assert_eq!(time("soon"), Err(ParseSettingError::Malformed));
         let size = |text| read_integer(text, Some(SettingUnit::Kilobytes));
         assert_eq!(
             size("1.5MB").map(|it| SettingUnit::Kilobytes.show(it)),
@@ -181,6 +181,6 @@ mod tests {
         );
         assert_eq!(size("65536B"), Ok(64));
         assert!(size("64mb").is_err());
-        assert_eq!(read_integer("3ms", None), Err(Unreadable::Malformed));
+        assert_eq!(read_integer("3ms", None), Err(ParseSettingError::Malformed));
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rustc_hash::FxHasher;
 
 use super::cell::array;
-use super::row_places::{self, Row};
+use super::ctid::{self, Row};
 use crate::error::Result;
 use crate::types::PgType::{self, *};
 use crate::types::functions::define::f;
@@ -70,13 +70,13 @@ pub(crate) static CTID: ScalarFunction = f(0, "ctid", &[Oid, Record], Tid, |c, a
     if key.iter().all(|(_, value)| value.is_null()) {
         return Ok(Datum::Null);
     }
-    Ok(row_places::place(Row { table, key: Arc::clone(key) }, || c.sources.random()))
+    Ok(ctid::place(Row { table, key: Arc::clone(key) }, || c.sources.random()))
 })
 .stable();
 
 /// Returns the primary key of the row with a given `ctid` in a table, or null if there is none.
 pub(crate) static ROW_KEY: ScalarFunction = f(0, "row_key", &[Oid, Tid], Record, |_, a| {
-    Ok(row_places::key(a.oid(0)?, a.int8(1)?)?.map_or(Datum::Null, Datum::Record))
+    Ok(ctid::key(a.oid(0)?, a.int8(1)?)?.map_or(Datum::Null, Datum::Record))
 })
 .stable();
 
@@ -90,7 +90,7 @@ fn keys(a: &[Datum]) -> Result<Datum> {
     let mut found = Vec::new();
     for place in &a.array(1)?.elements {
         if let Datum::Int8(place) = place
-            && let Some(key) = row_places::key(table, *place)?
+            && let Some(key) = ctid::key(table, *place)?
         {
             found.extend(key.first().map(|(_, value)| value.clone()));
         }

@@ -22,7 +22,7 @@ pub(crate) struct Table {
 
 /// A builder for a `Table`.
 #[derive(Debug)]
-pub(crate) struct Rows<'a> {
+pub(crate) struct TableBuilder<'a> {
     schema: &'a Arc<RelationSchema>,
     /// The default values that each new row starts from.
     template: Vec<Datum>,
@@ -31,7 +31,7 @@ pub(crate) struct Rows<'a> {
     values: Vec<Datum>,
 }
 
-impl<'a> Rows<'a> {
+impl<'a> TableBuilder<'a> {
     /// Starts a table whose rows supply the named columns. Other columns are null, or zero or empty if they are NOT
     /// NULL.
     pub(crate) fn new(schema: &'a Arc<RelationSchema>, columns: &[&str]) -> Self {

@@ -36,7 +36,7 @@ type ChangedRow = (AggregateId, Option<Vec<Datum>>, Option<Vec<Datum>>);
 
 /// The concurrent changes and snapshots that a transaction's conditions are validated against.
 #[derive(Debug)]
-pub struct Judged<'a> {
+pub struct ConflictCheck<'a> {
     /// The changes that other transactions have committed.
     pub changes: &'a Changes,
     /// The aggregates that the transaction itself changed. Neither snapshot shows the derived values that result from
@@ -48,7 +48,7 @@ pub struct Judged<'a> {
     pub after: &'a Snapshot,
 }
 
-impl Judged<'_> {
+impl ConflictCheck<'_> {
     /// Returns the rotations assigned to an airplane in either snapshot.
     fn rotations_of(&self, registration: Registration) -> Result<BTreeSet<RotationId>> {
         let mut rotations = BTreeSet::new();
@@ -158,7 +158,7 @@ impl Condition {
 
     /// Returns the first changed aggregate that may affect a derived relation, such as violations, whose rows cannot be
     /// compared by key.
-    fn conflict_in_derived_rows(&self, judged: &Judged<'_>) -> Result<Option<AggregateId>> {
+    fn conflict_in_derived_rows(&self, judged: &ConflictCheck<'_>) -> Result<Option<AggregateId>> {
         let rotations = match self.tracked {
             Tracked::ContinuityViolations | Tracked::GroundTimeViolations => self.rotations(),
             _ => None,
@@ -193,7 +193,7 @@ impl Condition {
 /// Returns the first aggregate whose concurrent change conflicts with one of `conditions`, if any.
 pub fn touched(
     conditions: &[Arc<Condition>],
-    judged: &Judged<'_>,
+    judged: &ConflictCheck<'_>,
     cancel: &Cancel,
 ) -> Result<Option<AggregateId>> {
     let (of_changes, conditions): (Vec<&Condition>, Vec<&Condition>) =
@@ -237,7 +237,7 @@ pub fn touched(
 /// Each row is tested, so that a guard such as `NOT EXISTS (… WHERE correlation_id = 'x')` can commit beside other writers.
 fn conflict_in_changes(
     conditions: &[&Condition],
-    judged: &Judged<'_>,
+    judged: &ConflictCheck<'_>,
     cancel: &Cancel,
 ) -> Result<Option<AggregateId>> {
     let Some(first) = conditions.first() else { return Ok(None) };
@@ -277,7 +277,7 @@ impl Condition {
     fn conflict_in_rows(
         &self,
         rows: &[ChangedRow],
-        judged: &Judged<'_>,
+        judged: &ConflictCheck<'_>,
     ) -> Result<Option<AggregateId>> {
         let statement = Statement::new(self.context.clone());
         let filter = builder(&statement, None).optional(self.filter.as_ref())?;
@@ -307,7 +307,7 @@ impl Condition {
     /// of them produces combined values that neither snapshot shows.
     fn aggregates_related_to_own_changes(
         &self,
-        judged: &Judged<'_>,
+        judged: &ConflictCheck<'_>,
     ) -> Result<BTreeSet<AggregateId>> {
         let mut beside: BTreeSet<AggregateId> = judged.own.keys().copied().collect();
         if self.tracked == Tracked::Rotations {
@@ -335,7 +335,7 @@ impl Condition {
 type ChangedKey = (AggregateId, SmallVec<[Datum; 2]>);
 
 /// Returns the keys of the `airplanes` or `airplane_rotations` rows that changed airplanes and rotations may affect.
-fn keys_of_airplanes(tracked: Tracked, judged: &Judged<'_>) -> Result<Vec<ChangedKey>> {
+fn keys_of_airplanes(tracked: Tracked, judged: &ConflictCheck<'_>) -> Result<Vec<ChangedKey>> {
     let mut keys = Vec::new();
     let text = |registration: Registration| Datum::text(registration.as_str());
     for id in &judged.changes.aggregates {
@@ -364,7 +364,7 @@ fn keys_of_airplanes(tracked: Tracked, judged: &Judged<'_>) -> Result<Vec<Change
 fn changed_keys(
     tracked: Tracked,
     conditions: &[&Condition],
-    judged: &Judged<'_>,
+    judged: &ConflictCheck<'_>,
 ) -> Result<Vec<ChangedKey>> {
     if matches!(tracked, Tracked::Airplanes | Tracked::AirplaneRotations) {
         return keys_of_airplanes(tracked, judged);
@@ -418,7 +418,7 @@ fn changed_rows(
     context: &ExecContext,
     keys: &[ChangedKey],
     columns: &[usize],
-    judged: &Judged<'_>,
+    judged: &ConflictCheck<'_>,
 ) -> Result<Vec<ChangedRow>> {
     let of = |snapshot: &Snapshot| ExecContext { snapshot: snapshot.clone(), ..context.clone() };
     let (before, after) = (of(judged.before), of(judged.after));

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::Reserve;
+use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::{Clock, Random};
 
 use crate::instant::PastSnapshots;
@@ -53,7 +53,7 @@ pub struct Resources {
     /// The total size of the statement's temporary files, in bytes. Exceeding it fails with 53400.
     pub spill_bytes_max: u64,
     /// The free-space reserve to respect if the spill directory is on the same disk as the database.
-    pub spill_reserve: Option<Arc<Reserve>>,
+    pub spill_reserve: Option<Arc<DiskReserve>>,
 }
 
 impl Sources for Resources {

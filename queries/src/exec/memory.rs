@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use rotabase_engine::db::Reserve;
+use rotabase_engine::db::DiskReserve;
 
 use crate::error::{Result, SqlError, SqlState};
 
@@ -28,12 +28,12 @@ pub(crate) struct DiskBudget {
     used: AtomicU64,
     max: u64,
     /// The free-space reserve of the database's disk.
-    reserve: Option<Arc<Reserve>>,
+    reserve: Option<Arc<DiskReserve>>,
 }
 
 impl DiskBudget {
     /// Creates a budget of `max` bytes.
-    pub(crate) fn new(max: u64, reserve: Option<Arc<Reserve>>) -> Arc<Self> {
+    pub(crate) fn new(max: u64, reserve: Option<Arc<DiskReserve>>) -> Arc<Self> {
         Arc::new(Self { used: AtomicU64::new(0), max, reserve })
     }
 }

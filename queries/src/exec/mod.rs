@@ -46,7 +46,7 @@ mod spill;
 mod tracked;
 
 pub use condition::Condition;
-pub use conflicts::{Judged, touched};
+pub use conflicts::{ConflictCheck, touched};
 pub use context::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, ExecContext, Resources};
 pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};

@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     /// Returns an assigned rotation with one leg, or with none if `span` is `None`.
-    fn flown(number: u8, span: Option<(u8, u8)>) -> AssignedRotation {
+    fn assigned(number: u8, span: Option<(u8, u8)>) -> AssignedRotation {
         let leg = |(departure, minutes)| {
             RotationLeg::of(rotation(number), &leg_of(number, 0, 0, 0, 1, departure, minutes))
         };
@@ -244,7 +244,7 @@ mod tests {
 
     #[test]
     fn assigned_rotation_encoding_round_trips() {
-        for it in [flown(1, Some((3, 20))), flown(2, None)] {
+        for it in [assigned(1, Some((3, 20))), assigned(2, None)] {
             assert_eq!(AssignedRotation::decode(&it.key(), &it.encode()).unwrap(), it);
         }
     }
@@ -252,7 +252,7 @@ mod tests {
     #[test]
     fn current_rotation_is_the_active_then_the_next_then_the_last() {
         // One rotation without legs, one from minute 100 to 120, and one from minute 10 to 30.
-        let all = [flown(0, None), flown(1, Some((20, 20))), flown(2, Some((2, 20)))];
+        let all = [assigned(0, None), assigned(1, Some((20, 20))), assigned(2, Some((2, 20)))];
         let at = |minutes: i64| {
             at_instant(&all, UtcTime(minutes * super::super::testing::MINUTE)).unwrap()
         };

@@ -80,7 +80,7 @@ impl Snapshot {
     }
 
     /// Returns the assignment of a rotation to an airplane, if it exists.
-    pub fn flown_rotation(
+    pub fn assigned_rotation(
         &self,
         registration: Registration,
         rotation: RotationId,

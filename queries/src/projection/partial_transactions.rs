@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use rotabase_engine::entry::{Attempt, Parts};
+use rotabase_engine::entry::{Attempt, EntryCounts};
 use rotabase_engine::position::ShardId;
 use uuid::Uuid;
 
@@ -52,7 +52,12 @@ impl PartialTransactions {
 
     /// Records that one entry of a transaction was applied from `shard`. `parts` gives the transaction's total number
     /// of entries per shard.
-    pub(crate) fn fold(&mut self, shard: ShardId, attempt: Attempt, parts: &Parts) -> Result<()> {
+    pub(crate) fn fold(
+        &mut self,
+        shard: ShardId,
+        attempt: Attempt,
+        parts: &EntryCounts,
+    ) -> Result<()> {
         let awaiting = &mut self.awaiting;
         let missing = self.missing.entry(attempt).or_insert_with(|| {
             let missing: BTreeMap<_, _> =
@@ -134,7 +139,7 @@ mod tests {
     #[test]
     fn missing_entries_are_persisted_until_applied() {
         let (one, two) = (Attempt(Uuid::from_u128(1)), Attempt(Uuid::from_u128(2)));
-        let parts = Parts(vec![(ShardId(0), 2), (ShardId(3), 1)]);
+        let parts = EntryCounts(vec![(ShardId(0), 2), (ShardId(3), 1)]);
         let mut rows = MemoryRows::new();
         let mut open = PartialTransactions::default();
         open.fold(ShardId(0), one, &parts).unwrap();
@@ -158,7 +163,7 @@ mod tests {
     #[test]
     fn single_entry_transaction_is_never_partial() {
         let mut open = PartialTransactions::default();
-        let parts = Parts(vec![(ShardId(1), 1)]);
+        let parts = EntryCounts(vec![(ShardId(1), 1)]);
         open.fold(ShardId(1), Attempt(Uuid::from_u128(1)), &parts).unwrap();
         assert!(open.is_empty());
     }

@@ -345,7 +345,7 @@ impl Projections {
             columns_bytes: current.store.columns_bytes(),
             rebuilding: self.shared.rebuilding.load(Ordering::Acquire),
             failure: self.shared.failure.read().clone(),
-            damage: current.store.damage(),
+            damage: current.store.corruption(),
         }
     }
 

@@ -237,18 +237,19 @@ mod tests {
     }
 
     #[derive(Clone, Debug)]
-    enum Step {
+    enum CacheOperation {
         Write(Vec<(u8, Option<u8>)>),
         Snapshot { during: bool },
         Read { snapshot: prop::sample::Index, key: u8 },
     }
 
-    fn step() -> impl Strategy<Value = Step> {
+    fn step() -> impl Strategy<Value = CacheOperation> {
         prop_oneof![
-            prop::collection::vec((0..6_u8, any::<Option<u8>>()), 0..4).prop_map(Step::Write),
-            any::<bool>().prop_map(|during| Step::Snapshot { during }),
+            prop::collection::vec((0..6_u8, any::<Option<u8>>()), 0..4)
+                .prop_map(CacheOperation::Write),
+            any::<bool>().prop_map(|during| CacheOperation::Snapshot { during }),
             (any::<prop::sample::Index>(), 0..6_u8)
-                .prop_map(|(snapshot, key)| Step::Read { snapshot, key }),
+                .prop_map(|(snapshot, key)| CacheOperation::Read { snapshot, key }),
         ]
     }
 
@@ -262,7 +263,7 @@ mod tests {
             let (mut written, mut during) = (0, false);
             for step in steps {
                 match step {
-                    Step::Write(changes) => {
+                    CacheOperation::Write(changes) => {
                         let keys: Vec<_> = changes.iter().map(|(number, _)| key(*number)).collect();
                         rows.begin(written + 1, keys.len(), keys.iter().map(|key| &key[..]));
                         for (number, value) in changes {
@@ -276,9 +277,9 @@ mod tests {
                         }
                         written += 1;
                     }
-                    Step::Snapshot { during: true } => during = true,
-                    Step::Snapshot { during: false } => snapshots.push((written, store.clone())),
-                    Step::Read { snapshot, key: number } => {
+                    CacheOperation::Snapshot { during: true } => during = true,
+                    CacheOperation::Snapshot { during: false } => snapshots.push((written, store.clone())),
+                    CacheOperation::Read { snapshot, key: number } => {
                         let (shows, stored) = snapshot.get(&snapshots);
                         match rows.get(&key(number), *shows) {
                             Some(found) => {

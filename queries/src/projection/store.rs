@@ -88,7 +88,8 @@ impl Store {
     pub(crate) fn open(path: &Path, shards: u16, options: &DbOptions) -> Result<Self> {
         std::fs::create_dir_all(path)
             .map_err(|error| StoreError::Io(format!("\"{}\": {error}", path.display())))?;
-        let db = Db::open(path, &[FamilyOptions::new(FAMILY).bloom().merged_late()], options)?;
+        let db =
+            Db::open(path, &[FamilyOptions::new(FAMILY).bloom().universal_compaction()], options)?;
         let family = db.family(FAMILY);
         let inner = StoreInner {
             db: Some(db),
@@ -241,8 +242,8 @@ impl Store {
     }
 
     /// Returns a description of the corruption that a read has detected, if any.
-    pub(crate) fn damage(&self) -> Option<String> {
-        self.db().damage().map(str::to_owned)
+    pub(crate) fn corruption(&self) -> Option<String> {
+        self.db().corruption().map(str::to_owned)
     }
 
     /// Returns the approximate size of the store, in bytes.

@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 use proptest::prelude::*;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::{Domain, EventKind};
-use rotabase_engine::entry::{CommittedEntry, Entry, Metadata, Step, StoredEvent};
+use rotabase_engine::entry::{CommitStep, CommittedEntry, Entry, Metadata, StoredEvent};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId, Version};
@@ -372,14 +372,14 @@ impl MemoryFeed {
         let mut logs = self.logs.lock();
         for group in happened.chunk_by(same_entry) {
             let shard = self.shard_of(&group[0].aggregate);
-            logs.push(shard, group, Step::Events, self.transactions);
+            logs.push(shard, group, CommitStep::Events, self.transactions);
         }
         logs.generation += 1;
         self.grown.notify_all();
     }
 
     /// Appends one entry to a shard. `step` determines whether it is part of a multi-entry transaction.
-    pub(crate) fn append_entry(&self, shard: ShardId, happened: &[Happened], step: Step) {
+    pub(crate) fn append_entry(&self, shard: ShardId, happened: &[Happened], step: CommitStep) {
         let mut logs = self.logs.lock();
         logs.push(shard, happened, step, self.transactions);
         logs.generation += 1;
@@ -388,7 +388,7 @@ impl MemoryFeed {
 }
 
 impl Logs {
-    fn push(&mut self, shard: ShardId, happened: &[Happened], step: Step, named: bool) {
+    fn push(&mut self, shard: ShardId, happened: &[Happened], step: CommitStep, named: bool) {
         let last = self.last.entry(shard).or_default();
         // Skip some indexes, as entries without events do in a real log.
         *last += 1 + u64::from(last.is_multiple_of(3));

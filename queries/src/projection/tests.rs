@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use rotabase_engine::db::{Db, DbOptions, Durability, FamilyOptions, KeyRange, StoreError};
-use rotabase_engine::entry::Step;
+use rotabase_engine::entry::CommitStep;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId, Version};
 use rotabase_engine::schedule::AggregateId;
@@ -178,7 +178,7 @@ fn shard_with_the_oldest_entries_is_read_first() {
     // Shard 1 gets the older events, and shard 0 the newer ones.
     for (shard, half) in [(1, &happened[..4]), (0, &happened[4..])] {
         for event in half {
-            feed.append_entry(ShardId(shard), std::slice::from_ref(event), Step::Events);
+            feed.append_entry(ShardId(shard), std::slice::from_ref(event), CommitStep::Events);
         }
     }
     let mut follower = follower(&directory.path().join("rows"), &feed).with_batch_bytes(1);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use rotabase_engine::db::DbOptions;
-use rotabase_engine::entry::{Attempt, Parts, Step};
+use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::schedule::AggregateId;
@@ -30,7 +30,7 @@ const SHARDS: u16 = 3;
 struct Part {
     shard: ShardId,
     happened: Vec<Happened>,
-    step: Step,
+    step: CommitStep,
 }
 
 /// Turns each statement's events into one entry or into a multi-entry transaction, with at most `split` events per
@@ -53,12 +53,15 @@ fn parts_of(feed: &MemoryFeed, happened: &[Happened], split: usize) -> Vec<Part>
             *counts.entry(*shard).or_default() += 1;
         }
         let attempt = Attempt(Uuid::from_u128(u128::try_from(number).unwrap() + 1));
-        let parts = Parts(counts.into_iter().collect());
+        let parts = EntryCounts(counts.into_iter().collect());
         let alone = entries.len() == 1;
         all.extend(entries.into_iter().map(|(shard, happened)| {
             let parts = parts.clone();
-            let step =
-                if alone { Step::Events } else { Step::Decision { attempt, commit: true, parts } };
+            let step = if alone {
+                CommitStep::Events
+            } else {
+                CommitStep::Decision { attempt, commit: true, parts }
+            };
             Part { shard, happened, step }
         }));
     }
@@ -243,13 +246,13 @@ fn transactions(feed: &MemoryFeed, count: usize) -> Vec<[Part; 2]> {
         created.iter().filter(move |it| feed.shard_of(&it.aggregate) == ShardId(shard)).cloned()
     });
     let transaction = |number: usize| {
-        let parts = Parts(vec![(ShardId(0), 1), (ShardId(1), 1)]);
+        let parts = EntryCounts(vec![(ShardId(0), 1), (ShardId(1), 1)]);
         let attempt = Attempt(Uuid::from_u128(u128::try_from(number).unwrap() + 1));
         let timestamp = created[number].timestamp;
         [0, 1].map(|shard: u16| {
             let mut event = of[usize::from(shard)].next().expect("the test has enough entries");
             event.timestamp = timestamp;
-            let step = Step::Decision { attempt, commit: true, parts: parts.clone() };
+            let step = CommitStep::Decision { attempt, commit: true, parts: parts.clone() };
             Part { shard: ShardId(shard), happened: vec![event], step }
         })
     };
@@ -327,8 +330,8 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     let name = Some("renamed".to_owned());
     renamed[0].event = rotabase_engine::schedule::Event::RotationRenamed { name };
     renamed[0].version = renamed[0].version.next();
-    feed.append_entry(ShardId(0), &renamed, Step::Events);
-    feed.append_entry(ShardId(0), &transactions[1][0].happened, Step::Events);
+    feed.append_entry(ShardId(0), &renamed, CommitStep::Events);
+    feed.append_entry(ShardId(0), &transactions[1][0].happened, CommitStep::Events);
     assert_eq!(rotations(&mut follower), 1, "the independent entry is applied");
     let counted = follower.snapshot().count(super::Count::Events).unwrap();
     assert_eq!(

@@ -15,7 +15,7 @@ use crate::projection::count::{Count, Estimates};
 use crate::projection::history::between;
 use crate::projection::rows::{self, Direction, Range};
 use crate::projection::snapshot::Snapshot;
-use crate::projection::{Change, Touched};
+use crate::projection::{HistoryChange, Touched};
 use crate::relation::{self, Access, Bound, Index, Relation, RelationSchema, RowScan};
 use crate::types::PgType::{self, Int8, Text, TimestampTz, Uuid, UuidArray};
 use crate::types::{ArrayValue, Datum};
@@ -31,7 +31,7 @@ struct Column {
 
 /// The inputs from which a row's values are computed.
 struct Row<'a> {
-    change: &'a Change,
+    change: &'a HistoryChange,
     touched: &'a Touched,
     snapshot: &'a Snapshot,
 }
@@ -196,7 +196,7 @@ impl Relation for ChangesRelation {
     }
 }
 
-fn change(snapshot: &Snapshot, id: Id) -> rows::Result<Option<(Change, Touched)>> {
+fn change(snapshot: &Snapshot, id: Id) -> rows::Result<Option<(HistoryChange, Touched)>> {
     let Some(change) = snapshot.change(id)? else { return Ok(None) };
     let mut at = between(change.timestamp, Some(Timestamp(change.timestamp.0 + 1)));
     let together = snapshot.next_changes(&mut at, Direction::Forward)?;
@@ -234,7 +234,7 @@ struct ChangeScan {
     snapshot: Snapshot,
     columns: Vec<usize>,
     // The changes that are loaded but not yet returned.
-    found: std::vec::IntoIter<(Change, Touched)>,
+    found: std::vec::IntoIter<(HistoryChange, Touched)>,
     // The key range that remains to be read.
     left: Option<Range>,
     direction: Direction,

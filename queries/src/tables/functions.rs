@@ -26,7 +26,7 @@ use crate::projection::verdict::{Causes, Effect, Effects, Limits};
 use crate::relation::{Access, Column, Index, Relation, RelationSchema, RowScan};
 use crate::types::Datum;
 use crate::types::PgType::{self, Jsonb, Text, TimestampTz, Uuid};
-use crate::types::functions::define::{Rows, rows};
+use crate::types::functions::define::{RowIterator, rows};
 use crate::types::functions::{FunctionTable, SetFunction};
 
 /// The number of legs that `changes_since` compares per batch.
@@ -77,12 +77,12 @@ static SETS: &[SetFunction] = &[
     rows(16903, "changes_since", &[TimestampTz], SINCE, |_, _| only_in_from()),
 ];
 
-fn only_in_from() -> Result<Rows> {
+fn only_in_from() -> Result<RowIterator> {
     Err(SqlError::unsupported("a schedule function can only be called in FROM"))
 }
 
 /// Computes a function's rows from its optional argument.
-type Read = fn(&ExecContext, Option<&Datum>, Limits) -> Result<Rows>;
+type Read = fn(&ExecContext, Option<&Datum>, Limits) -> Result<RowIterator>;
 
 /// Returns the relation that implements `function`, if it is one of these table functions.
 pub(crate) fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
@@ -170,7 +170,7 @@ impl Relation for FunctionRelation {
 }
 
 struct Scan {
-    rows: Rows,
+    rows: RowIterator,
     columns: Vec<usize>,
 }
 
@@ -188,8 +188,8 @@ impl RowScan for Scan {
 }
 
 /// The rows of the batches that `next` returns until it returns `None`.
-fn batches(mut next: impl FnMut() -> Result<Option<Rows>> + Send + 'static) -> Rows {
-    let failed = |error| -> Rows { Box::new(std::iter::once(Err(error))) };
+fn batches(mut next: impl FnMut() -> Result<Option<RowIterator>> + Send + 'static) -> RowIterator {
+    let failed = |error| -> RowIterator { Box::new(std::iter::once(Err(error))) };
     Box::new(std::iter::from_fn(move || next().unwrap_or_else(|it| Some(failed(it)))).flatten())
 }
 
@@ -198,7 +198,7 @@ fn violation(finding: &Finding, context: &impl FindingContext) -> rows::Result<V
     (0..Finding::COLUMNS.len()).map(|column| finding.value(column, context)).collect()
 }
 
-fn effects(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<Rows> {
+fn effects(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<RowIterator> {
     let Some(Datum::Uuid(id)) = id else { return Ok(Box::new(std::iter::empty())) };
     let Some(change) = context.snapshot.change(*id)? else {
         return Ok(Box::new(std::iter::empty()));
@@ -219,7 +219,11 @@ fn effects(context: &ExecContext, id: Option<&Datum>, limits: Limits) -> Result<
     }))
 }
 
-fn causes_of(context: &ExecContext, rotation: Option<&Datum>, limits: Limits) -> Result<Rows> {
+fn causes_of(
+    context: &ExecContext,
+    rotation: Option<&Datum>,
+    limits: Limits,
+) -> Result<RowIterator> {
     let snapshot = context.snapshot.clone();
     let size = Causes::batch_size(&limits);
     match rotation {
@@ -261,7 +265,7 @@ fn with_causes(
     snapshot: &Snapshot,
     findings: Vec<Finding>,
     limits: &Limits,
-) -> Result<Option<Rows>> {
+) -> Result<Option<RowIterator>> {
     if findings.is_empty() {
         return Ok(None);
     }
@@ -281,7 +285,7 @@ fn with_causes(
     }))))
 }
 
-fn since(context: &ExecContext, instant: Option<&Datum>, limits: Limits) -> Result<Rows> {
+fn since(context: &ExecContext, instant: Option<&Datum>, limits: Limits) -> Result<RowIterator> {
     let Some(Datum::TimestampTz(instant)) = instant else {
         return Ok(Box::new(std::iter::empty()));
     };

@@ -29,7 +29,7 @@ use uuid::Uuid;
 
 use crate::error::Result;
 use crate::projection::Snapshot;
-use crate::projection::history::{Change, Record, Subject};
+use crate::projection::history::{HistoryChange, Record, Subject};
 use crate::tables::{CommandRequest, Target};
 use fields::{Conflict, revert};
 use obstacle::differs;
@@ -107,7 +107,8 @@ pub fn undo(
                 Ok(back) => work.back = back,
                 Err(clash) => {
                     let since = |record: &Record| {
-                        let is_own = |it: &Change| Some(it.id) == record.metadata.transaction;
+                        let is_own =
+                            |it: &HistoryChange| Some(it.id) == record.metadata.transaction;
                         record.timestamp >= change.timestamp && !changes.iter().any(is_own)
                     };
                     let changed = changed(snapshot, subject, &done, clash, &since)?;

@@ -18,7 +18,7 @@ use crate::error::{Result, SqlError, SqlState};
 use crate::projection::Snapshot;
 use crate::projection::history::read::{TOGETHER_MAX, own_rows, records};
 use crate::projection::history::state::{HistoricalState, until};
-use crate::projection::history::{Change, Record, Row, Subject};
+use crate::projection::history::{HistoryChange, Record, Row, Subject};
 use crate::projection::row::undecoded;
 use crate::projection::rows::ReadRows as _;
 
@@ -31,7 +31,7 @@ pub(super) struct SubjectChange {
 /// Returns the states before and after a change, for each subject that it affected.
 pub(super) fn subject_changes(
     snapshot: &Snapshot,
-    change: &Change,
+    change: &HistoryChange,
     stopped: Stopped<'_>,
 ) -> Result<BTreeMap<Subject, SubjectChange>> {
     let events = events_of(snapshot, change, stopped)?;
@@ -55,7 +55,7 @@ pub(super) fn subject_changes(
 /// Returns the events of a change, sorted by subject and otherwise in log order.
 fn events_of(
     snapshot: &Snapshot,
-    change: &Change,
+    change: &HistoryChange,
     stopped: Stopped<'_>,
 ) -> Result<Vec<(Subject, Record)>> {
     let (mut events, mut is_too_much) = (Vec::new(), false);
@@ -160,7 +160,7 @@ impl HistoryReplay<'_> {
 /// Returns the state of each subject immediately before the change.
 fn found_by(
     snapshot: &Snapshot,
-    change: &Change,
+    change: &HistoryChange,
     subjects: impl Iterator<Item = Subject>,
     stopped: Stopped<'_>,
 ) -> Result<BTreeMap<Subject, State>> {

@@ -146,7 +146,7 @@ impl Encoding {
     }
 
     /// Looks up an encoding by its PostgreSQL number.
-    pub fn of_number(number: i32) -> Option<Self> {
+    pub fn from_number(number: i32) -> Option<Self> {
         let number = u8::try_from(number).ok()?;
         (usize::from(number) < ENCODINGS.len()).then_some(Self(number))
     }

@@ -181,7 +181,7 @@ impl SqlError {
 
     /// Converts an I/O error on a statement's file, prefixing the message with `what`. A full disk or quota gives
     /// 53100, and anything else 58030.
-    pub fn of_file(what: &str, error: &io::Error) -> Self {
+    pub fn from_file_error(what: &str, error: &io::Error) -> Self {
         let message = format!("{what}: {error}");
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::disk_full(message),

@@ -20,8 +20,8 @@ pub(crate) struct Network {
 }
 
 /// The address family codes of the binary format.
-const FOUR: u8 = 2;
-const SIX: u8 = 3;
+const FAMILY_IPV4: u8 = 2;
+const FAMILY_IPV6: u8 = 3;
 
 impl Network {
     /// Returns the address width in bits: 32 or 128.
@@ -62,7 +62,7 @@ impl Network {
 
     /// Encodes the address as a datum.
     pub(crate) fn datum(self) -> Datum {
-        let mut bytes = vec![if self.is_six { SIX } else { FOUR }];
+        let mut bytes = vec![if self.is_six { FAMILY_IPV6 } else { FAMILY_IPV4 }];
         bytes.extend(self.bytes(self.network().address));
         bytes.push(self.bits);
         bytes.extend(self.bytes(self.address));
@@ -73,7 +73,7 @@ impl Network {
     pub(crate) fn of(value: &[u8]) -> Result<Self> {
         let strange = || SqlError::internal("invalid network address datum");
         let (family, rest) = value.split_first().ok_or_else(strange)?;
-        let is_six = *family == SIX;
+        let is_six = *family == FAMILY_IPV6;
         let length = if is_six { 16 } else { 4 };
         let bits = *rest.get(length).ok_or_else(strange)?;
         Ok(Self { is_six, address: number(&rest[length + 1..]), bits })
@@ -232,8 +232,8 @@ pub(crate) fn read_binary(ty: PgType, bytes: &[u8]) -> Result<Datum> {
     };
     let [family, bits, _, length, address @ ..] = bytes else { return Err(invalid("length")) };
     let is_six = match *family {
-        FOUR => false,
-        SIX => true,
+        FAMILY_IPV4 => false,
+        FAMILY_IPV6 => true,
         _ => return Err(invalid("address family")),
     };
     let network = Network { is_six, address: number(address), bits: *bits };
@@ -256,7 +256,7 @@ pub(crate) fn read_binary(ty: PgType, bytes: &[u8]) -> Result<Datum> {
 /// Writes the binary form.
 pub(crate) fn write_binary(value: &[u8], ty: PgType, out: &mut Vec<u8>) {
     let Ok(network) = Network::of(value) else { return };
-    let family = if network.is_six { SIX } else { FOUR };
+    let family = if network.is_six { FAMILY_IPV6 } else { FAMILY_IPV4 };
     out.extend_from_slice(&[
         family,
         network.bits,

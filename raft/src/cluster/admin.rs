@@ -13,10 +13,10 @@ use rotabase_engine::varint::{Reader, write_signed};
 use uuid::Uuid;
 
 use super::control::{Command, Member};
-use super::placing::{Placement, Voters};
-use super::standing::Condition;
+use super::fitness::HealthReport;
+use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, LoggedRows};
-use crate::net::{Guests, Security, ask_as_guest};
+use crate::net::{AdminHandler, Security, ask_as_guest};
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::{Machine, MachineId};
 use crate::shard::ShardStatus;
@@ -26,7 +26,7 @@ const GRACE: Duration = Duration::from_secs(5);
 
 /// An admin request to a cluster member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Admin {
+pub enum AdminRequest {
     /// Admit a new node to the cluster.
     Join {
         /// The new node's advertised address.
@@ -68,7 +68,7 @@ pub enum Admin {
 
 /// The response to a successful admin request.
 #[derive(Clone, Debug)]
-pub enum AdminAnswer {
+pub enum AdminResponse {
     /// The request succeeded and has no result.
     Done,
     /// The node was admitted.
@@ -76,7 +76,7 @@ pub enum AdminAnswer {
     /// The cluster status.
     Status(ClusterStatus),
     /// The node's clock reading and disk state.
-    Condition(Condition),
+    Condition(HealthReport),
     /// The requested log entries.
     Rows(LoggedRows),
 }
@@ -157,8 +157,8 @@ impl ClusterStatus {
 pub async fn ask(
     address: &str,
     security: &dyn Security,
-    question: &Admin,
-) -> io::Result<Result<AdminAnswer, String>> {
+    question: &AdminRequest,
+) -> io::Result<Result<AdminResponse, String>> {
     let answer = ask_as_guest(address, security, &pack(question), DEADLINE + GRACE).await?;
     unpack(&answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
@@ -170,8 +170,8 @@ pub async fn join(
     address: String,
     token: u64,
 ) -> io::Result<Admission> {
-    match ask(seed, security, &Admin::Join { address, token }).await? {
-        Ok(AdminAnswer::Admitted(admission)) => Ok(admission),
+    match ask(seed, security, &AdminRequest::Join { address, token }).await? {
+        Ok(AdminResponse::Admitted(admission)) => Ok(admission),
         Ok(_) => Err(io::Error::other("unexpected response from the other node")),
         Err(refusal) => Err(io::Error::other(refusal)),
     }
@@ -179,8 +179,8 @@ pub async fn join(
 
 /// Returns a node's clock reading in microseconds since 2000, or `None` if the node is too old to report it.
 pub async fn ask_time(address: &str, security: &dyn Security) -> io::Result<Option<i64>> {
-    Ok(match ask(address, security, &Admin::Condition).await? {
-        Ok(AdminAnswer::Condition(condition)) => Some(condition.now_microseconds),
+    Ok(match ask(address, security, &AdminRequest::Condition).await? {
+        Ok(AdminResponse::Condition(condition)) => Some(condition.now_microseconds),
         Ok(_) | Err(_) => None,
     })
 }
@@ -191,11 +191,11 @@ pub(super) struct AdminService {
     pub(super) cluster: Weak<Inner>,
 }
 
-impl Guests for AdminService {
+impl AdminHandler for AdminService {
     fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
         let cluster = self.cluster.upgrade();
         Box::pin(async move {
-            let answer = match (cluster, unpack::<Admin>(&question)) {
+            let answer = match (cluster, unpack::<AdminRequest>(&question)) {
                 (None, _) => Err("the node is shutting down".to_owned()),
                 (_, Err(error)) => Err(error.to_string()),
                 (Some(cluster), Ok(question)) => cluster.answer(question).await,
@@ -206,21 +206,22 @@ impl Guests for AdminService {
 }
 
 impl Inner {
-    async fn answer(&self, question: Admin) -> Result<AdminAnswer, String> {
-        if let Some(claim) = self.claimed.get().filter(|_| question != Admin::Status) {
+    async fn answer(&self, question: AdminRequest) -> Result<AdminResponse, String> {
+        if let Some(claim) = self.claimed.get().filter(|_| question != AdminRequest::Status) {
             return Err(format!("{claim}, but this node has lost its data: use another node"));
         }
         // The log of a rolled-back node must not serve as the source of a repair.
-        if let Some(rollback) = self.network.rollback().filter(|_| question != Admin::Status) {
+        if let Some(rollback) = self.network.rollback().filter(|_| question != AdminRequest::Status)
+        {
             return Err(format!("{rollback}: use another node"));
         }
         match question {
-            Admin::Join { address, token } => {
-                self.admit(Member { address, token }).await.map(AdminAnswer::Admitted)
+            AdminRequest::Join { address, token } => {
+                self.admit(Member { address, token }).await.map(AdminResponse::Admitted)
             }
-            Admin::Status => Ok(AdminAnswer::Status(self.status())),
-            Admin::Condition => Ok(AdminAnswer::Condition(self.condition())),
-            Admin::Remove(machine) => {
+            AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
+            AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
+            AdminRequest::Remove(machine) => {
                 let status = self.status();
                 if let Some(shard) = status.needs(machine) {
                     let voters = shard.voters.len();
@@ -229,30 +230,30 @@ impl Inner {
                     ));
                 }
                 // Transfer its leaderships first, so that clients need not wait for elections.
-                self.relieve(machine).await;
+                self.transfer_from(machine).await;
                 self.run(Command::Remove(machine)).await
             }
-            Admin::Transfer(shard, to) => {
+            AdminRequest::Transfer(shard, to) => {
                 let data = self.data.lock().clone();
                 let data = data.ok_or_else(|| "the node is starting".to_owned())?;
-                data.transfer(shard, to).await.map(|()| AdminAnswer::Done)
+                data.transfer(shard, to).await.map(|()| AdminResponse::Done)
             }
-            Admin::Voters(voters) => self.run(Command::WantVoters(voters)).await,
-            Admin::Drain(machine) => self.run(Command::Drain(machine)).await,
-            Admin::Restore(machine) => self.run(Command::Restore(machine)).await,
-            Admin::Move { shard, from, to } => {
+            AdminRequest::Voters(voters) => self.run(Command::WantVoters(voters)).await,
+            AdminRequest::Drain(machine) => self.run(Command::Drain(machine)).await,
+            AdminRequest::Restore(machine) => self.run(Command::Restore(machine)).await,
+            AdminRequest::Move { shard, from, to } => {
                 self.run(Command::MoveShard { shard, from, to }).await
             }
-            Admin::Rows { shard, from } => {
+            AdminRequest::Rows { shard, from } => {
                 let data = self.data.lock().clone();
                 let data = data.ok_or_else(|| "the node is starting".to_owned())?;
-                data.rows(shard, from).await.map(AdminAnswer::Rows)
+                data.rows(shard, from).await.map(AdminResponse::Rows)
             }
         }
     }
 
-    async fn run(&self, command: Command) -> Result<AdminAnswer, String> {
-        self.execute(command).await.map(|()| AdminAnswer::Done).map_err(|error| error.to_string())
+    async fn run(&self, command: Command) -> Result<AdminResponse, String> {
+        self.execute(command).await.map(|()| AdminResponse::Done).map_err(|error| error.to_string())
     }
 
     async fn admit(&self, member: Member) -> Result<Admission, String> {
@@ -290,7 +291,7 @@ impl Inner {
     }
 }
 
-impl Codec for Admin {
+impl Codec for AdminRequest {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Join { address, token } => {
@@ -353,7 +354,7 @@ impl Codec for Admin {
     }
 }
 
-impl Codec for AdminAnswer {
+impl Codec for AdminResponse {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Done => out.push(1),
@@ -388,7 +389,7 @@ impl Codec for AdminAnswer {
     }
 }
 
-impl Codec for Condition {
+impl Codec for HealthReport {
     fn put(&self, out: &mut Vec<u8>) {
         write_signed(self.now_microseconds, out);
         self.is_full.put(out);

@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 /// A leader whose process has exited, and the vote under which it led.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Lost {
+struct ExitedLeader {
     leader: ReplicaId,
     vote: Vote,
 }
@@ -38,24 +38,29 @@ pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, machine: Mac
     let led = node.shards.iter().filter_map(|shard| Some((shard, led_by(shard, machine)?)));
     // An attempt must not restart the pre-vote before the responses to the previous one can arrive.
     let pause = PAUSE + node.config.timing.extra_round_trip();
-    let standing = led.map(|(shard, lost)| stand(Arc::clone(shard), machine, lost, pause));
-    let standing: Vec<_> = standing.collect();
+    let fitness = led.map(|(shard, lost)| stand(Arc::clone(shard), machine, lost, pause));
+    let fitness: Vec<_> = fitness.collect();
     drop(node);
-    join_all(standing).await;
+    join_all(fitness).await;
 }
 
 /// Returns the shard's leader if it is on `machine` and the local replica is a voter.
-fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<Lost> {
+fn led_by<D: Domain>(shard: &Shard<D>, machine: MachineId) -> Option<ExitedLeader> {
     let metrics = shard.group.raft()?.server_metrics();
     let metrics = metrics.borrow_watched();
     let membership = metrics.membership_config.membership();
     let leader = metrics.current_leader?;
     let is_there = membership.get_node(&leader)?.id == machine;
     let votes = membership.voter_ids().any(|voter| voter == shard.replica_id);
-    (is_there && votes).then(|| Lost { leader, vote: metrics.vote })
+    (is_there && votes).then(|| ExitedLeader { leader, vote: metrics.vote })
 }
 
-async fn stand<D: Domain>(shard: Arc<Shard<D>>, machine: MachineId, lost: Lost, pause: Duration) {
+async fn stand<D: Domain>(
+    shard: Arc<Shard<D>>,
+    machine: MachineId,
+    lost: ExitedLeader,
+    pause: Duration,
+) {
     tracing::info!(shard = shard.id.0, %machine, "starting an election: the leader's process has ended");
     let Some(replica) = shard.group.raft() else { return };
     // Simulate a transfer from the leader to itself. This ends its lease on this replica if its vote is still current.

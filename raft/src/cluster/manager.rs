@@ -24,7 +24,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::position::ShardId;
 
 use super::control::ClusterState;
-use super::placing::Voters;
+use super::voter_placement::Voters;
 use crate::node::Node;
 use crate::placement::first_replica_id;
 use crate::replica::type_config::{Machine, MachineId, ReplicaId};
@@ -42,7 +42,7 @@ const UNEVEN: usize = 2;
 /// The difference that triggers a transfer while a voter is unreachable.
 const UNEVEN_WHILE_LOST: usize = 4;
 
-type Change = ChangeMembers<ReplicaId, Machine>;
+type MembershipChange = ChangeMembers<ReplicaId, Machine>;
 
 /// A shard's replicas as its leader sees them.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ struct Replicas {
 
 /// A change to a shard's membership or leadership.
 #[derive(Debug, PartialEq, Eq)]
-enum Step {
+enum MembershipStep {
     Vote(BTreeSet<ReplicaId>),
     Learn(ReplicaId, Machine),
     Drop(BTreeSet<ReplicaId>),
@@ -67,7 +67,7 @@ enum Step {
 
 /// The target membership of a shard.
 #[derive(Clone, Copy, Debug)]
-struct Wanted<'a> {
+struct TargetMembership<'a> {
     state: &'a ClusterState,
     /// The target voters, or `None` if the shard has no placement yet.
     voters: Option<&'a Voters>,
@@ -98,9 +98,13 @@ impl Replicas {
     }
 
     /// Returns the next step toward `wanted`. `reaches` reports whether a node is connected.
-    fn next(&self, wanted: Wanted<'_>, reaches: impl Fn(MachineId) -> bool) -> Option<Step> {
+    fn next(
+        &self,
+        wanted: TargetMembership<'_>,
+        reaches: impl Fn(MachineId) -> bool,
+    ) -> Option<MembershipStep> {
         if self.joint {
-            return Some(Step::Vote(self.voters.clone()));
+            return Some(MembershipStep::Vote(self.voters.clone()));
         }
         let target = wanted.voters.filter(|voters| !voters.is_empty());
         let voting = target.and_then(|target| self.next_voters(wanted.state, target, &reaches));
@@ -118,14 +122,14 @@ impl Replicas {
             .copied()
             .collect();
         if !gone.is_empty() {
-            return Some(Step::Drop(gone));
+            return Some(MembershipStep::Drop(gone));
         }
         let without = members.iter().find(|(machine, _)| {
             !self.machines.values().any(|it| it == *machine) && reaches(**machine)
         });
         without.map(|(id, member)| {
             let machine = Machine { id: *id, address: member.address.clone() };
-            Step::Learn(first_replica_id(*id, self.shard), machine)
+            MembershipStep::Learn(first_replica_id(*id, self.shard), machine)
         })
     }
 
@@ -135,7 +139,7 @@ impl Replicas {
         state: &ClusterState,
         target: &Voters,
         reaches: impl Fn(MachineId) -> bool,
-    ) -> Option<Step> {
+    ) -> Option<MembershipStep> {
         let is_target =
             |it: &ReplicaId| self.machines.get(it).is_some_and(|machine| target.contains(machine));
         let reached = |it: &ReplicaId| self.machines.get(it).copied().is_some_and(&reaches);
@@ -151,7 +155,7 @@ impl Replicas {
                 .find(|it| self.voters.contains(it) && self.caught_up.contains(it) && reached(it));
             // The successor will demote this replica.
             if let Some(machine) = successor.and_then(|it| self.machines.get(it)) {
-                return Some(Step::Hand(*machine));
+                return Some(MembershipStep::Hand(*machine));
             }
             // A leader that lost its vote by leaving a joint configuration keeps leading until a successor is ready.
             if next.iter().any(|it| self.voters.contains(it)) {
@@ -159,7 +163,7 @@ impl Replicas {
             }
             // No target is a voter yet, so first promote them alongside the leader.
             next.insert(self.here);
-            return Some(Step::Vote(next));
+            return Some(MembershipStep::Vote(next));
         }
         if !complete {
             next.extend(self.stand_ins(state, target.len() - next.len(), is_target));
@@ -169,7 +173,7 @@ impl Replicas {
                 next.remove(&least?);
             }
         }
-        (!next.is_empty() && next != self.voters).then_some(Step::Vote(next))
+        (!next.is_empty() && next != self.voters).then_some(MembershipStep::Vote(next))
     }
 
     /// Chooses `count` current voters to stay until their replacements are ready. Prefers the leader, then members that
@@ -195,7 +199,7 @@ impl Replicas {
 }
 
 /// Takes one step in each locally led shard, toward the target voters in `voters`. Returns whether any step was taken.
-pub(super) async fn tend<D: Domain>(
+pub(super) async fn reconcile<D: Domain>(
     node: &Node<D>,
     state: &ClusterState,
     voters: &[Voters],
@@ -203,7 +207,7 @@ pub(super) async fn tend<D: Domain>(
 ) -> bool {
     let mut changed = false;
     for shard in node.inner.shards.iter().filter(|shard| shard.leads()) {
-        let wanted = Wanted { state, voters: voters.get(usize::from(shard.id.0)) };
+        let wanted = TargetMembership { state, voters: voters.get(usize::from(shard.id.0)) };
         let step = Replicas::of(shard).and_then(|replicas| replicas.next(wanted, reaches));
         if let Some(step) = step {
             changed = true;
@@ -213,22 +217,24 @@ pub(super) async fn tend<D: Domain>(
     changed
 }
 
-async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: Step) {
+async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep) {
     let Some(raft) = shard.group.raft() else { return };
     tracing::info!(shard = shard.id.0, ?step, "changing shard membership");
     // The replica is about to have peers, so it needs heartbeats and election timeouts.
     raft.runtime_config().tick(true);
     let change = async {
         let changed = match step {
-            Step::Learn(replica, machine) => raft.add_learner(replica, machine, false).await,
-            Step::Vote(voters) => {
-                raft.change_membership(Change::ReplaceAllVoters(voters), true).await
+            MembershipStep::Learn(replica, machine) => {
+                raft.add_learner(replica, machine, false).await
             }
-            Step::Drop(replicas) => {
-                raft.change_membership(Change::RemoveNodes(replicas), false).await
+            MembershipStep::Vote(voters) => {
+                raft.change_membership(MembershipChange::ReplaceAllVoters(voters), true).await
             }
-            Step::Hand(machine) => {
-                let handed = node.transfer_here(shard.id, machine).await;
+            MembershipStep::Drop(replicas) => {
+                raft.change_membership(MembershipChange::RemoveNodes(replicas), false).await
+            }
+            MembershipStep::Hand(machine) => {
+                let handed = node.transfer_local(shard.id, machine).await;
                 return handed.map_err(|error| error.to_string());
             }
         };
@@ -275,7 +281,7 @@ pub(super) async fn balance<D: Domain>(
         let Some(to) = other else { continue };
         if led.get(&to).copied().unwrap_or(0) + uneven <= own {
             tracing::info!(shard = shard.id.0, %to, "transferring leadership");
-            return node.transfer_here(shard.id, to).await.is_ok();
+            return node.transfer_local(shard.id, to).await.is_ok();
         }
     }
     false
@@ -319,9 +325,9 @@ mod tests {
     }
 
     /// Returns the next step, with all nodes reachable.
-    fn step(replicas: &Replicas, members: &[u32], target: &[u32]) -> Option<Step> {
+    fn step(replicas: &Replicas, members: &[u32], target: &[u32]) -> Option<MembershipStep> {
         let (state, target) = (state(members), places(target));
-        replicas.next(Wanted { state: &state, voters: Some(&target) }, |_| true)
+        replicas.next(TargetMembership { state: &state, voters: Some(&target) }, |_| true)
     }
 
     fn caught_up(mut replicas: Replicas, machines: &[u32]) -> Replicas {
@@ -334,24 +340,30 @@ mod tests {
         let mut replicas = caught_up(replicas(&[2, 3, 4], &[1]), &[1, 2, 3, 4]);
         replicas.here = replica(1);
         let next = step(&replicas, &[1, 2, 3, 4], &[2, 3, 4]);
-        assert_eq!(next, Some(Step::Hand(MachineId(2))));
+        assert_eq!(next, Some(MembershipStep::Hand(MachineId(2))));
     }
 
     #[test]
     fn new_members_become_learners_and_are_promoted_in_pairs() {
         let (members, target) = (&[1, 2, 3][..], &[1, 2, 3][..]);
         let first = step(&replicas(&[1], &[]), members, target);
-        assert!(matches!(first, Some(Step::Learn(it, _)) if it == replica(2)), "{first:?}");
+        assert!(
+            matches!(first, Some(MembershipStep::Learn(it, _)) if it == replica(2)),
+            "{first:?}"
+        );
         let (cluster, voters) = (state(members), places(target));
-        let wanted = Wanted { state: &cluster, voters: Some(&voters) };
+        let wanted = TargetMembership { state: &cluster, voters: Some(&voters) };
         let third = replicas(&[1], &[]).next(wanted, |machine| machine == MachineId(3));
-        assert!(matches!(third, Some(Step::Learn(it, _)) if it == replica(3)), "{third:?}");
+        assert!(
+            matches!(third, Some(MembershipStep::Learn(it, _)) if it == replica(3)),
+            "{third:?}"
+        );
         let learning = replicas(&[1], &[2, 3]);
         assert_eq!(step(&learning, members, target), None, "they are behind");
         let learning = caught_up(learning, &[2]);
         assert_eq!(step(&learning, members, target), None, "two voters are no better than one");
         let learning = caught_up(learning, &[3]);
-        assert_eq!(step(&learning, members, target), Some(Step::Vote(ids(&[1, 2, 3]))));
+        assert_eq!(step(&learning, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 3]))));
         assert_eq!(step(&replicas(&[1, 2, 3], &[]), members, target), None);
     }
 
@@ -361,9 +373,9 @@ mod tests {
         let behind = replicas(&[1, 2, 3], &[4]);
         assert_eq!(step(&behind, members, target), None, "the fourth is behind");
         let ready = caught_up(behind, &[4]);
-        assert_eq!(step(&ready, members, target), Some(Step::Vote(ids(&[1, 2, 4]))));
+        assert_eq!(step(&ready, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 4]))));
         let (cluster, voters) = (state(members), places(target));
-        let wanted = Wanted { state: &cluster, voters: Some(&voters) };
+        let wanted = TargetMembership { state: &cluster, voters: Some(&voters) };
         assert_eq!(ready.next(wanted, |it| it != MachineId(4)), None, "it is gone again");
         assert_eq!(step(&replicas(&[1, 2, 4], &[3]), members, target), None, "it learns on");
     }
@@ -374,21 +386,24 @@ mod tests {
         let behind = replicas(&[1, 2, 3], &[4]);
         assert_eq!(step(&behind, members, target), None);
         let ready = caught_up(behind, &[4]);
-        assert_eq!(step(&ready, members, target), Some(Step::Vote(ids(&[1, 2, 4]))));
+        assert_eq!(step(&ready, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 4]))));
         let replaced = replicas(&[1, 2, 4], &[3]);
-        assert_eq!(step(&replaced, members, target), Some(Step::Drop(ids(&[3]))));
+        assert_eq!(step(&replaced, members, target), Some(MembershipStep::Drop(ids(&[3]))));
     }
 
     #[test]
     fn outgoing_leader_transfers_to_a_remaining_voter() {
         let moved = caught_up(replicas(&[1, 2, 3], &[4]), &[4]);
-        assert_eq!(step(&moved, &[1, 2, 3, 4], &[2, 3, 4]), Some(Step::Hand(MachineId(2))));
+        assert_eq!(
+            step(&moved, &[1, 2, 3, 4], &[2, 3, 4]),
+            Some(MembershipStep::Hand(MachineId(2)))
+        );
         let fewer = replicas(&[1, 2, 3], &[]);
-        assert_eq!(step(&fewer, &[1, 2, 3], &[3]), Some(Step::Hand(MachineId(3))));
+        assert_eq!(step(&fewer, &[1, 2, 3], &[3]), Some(MembershipStep::Hand(MachineId(3))));
         // All three voters are replaced one by one, as their replacements catch up.
         let all = caught_up(replicas(&[1, 2, 3], &[4, 5, 6]), &[5]);
         let members = &[1, 2, 3, 4, 5, 6];
-        assert_eq!(step(&all, members, &[4, 5, 6]), Some(Step::Vote(ids(&[1, 2, 5]))));
+        assert_eq!(step(&all, members, &[4, 5, 6]), Some(MembershipStep::Vote(ids(&[1, 2, 5]))));
     }
 
     #[test]
@@ -396,22 +411,28 @@ mod tests {
         let alone = replicas(&[1], &[2]);
         assert_eq!(step(&alone, &[1, 2], &[2]), None, "the other is behind");
         let ready = caught_up(alone, &[2]);
-        assert_eq!(step(&ready, &[1, 2], &[2]), Some(Step::Vote(ids(&[1, 2]))));
-        assert_eq!(step(&replicas(&[1, 2], &[]), &[1, 2], &[2]), Some(Step::Hand(MachineId(2))));
-        assert_eq!(step(&replicas(&[2, 1], &[]), &[1, 2], &[2]), Some(Step::Vote(ids(&[2]))));
+        assert_eq!(step(&ready, &[1, 2], &[2]), Some(MembershipStep::Vote(ids(&[1, 2]))));
+        assert_eq!(
+            step(&replicas(&[1, 2], &[]), &[1, 2], &[2]),
+            Some(MembershipStep::Hand(MachineId(2)))
+        );
+        assert_eq!(
+            step(&replicas(&[2, 1], &[]), &[1, 2], &[2]),
+            Some(MembershipStep::Vote(ids(&[2])))
+        );
     }
 
     #[test]
     fn leftover_joint_configuration_is_completed_first() {
         let mut left = replicas(&[1, 2, 3], &[]);
         left.joint = true;
-        assert_eq!(step(&left, &[1], &[1]), Some(Step::Vote(ids(&[1, 2, 3]))));
+        assert_eq!(step(&left, &[1], &[1]), Some(MembershipStep::Vote(ids(&[1, 2, 3]))));
     }
 
     #[test]
     fn voters_do_not_change_without_a_placement() {
         let cluster = state(&[1, 2, 3]);
-        let wanted = Wanted { state: &cluster, voters: None };
+        let wanted = TargetMembership { state: &cluster, voters: None };
         let ready = caught_up(replicas(&[1], &[2, 3]), &[2, 3]);
         assert_eq!(ready.next(wanted, |_| true), None);
     }

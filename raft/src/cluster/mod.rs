@@ -17,18 +17,18 @@
 //! This module is independent of the data's domain.
 
 mod admin;
-mod claimed;
-mod comparing;
 pub mod control;
 pub(crate) mod early_election;
+pub mod fitness;
+mod foreign_claim;
+mod health_poll;
+mod log_repair;
 mod manager;
-mod mending;
 mod network;
-pub mod placing;
 pub(crate) mod resume_replication;
-pub mod standing;
 mod transfer;
 mod view;
+pub mod voter_placement;
 
 use std::fmt::Debug;
 use std::sync::atomic::Ordering;
@@ -48,17 +48,17 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 pub use self::admin::{
-    Admin, AdminAnswer, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
+    AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
 };
-use self::comparing::Conditions;
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
-pub use self::mending::{LoggedRows, OtherMembers, known_members};
+use self::fitness::LeaderFitness;
+use self::health_poll::Conditions;
+pub use self::log_repair::{LoggedRows, RepairSource, known_members};
 pub use self::network::ClusterNetwork;
-use self::placing::{Placement, Voters};
-use self::standing::Standing;
 use self::view::View;
+use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
-use crate::net::{Claim, Guests, Members, Rollback, Traffic};
+use crate::net::{AdminHandler, Claim, Members, Rollback, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{Machine, MachineId};
@@ -69,7 +69,7 @@ use crate::storage::aggregate_source::Store;
 use crate::transport::Transport;
 
 /// The id of the node that bootstraps a cluster. All other nodes join it.
-pub const FOUNDER: MachineId = MachineId(1);
+pub const BOOTSTRAP_NODE: MachineId = MachineId(1);
 
 /// The network space that carries the data node's messages.
 pub const DATA_SPACE: u8 = 0;
@@ -100,10 +100,10 @@ pub struct ClusterOptions {
 }
 
 /// The domain-independent interface through which the cluster manages the control node and the data node.
-pub(crate) trait Tended: Debug + Send + Sync + 'static {
+pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
     /// Takes one membership step in each locally led shard, toward the target voters in `voters`. Returns whether any
     /// step was taken.
-    fn tend<'a>(
+    fn reconcile<'a>(
         &'a self,
         state: &'a ClusterState,
         voters: &'a [Voters],
@@ -119,7 +119,7 @@ pub(crate) trait Tended: Debug + Send + Sync + 'static {
     ) -> BoxFuture<'a, bool>;
 
     /// Transfers the leaderships of `machine` to other reachable voters, where possible.
-    fn relieve<'a>(
+    fn transfer_from<'a>(
         &'a self,
         machine: MachineId,
         network: &'a dyn ClusterNetwork,
@@ -148,14 +148,14 @@ pub(crate) trait Tended: Debug + Send + Sync + 'static {
     fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>>;
 }
 
-impl<D: Domain> Tended for Node<D> {
-    fn tend<'a>(
+impl<D: Domain> ManagedNode for Node<D> {
+    fn reconcile<'a>(
         &'a self,
         state: &'a ClusterState,
         voters: &'a [Voters],
         network: &'a dyn ClusterNetwork,
     ) -> BoxFuture<'a, bool> {
-        manager::tend(self, state, voters, |machine| network.reaches(machine)).boxed()
+        manager::reconcile(self, state, voters, |machine| network.reaches(machine)).boxed()
     }
 
     fn balance<'a>(
@@ -181,7 +181,7 @@ impl<D: Domain> Tended for Node<D> {
                     |it: &MachineId| *it != here && network.reaches(*it) && !unfit.contains(it);
                 let other = status.voters.into_iter().find(can_lead);
                 if let Some(other) = other.filter(|_| leads)
-                    && let Err(error) = self.transfer_here(status.shard, other).await
+                    && let Err(error) = self.transfer_local(status.shard, other).await
                 {
                     tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
                 }
@@ -198,7 +198,7 @@ impl<D: Domain> Tended for Node<D> {
         self.inner.removed.store(true, Ordering::Release);
     }
 
-    fn relieve<'a>(
+    fn transfer_from<'a>(
         &'a self,
         machine: MachineId,
         network: &'a dyn ClusterNetwork,
@@ -235,7 +235,7 @@ impl<D: Domain> Tended for Node<D> {
     }
 
     fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>> {
-        mending::logged_rows(self, shard, from).boxed()
+        log_repair::logged_rows(self, shard, from).boxed()
     }
 }
 
@@ -252,10 +252,10 @@ struct Inner {
     control: Node<Control>,
     view: Arc<View>,
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
-    standing: Arc<Standing>,
+    fitness: Arc<LeaderFitness>,
     conditions: Mutex<Conditions>,
     /// The data node, once it is open.
-    data: Mutex<Option<Arc<dyn Tended>>>,
+    data: Mutex<Option<Arc<dyn ManagedNode>>>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Whether this node was removed from the cluster.
     removed: watch::Sender<bool>,
@@ -275,17 +275,17 @@ impl Cluster {
         random: Arc<dyn Random>,
     ) -> Result<Self, NodeError> {
         let ClusterOptions { machine, mut members, timing, clock_offset_max } = options;
-        let standing = Standing::new(Arc::clone(&clock), clock_offset_max);
+        let fitness = LeaderFitness::new(Arc::clone(&clock), clock_offset_max);
         members.insert(machine.id, machine.address.clone());
         network.set_members(members);
         let config = NodeConfig {
             machine: machine.clone(),
             networked: true,
-            joins: machine.id != FOUNDER,
+            joins: machine.id != BOOTSTRAP_NODE,
             timing,
             feed_bytes: 1 << 20,
             clock_offset_max,
-            standing: Some(Arc::clone(&standing)),
+            fitness: Some(Arc::clone(&fitness)),
             ..NodeConfig::default()
         };
         let token = random.next_u64();
@@ -296,7 +296,7 @@ impl Cluster {
             machine,
             network,
             control,
-            standing,
+            fitness,
             conditions: Mutex::default(),
             data: Mutex::default(),
             tasks: Mutex::default(),
@@ -306,21 +306,21 @@ impl Cluster {
         });
         let cluster = Self { inner };
         cluster.inner.apply_members();
-        if cluster.state().members.len() > 1 || cluster.inner.machine.id != FOUNDER {
-            cluster.inner.standing.wait_for_others();
+        if cluster.state().members.len() > 1 || cluster.inner.machine.id != BOOTSTRAP_NODE {
+            cluster.inner.fitness.wait_for_others();
         }
         let comparing = runtime::spawn(Arc::clone(&cluster.inner).compare());
         cluster.inner.tasks.lock().push(comparing);
         let following = runtime::spawn(Arc::clone(&cluster.inner).follow());
         cluster.inner.tasks.lock().push(following);
-        if cluster.inner.machine.id == FOUNDER && cluster.state().members.is_empty() {
+        if cluster.inner.machine.id == BOOTSTRAP_NODE && cluster.state().members.is_empty() {
             let address = cluster.inner.machine.address.clone();
             let admit = Command::Admit(Member { address, token });
             cluster.execute(admit).await.map_err(|error| NodeError::Config(error.to_string()))?;
         }
-        let guests: Arc<dyn Guests> =
+        let guests: Arc<dyn AdminHandler> =
             Arc::new(admin::AdminService { cluster: Arc::downgrade(&cluster.inner) });
-        cluster.inner.network.welcome_guests(guests);
+        cluster.inner.network.set_admin_handler(guests);
         Ok(cluster)
     }
 
@@ -334,26 +334,26 @@ impl Cluster {
         NodeConfig {
             machine: self.inner.machine.clone(),
             networked: true,
-            joins: self.inner.machine.id != FOUNDER,
+            joins: self.inner.machine.id != BOOTSTRAP_NODE,
             timing: self.inner.control.inner.config.timing,
-            clock_offset_max: self.inner.standing.offset_max(),
-            standing: Some(Arc::clone(&self.inner.standing)),
+            clock_offset_max: self.inner.fitness.offset_max(),
+            fitness: Some(Arc::clone(&self.inner.fitness)),
             ..NodeConfig::default()
         }
     }
 
     /// Returns this node's clock and disk health relative to its peers.
-    pub fn standing(&self) -> &Standing {
-        &self.inner.standing
+    pub fn fitness(&self) -> &LeaderFitness {
+        &self.inner.fitness
     }
 
     /// Starts managing the membership and leadership of the data node's shards.
-    pub fn tend<D: Domain>(&self, node: &Node<D>) {
+    pub fn reconcile<D: Domain>(&self, node: &Node<D>) {
         *self.inner.data.lock() = Some(Arc::new(node.clone()));
         if self.claimed().is_some() {
             self.inner.retire_data();
         }
-        let tending = runtime::spawn(Arc::clone(&self.inner).tend());
+        let tending = runtime::spawn(Arc::clone(&self.inner).reconcile());
         self.inner.tasks.lock().push(tending);
     }
 
@@ -418,7 +418,7 @@ impl Cluster {
 
     /// Transfers this node's leaderships to other nodes before a shutdown.
     pub async fn hand_over(&self) {
-        let relieve = self.inner.relieve(self.inner.machine.id);
+        let relieve = self.inner.transfer_from(self.inner.machine.id);
         // Shards that are not transferred in time elect a new leader after this node stops.
         let _ = tokio::time::timeout(Duration::from_secs(2), relieve).await;
     }
@@ -496,8 +496,8 @@ impl Inner {
     }
 
     /// Returns the control node and the data node, each with the target voters of its shards.
-    fn nodes<'s>(&self, state: &'s ClusterState) -> Vec<(Arc<dyn Tended>, &'s [Voters])> {
-        let control: Arc<dyn Tended> = Arc::new(self.control.clone());
+    fn nodes<'s>(&self, state: &'s ClusterState) -> Vec<(Arc<dyn ManagedNode>, &'s [Voters])> {
+        let control: Arc<dyn ManagedNode> = Arc::new(self.control.clone());
         let Placement { system, shards } = &state.placement;
         let data = self.data.lock().clone().map(|data| (data, shards.as_slice()));
         std::iter::once((control, std::slice::from_ref(system))).chain(data).collect()
@@ -516,7 +516,7 @@ impl Inner {
     }
 
     /// Reconciles shard memberships and balances leaders until the cluster is closed.
-    async fn tend(self: Arc<Self>) {
+    async fn reconcile(self: Arc<Self>) {
         let mut stopped = self.stop.subscribe();
         loop {
             let state = self.view.state();
@@ -528,7 +528,7 @@ impl Inner {
                     if *self.removed.borrow() {
                         node.retire();
                     } else if !state.members.is_empty() {
-                        changed |= node.tend(&state, voters, &*self.network).await;
+                        changed |= node.reconcile(&state, voters, &*self.network).await;
                     }
                 }
                 // Balance leaders only once the voters have stopped changing.
@@ -546,9 +546,9 @@ impl Inner {
     }
 
     /// Transfers the leaderships of `machine` to other voters.
-    async fn relieve(&self, machine: MachineId) {
+    async fn transfer_from(&self, machine: MachineId) {
         for (node, _) in self.nodes(&self.view.state()) {
-            node.relieve(machine, &*self.network).await;
+            node.transfer_from(machine, &*self.network).await;
         }
     }
 }

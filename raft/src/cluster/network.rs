@@ -10,7 +10,7 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{Claim, Guests, Members, Network, Rollback, Traffic};
+use crate::net::{AdminHandler, Claim, Members, Network, Rollback, Traffic};
 use crate::replica::type_config::MachineId;
 use crate::transport::Transport;
 
@@ -50,7 +50,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     fn traffic(&self) -> Arc<Traffic>;
 
     /// Sets the handler for admin requests. Only the first call has an effect.
-    fn welcome_guests(&self, guests: Arc<dyn Guests>);
+    fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>);
 
     /// Closes all connections.
     fn stop(&self) -> BoxFuture<'static, ()>;
@@ -98,8 +98,8 @@ impl ClusterNetwork for Network {
         Self::traffic(self)
     }
 
-    fn welcome_guests(&self, guests: Arc<dyn Guests>) {
-        Self::welcome_guests(self, guests);
+    fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>) {
+        Self::set_admin_handler(self, guests);
     }
 
     fn stop(&self) -> BoxFuture<'static, ()> {

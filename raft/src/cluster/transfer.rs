@@ -19,13 +19,13 @@ impl<D: Domain> Node<D> {
     ) -> Result<(), WriteError<D>> {
         match self.inner.known_leader(shard) {
             Some(LeaderHandle::Remote(leader)) => leader.transfer(to).await,
-            Some(LeaderHandle::Local(_)) => self.transfer_here(shard, to).await,
+            Some(LeaderHandle::Local(_)) => self.transfer_local(shard, to).await,
             None => Err(WriteError::Unavailable { shard }),
         }
     }
 
     /// Starts transferring the leadership of a shard that this node leads.
-    pub(crate) async fn transfer_here(
+    pub(crate) async fn transfer_local(
         &self,
         shard: ShardId,
         to: MachineId,

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::{CommittedEntry, Entry, Resolved};
+use rotabase_engine::entry::{CommittedEntry, Entry, ResolvedEntry};
 use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed};
 use rotabase_engine::log::LogRow;
 use rotabase_engine::planted::{self, Bug};
@@ -224,8 +224,12 @@ impl Feed for NodeFeed {
 }
 
 /// Converts a non-void log entry to a feed entry. Returns `None` if no events take effect with it.
-fn happened(shard: ShardId, row: &LogRow, resolved: Option<Resolved>) -> Option<CommittedEntry> {
-    let resolved = resolved.filter(Resolved::happens)?;
+fn happened(
+    shard: ShardId,
+    row: &LogRow,
+    resolved: Option<ResolvedEntry>,
+) -> Option<CommittedEntry> {
+    let resolved = resolved.filter(ResolvedEntry::is_in_feed)?;
     Some(CommittedEntry { shard, index: row.index, entry: resolved.entry })
 }
 

@@ -27,11 +27,11 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use tokio::sync::mpsc;
 
-use super::attempts::Attempts;
 use super::proposal::Pipeline;
 use super::reply::Job;
 use super::speculation::Speculation;
-use super::times::Times;
+use super::timestamps::Times;
+use super::two_phase::Attempts;
 use super::{BATCH_COMMANDS_MAX, LeaderTask};
 use crate::error::WriteError;
 use crate::replica::sole_voter::SoleVoter;
@@ -203,7 +203,7 @@ impl<D: Domain> LeaderTask<D> {
         self.begin_leading(leader);
         if let Err(error) = self.recover_attempts().await {
             tracing::error!(shard = self.shard.id.0, %error, "could not recover prepared transactions");
-            self.let_others_lead().await;
+            self.step_down().await;
             return Readiness::Closed;
         }
         Readiness::Ready(leader)
@@ -211,7 +211,7 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Closes the replica of a leader that cannot read its log. It would otherwise stay leader without serving
     /// requests.
-    pub(super) async fn let_others_lead(&mut self) {
+    pub(super) async fn step_down(&mut self) {
         self.shard.group.close(self.shard.id).await;
     }
 
@@ -229,13 +229,13 @@ impl<D: Domain> LeaderTask<D> {
         self.times = Times::new(newest.unwrap_or_default());
         let leadership = self.shard.metrics.leaderships.fetch_add(1, Ordering::Relaxed);
         self.shard.leadership.store(leadership, Ordering::Relaxed);
-        self.tick_among_others();
+        self.update_ticks();
         tracing::debug!(shard = self.shard.id.0, term = leader.term, sequence, "leading");
     }
 
     /// Enables openraft's ticks only if the replica has peers. A single replica needs neither heartbeats nor election
     /// timeouts.
-    pub(super) fn tick_among_others(&mut self) {
+    pub(super) fn update_ticks(&mut self) {
         self.alone = !self.shard.has_others();
         if !self.alone {
             self.shard.batching.leave(self.shard.id);

@@ -4,19 +4,19 @@
 //! speculative state ([`speculation`]), and proposes the batch's events as one log entry ([`proposal`]). Statements
 //! that arrive meanwhile form the next batch. Each statement gets its response when its entry commits.
 //!
-//! `leadership.rs` handles gaining and losing leadership, and `waiting.rs` holds blocked statements. `parts.rs` and
-//! `attempts.rs` implement the shard's role in two-phase commit.
+//! `leadership.rs` handles gaining and losing leadership, and `blocked.rs` holds blocked statements. `parts.rs` and
+//! `two_phase.rs` implement the shard's role in two-phase commit.
 
-mod attempts;
 pub(crate) mod batching;
+mod blocked;
 mod leadership;
 pub(crate) mod part_progress;
 mod parts;
 pub(crate) mod proposal;
 pub(crate) mod reply;
 pub(crate) mod speculation;
-mod times;
-mod waiting;
+mod timestamps;
+mod two_phase;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -25,18 +25,18 @@ use std::sync::atomic::Ordering;
 use openraft::ReadPolicy;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{EntryBuilder, Step};
+use rotabase_engine::entry::{CommitStep, EntryBuilder};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::LogIndex;
 use tokio::sync::mpsc;
 
-use self::attempts::Attempts;
 use self::leadership::Metrics;
 use self::parts::StatementPart;
 use self::proposal::{Accepted, Answer, Pipeline, ProposalContent, WaitingAnswers};
-use self::reply::{Job, ShardAnswer, Statement};
-use self::speculation::{Draft, Speculation, Undecided};
-use self::times::{Floors, Times, time_of};
+use self::reply::{Job, Statement, StatementReply};
+use self::speculation::{DecideError, Draft, Speculation};
+use self::timestamps::{Floors, Times, time_of};
+use self::two_phase::Attempts;
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::replica::sole_voter::SoleVoter;
@@ -122,7 +122,7 @@ impl<D: Domain> LeaderTask<D> {
                 {
                     // Only step down if another voter can take over. A sole voter keeps serving the aggregates that it
                     // can read.
-                    return self.let_others_lead().await;
+                    return self.step_down().await;
                 }
                 continue;
             }
@@ -142,7 +142,7 @@ impl<D: Domain> LeaderTask<D> {
             more = self.metrics.changed() => {
                 let leads = more && self.still_leads(leader);
                 if leads {
-                    self.tick_among_others();
+                    self.update_ticks();
                 }
                 leads
             }
@@ -176,7 +176,7 @@ impl<D: Domain> LeaderTask<D> {
     /// Returns whether to decide the backlog now. If not, a finished proposal or a new job wakes the task.
     fn may_propose(&self) -> bool {
         let unfinished = self.pipeline.unfinished();
-        if self.sole.is_some() && self.backlog.iter().any(Job::has_followers) {
+        if self.sole.is_some() && self.backlog.iter().any(Job::has_successors) {
             self.shard.batching.leave(self.shard.id);
             return unfinished < WINDOW_SERIES_ENTRIES;
         }
@@ -297,10 +297,10 @@ impl<D: Domain> LeaderTask<D> {
             return;
         }
         if let Some(full) = self.no_room_for(&statement.requests) {
-            return statement.reply.send(ShardAnswer::Done(Err(full)));
+            return statement.reply.send(StatementReply::Done(Err(full)));
         }
         let mut result = self.try_decide(&statement);
-        if matches!(result, Err(Undecided::Full)) && !self.entry.is_empty() {
+        if matches!(result, Err(DecideError::Full)) && !self.entry.is_empty() {
             self.propose(leader, timestamp).await;
             result = self.try_decide(&statement);
         }
@@ -311,7 +311,9 @@ impl<D: Domain> LeaderTask<D> {
                 let last_ordinal = if emitted { self.entry.len().checked_sub(1) } else { None };
                 Ok(Accepted { decided, transaction, last_ordinal })
             }
-            Err(Undecided::Full) => return reply.send(ShardAnswer::TooLong(requests, metadata)),
+            Err(DecideError::Full) => {
+                return reply.send(StatementReply::TooLong(requests, metadata));
+            }
             Err(undecided) => Err(self.explain(undecided)),
         };
         self.answers.push(Answer::Statement { reply, verdict });
@@ -333,7 +335,7 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     /// Decides a statement and adds either all or none of its events to the current entry.
-    fn try_decide(&mut self, statement: &Statement<D>) -> Result<Decided, Undecided<D>> {
+    fn try_decide(&mut self, statement: &Statement<D>) -> Result<Decided, DecideError<D>> {
         let Statement { requests, metadata, .. } = statement;
         if let [request] = requests.as_slice() {
             let decided = self.speculation.decide_one(request, metadata, &mut self.entry)?;
@@ -353,18 +355,18 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    fn explain(&self, undecided: Undecided<D>) -> WriteError<D> {
+    fn explain(&self, undecided: DecideError<D>) -> WriteError<D> {
         match undecided {
-            Undecided::Refused(request, refusal) => {
+            DecideError::Refused(request, refusal) => {
                 add(&self.shard.metrics.refusals, 1);
                 WriteError::Refused { request, refusal }
             }
-            Undecided::Mismatch(requests) => {
+            DecideError::Mismatch(requests) => {
                 add(&self.shard.metrics.refusals, 1);
                 WriteError::VersionMismatch { requests }
             }
-            Undecided::Full | Undecided::TooLong => WriteError::TooLarge,
-            Undecided::Store(error) => WriteError::Store(error),
+            DecideError::Full | DecideError::TooLong => WriteError::TooLarge,
+            DecideError::Store(error) => WriteError::Store(error),
         }
     }
 
@@ -376,7 +378,7 @@ impl<D: Domain> LeaderTask<D> {
         }
         let entry = std::mem::take(&mut self.entry);
         let events = entry.len();
-        self.propose_step(leader, timestamp, entry, (&Step::Events, events), answers).await;
+        self.propose_step(leader, timestamp, entry, (&CommitStep::Events, events), answers).await;
     }
 
     /// Proposes an entry of the given step. `events` is the number of events that take effect with it.
@@ -385,7 +387,7 @@ impl<D: Domain> LeaderTask<D> {
         leader: LeaderId,
         timestamp: Timestamp,
         entry: EntryBuilder,
-        (step, events): (&Step, usize),
+        (step, events): (&CommitStep, usize),
         answers: Vec<Answer<D>>,
     ) {
         let sequence = self.speculation.proposed();

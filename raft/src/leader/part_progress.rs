@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use rotabase_engine::position::{LogIndex, Position};
 use tokio::sync::oneshot;
 
-use super::proposal::Ending;
+use super::proposal::ProposalOutcome;
 use crate::transactions::orders::PartOutcome;
 
 /// Collects the results of a part's entries, and replies when all have finished.
@@ -66,10 +66,10 @@ impl PartProgress {
         self.0.lock().indexes.clone()
     }
 
-    pub(super) fn entry_ended(&self, ending: &Ending) {
+    pub(super) fn entry_ended(&self, ending: &ProposalOutcome) {
         let mut state = self.0.lock();
         match ending {
-            Ending::Committed { index, events, timestamp } => {
+            ProposalOutcome::Committed { index, events, timestamp } => {
                 let position = Position::new(*index, events.saturating_sub(1));
                 state.outcome.timestamp = state.outcome.timestamp.max(*timestamp);
                 state.outcome.position = state.outcome.position.max(position);
@@ -77,15 +77,15 @@ impl PartProgress {
                 let at = state.indexes.partition_point(|before| before < index);
                 state.indexes.insert(at, *index);
             }
-            Ending::Read { index, timestamp } => {
+            ProposalOutcome::Read { index, timestamp } => {
                 state.outcome.timestamp = state.outcome.timestamp.max(*timestamp);
                 state.outcome.position = state.outcome.position.max(Position::end_of(*index));
             }
-            Ending::Refused(leader) => {
+            ProposalOutcome::Refused(leader) => {
                 state.outcome.refused = true;
                 state.outcome.leader.clone_from(leader);
             }
-            Ending::Unknown => state.outcome.unknown = true,
+            ProposalOutcome::Unknown => state.outcome.unknown = true,
         }
         assert!(state.unfinished > 0, "each entry completes only once");
         state.unfinished -= 1;

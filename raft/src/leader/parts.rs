@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{Attempt, EntryBuilder, Step};
+use rotabase_engine::entry::{Attempt, CommitStep, EntryBuilder};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
@@ -16,7 +16,7 @@ use super::LeaderTask;
 use super::part_progress::PartProgress;
 use super::proposal::Answer;
 use super::reply::Job;
-use super::speculation::{Draft, PartitionedEntries, Undecided};
+use super::speculation::{DecideError, Draft, PartitionedEntries};
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::replica::type_config::LeaderId;
@@ -73,7 +73,7 @@ impl<D: Domain> LeaderTask<D> {
             return;
         }
         let transaction = metadata.transaction.unwrap_or_default();
-        let taken = if self.shard.row_locks.hinder(transaction, &requests) {
+        let taken = if self.shard.row_locks.blocks(transaction, &requests) {
             Err(WriteError::Conflict)
         } else if let Some(full) = self.no_room_for(&requests) {
             Err(full)
@@ -106,11 +106,11 @@ impl<D: Domain> LeaderTask<D> {
                 let bytes = part.entries.bytes() + part.draft.bytes();
                 Ok(PartDecided { versions, emitted, bytes, entries, prepared: early > 0 })
             }
-            Err(Undecided::Refused(request, refusal)) => {
+            Err(DecideError::Refused(request, refusal)) => {
                 add(&self.shard.metrics.refusals, 1);
                 Err(PartFailure::Refused(request, refusal))
             }
-            Err(Undecided::Mismatch(requests)) => {
+            Err(DecideError::Mismatch(requests)) => {
                 add(&self.shard.metrics.refusals, 1);
                 Err(PartFailure::Mismatch(requests))
             }
@@ -224,7 +224,7 @@ impl<D: Domain> LeaderTask<D> {
                 let sequence = self.speculation.sequence();
                 self.note_times(timestamp, sequence, draft.ids().into_iter());
                 self.speculation.accept(draft, sequence);
-                let step = (&Step::Events, entry.len());
+                let step = (&CommitStep::Events, entry.len());
                 self.propose_step(leader, timestamp, entry, step, vec![answer]).await;
             }
         }

@@ -24,23 +24,23 @@ use uuid::Uuid;
 
 use super::batching::Batching;
 use super::part_progress::PartProgress;
-use super::reply::{ReplySender, ShardAnswer};
+use super::reply::{ReplySender, StatementReply};
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::metrics::{NodeMetrics, add};
 use crate::replica::type_config::{LogId, Machine, ProposalResult, ProposalWatcher};
 use crate::request::{Decided, Outcome};
-use crate::transactions::orders::{DecisionAnswer, Verdict};
+use crate::transactions::orders::{CommitDecision, DecisionAnswer};
 
 /// A response that is held back until the entries that it depends on are committed.
 #[derive(Debug)]
 pub(crate) enum Answer<D: Domain> {
     /// The response to a single-shard statement.
-    Statement { reply: ReplySender<ShardAnswer<D>>, verdict: Result<Accepted, WriteError<D>> },
+    Statement { reply: ReplySender<StatementReply<D>>, verdict: Result<Accepted, WriteError<D>> },
     /// The result of one entry of a multi-shard statement.
     Part(Arc<PartProgress>),
     /// The response to a request for a transaction's commit decision.
-    Decision { verdict: Verdict, reply: oneshot::Sender<DecisionAnswer> },
+    Decision { verdict: CommitDecision, reply: oneshot::Sender<DecisionAnswer> },
 }
 
 /// A statement whose commands were all accepted.
@@ -54,7 +54,7 @@ pub(crate) struct Accepted {
 
 /// The result of a proposal.
 #[derive(Clone, Debug)]
-pub(crate) enum Ending {
+pub(crate) enum ProposalOutcome {
     /// A quorum has stored the entry at `index`.
     Committed { index: LogIndex, events: usize, timestamp: Timestamp },
     /// There was nothing to propose, and the state that was read is confirmed up to `index`.
@@ -75,10 +75,10 @@ impl<D: Domain> Answer<D> {
 
     /// Responds that nothing was stored.
     pub(crate) fn refuse(self, shard: ShardId) {
-        self.give(shard, &Ending::Refused(None));
+        self.give(shard, &ProposalOutcome::Refused(None));
     }
 
-    fn give(self, shard: ShardId, ending: &Ending) {
+    fn give(self, shard: ShardId, ending: &ProposalOutcome) {
         match self {
             Self::Part(progress) => progress.entry_ended(ending),
             Self::Decision { verdict, reply } => {
@@ -86,7 +86,7 @@ impl<D: Domain> Answer<D> {
                 let _ = reply.send(decision_answer(verdict, ending));
             }
             Self::Statement { reply, verdict } => {
-                reply.send(ShardAnswer::Done(Self::conclude(verdict, shard, ending)));
+                reply.send(StatementReply::Done(Self::conclude(verdict, shard, ending)));
             }
         }
     }
@@ -94,16 +94,18 @@ impl<D: Domain> Answer<D> {
     fn conclude(
         verdict: Result<Accepted, WriteError<D>>,
         shard: ShardId,
-        ending: &Ending,
+        ending: &ProposalOutcome,
     ) -> Result<Outcome, WriteError<D>> {
         let (position, timestamp) = match ending {
-            Ending::Committed { index, events, timestamp } => {
+            ProposalOutcome::Committed { index, events, timestamp } => {
                 (Position::new(*index, events.saturating_sub(1)), *timestamp)
             }
-            Ending::Read { index, timestamp } => (Position::end_of(*index), *timestamp),
-            Ending::Refused(leader) => return Err(WriteError::not_led(shard, leader.clone())),
+            ProposalOutcome::Read { index, timestamp } => (Position::end_of(*index), *timestamp),
+            ProposalOutcome::Refused(leader) => {
+                return Err(WriteError::not_led(shard, leader.clone()));
+            }
             // A statement without events stored nothing, so its outcome is never unknown.
-            Ending::Unknown => {
+            ProposalOutcome::Unknown => {
                 let emitted = verdict.is_ok_and(|accepted| accepted.last_ordinal.is_some());
                 return Err(if emitted && !planted::has(Bug::UnknownSaidRefused) {
                     WriteError::OutcomeUnknown
@@ -121,17 +123,17 @@ impl<D: Domain> Answer<D> {
     }
 }
 
-fn decision_answer(verdict: Verdict, ending: &Ending) -> DecisionAnswer {
+fn decision_answer(verdict: CommitDecision, ending: &ProposalOutcome) -> DecisionAnswer {
     match ending {
-        Ending::Committed { index, events, .. } => {
+        ProposalOutcome::Committed { index, events, .. } => {
             let position = Position::new(*index, events.saturating_sub(1));
             DecisionAnswer::Decided { verdict, position }
         }
-        Ending::Read { index, .. } => {
+        ProposalOutcome::Read { index, .. } => {
             DecisionAnswer::Decided { verdict, position: Position::end_of(*index) }
         }
-        Ending::Refused(leader) => DecisionAnswer::Refused(leader.clone()),
-        Ending::Unknown => DecisionAnswer::Unknown,
+        ProposalOutcome::Refused(leader) => DecisionAnswer::Refused(leader.clone()),
+        ProposalOutcome::Unknown => DecisionAnswer::Unknown,
     }
 }
 
@@ -270,29 +272,37 @@ impl<D: Domain> Proposal<D> {
     /// Finishes a read with its read index, or rejects it with the current leader, if known.
     pub(crate) fn end_read(mut self, ending: Result<LogIndex, Option<Machine>>) {
         let timestamp = self.timestamp;
-        self.end(&ending.map_or_else(Ending::Refused, |index| Ending::Read { index, timestamp }));
+        self.end(&ending.map_or_else(ProposalOutcome::Refused, |index| ProposalOutcome::Read {
+            index,
+            timestamp,
+        }));
     }
 
-    fn end(&mut self, ending: &Ending) {
+    fn end(&mut self, ending: &ProposalOutcome) {
         if std::mem::replace(&mut self.ended, true) {
             return;
         }
         let metrics = &self.pipeline.metrics;
         match (ending, self.sequence) {
-            (Ending::Committed { events, .. }, _) => {
+            (ProposalOutcome::Committed { events, .. }, _) => {
                 add(&metrics.events, *events);
                 metrics.committed(self.pipeline.clock.now_microseconds() - self.began);
             }
-            (Ending::Refused(_), Some(sequence)) => {
+            (ProposalOutcome::Refused(_), Some(sequence)) => {
                 add(&metrics.lost_entries, 1);
                 // Record this before responding, so that an entry that commits later is recognised as void.
                 self.pipeline.refused_from.fetch_min(sequence, Ordering::AcqRel);
             }
-            (Ending::Unknown, Some(_)) => {
+            (ProposalOutcome::Unknown, Some(_)) => {
                 add(&metrics.lost_entries, 1);
                 self.pipeline.lost.store(true, Ordering::Release);
             }
-            (Ending::Read { .. } | Ending::Refused(_) | Ending::Unknown, _) => {}
+            (
+                ProposalOutcome::Read { .. }
+                | ProposalOutcome::Refused(_)
+                | ProposalOutcome::Unknown,
+                _,
+            ) => {}
         }
         let waiting = self.waiting.0.lock().take().unwrap_or_default();
         for answer in waiting {
@@ -311,11 +321,11 @@ impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
     fn committed(&mut self, log_id: LogId) {
         let refused_from = self.pipeline.refused_from.load(Ordering::Acquire);
         let ending = if self.sequence.is_some_and(|sequence| refused_from < sequence) {
-            Ending::Refused(None)
+            ProposalOutcome::Refused(None)
         } else if self.pipeline.lost.load(Ordering::Acquire) {
-            Ending::Unknown
+            ProposalOutcome::Unknown
         } else {
-            Ending::Committed {
+            ProposalOutcome::Committed {
                 index: LogIndex(log_id.index),
                 events: self.events,
                 timestamp: self.timestamp,
@@ -328,8 +338,10 @@ impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
         let ending = match result {
             // `committed` has already responded.
             Ok(_) => return,
-            Err(ClientWriteError::ForwardToLeader(forward)) => Ending::Refused(forward.leader_node),
-            Err(_) => Ending::Unknown,
+            Err(ClientWriteError::ForwardToLeader(forward)) => {
+                ProposalOutcome::Refused(forward.leader_node)
+            }
+            Err(_) => ProposalOutcome::Unknown,
         };
         self.end(&ending);
     }
@@ -337,7 +349,7 @@ impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
 
 impl<D: Domain> Drop for Proposal<D> {
     fn drop(&mut self) {
-        self.end(&Ending::Unknown);
+        self.end(&ProposalOutcome::Unknown);
     }
 }
 
@@ -369,7 +381,7 @@ mod tests {
     fn begin(
         pipeline: &Arc<Pipeline>,
         sequence: u64,
-    ) -> (Box<Proposal<Schedule>>, Reply<ShardAnswer<Schedule>>) {
+    ) -> (Box<Proposal<Schedule>>, Reply<StatementReply<Schedule>>) {
         let (sender, reply) = reply_channel(false);
         assert!(sender.take_up());
         let accepted = Accepted {
@@ -383,9 +395,9 @@ mod tests {
         (Box::new(pipeline.begin(content, true).0), reply)
     }
 
-    fn answer(reply: Reply<ShardAnswer<Schedule>>) -> Result<Outcome, WriteError<Schedule>> {
+    fn answer(reply: Reply<StatementReply<Schedule>>) -> Result<Outcome, WriteError<Schedule>> {
         match reply.now_or_never() {
-            Some(Some(ShardAnswer::Done(result))) => result,
+            Some(Some(StatementReply::Done(result))) => result,
             other => panic!("{other:?}"),
         }
     }

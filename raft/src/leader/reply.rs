@@ -54,12 +54,12 @@ pub(crate) struct Statement<D: Domain> {
     pub(crate) nowait: bool,
     /// The statement's queued reservation, while it waits for its aggregates.
     pub(crate) pending: Option<PendingReservation<D>>,
-    pub(crate) reply: ReplySender<ShardAnswer<D>>,
+    pub(crate) reply: ReplySender<StatementReply<D>>,
 }
 
 /// The reply to a [`Statement`].
 #[derive(Debug)]
-pub(crate) enum ShardAnswer<D: Domain> {
+pub(crate) enum StatementReply<D: Domain> {
     /// The statement's result.
     Done(Result<Outcome, WriteError<D>>),
     /// The events do not fit in one log entry, so the statement must be resubmitted in pieces.
@@ -80,8 +80,8 @@ impl<D: Domain> Job<D> {
     }
 
     /// Returns whether later pipelined statements wait for this job to reach the log writer.
-    pub(crate) fn has_followers(&self) -> bool {
-        matches!(self, Self::Statement(statement) if statement.reply.has_followers())
+    pub(crate) fn has_successors(&self) -> bool {
+        matches!(self, Self::Statement(statement) if statement.reply.has_successors())
     }
 
     /// Returns the id of the pipelined statements that this job belongs to.
@@ -103,7 +103,7 @@ impl<D: Domain> Job<D> {
     /// Replies that nothing was stored.
     pub(crate) fn refuse(self, error: WriteError<D>) {
         match self {
-            Self::Statement(statement) => statement.reply.send(ShardAnswer::Done(Err(error))),
+            Self::Statement(statement) => statement.reply.send(StatementReply::Done(Err(error))),
             Self::Part(part) => {
                 // The coordinator may have stopped waiting.
                 let _ = part.reply.send(Err(PartFailure::Other(error)));
@@ -302,7 +302,7 @@ impl<T> ReplySender<T> {
     }
 
     /// Returns whether later statements wait for this one to reach the log writer.
-    pub(crate) fn has_followers(&self) -> bool {
+    pub(crate) fn has_successors(&self) -> bool {
         self.has_followers
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::Shared;
+use super::NetworkState;
 use super::handshake::Hello;
 use crate::replica::type_config::MachineId;
 
@@ -33,7 +33,7 @@ impl fmt::Display for Claim {
     }
 }
 
-impl Shared {
+impl NetworkState {
     /// Records a connection from another cluster, unless one is already recorded.
     pub(super) fn note_claim(&self, hello: &Hello) {
         let claim = Claim { cluster: hello.cluster, machine: hello.to, caller: hello.from };

@@ -34,7 +34,7 @@ pub struct Versions {
 
 impl Versions {
     /// The versions that this build supports.
-    pub const SPOKEN: Self = Self { oldest: PROTOCOL_VERSION_OLDEST, newest: PROTOCOL_VERSION };
+    pub const SUPPORTED: Self = Self { oldest: PROTOCOL_VERSION_OLDEST, newest: PROTOCOL_VERSION };
 
     fn include(self, version: u16) -> bool {
         (self.oldest..=self.newest).contains(&version)
@@ -89,7 +89,7 @@ impl Rejection {
     }
 
     /// Returns the server's version, if this is a version rejection.
-    fn spoken(&self) -> Option<u16> {
+    fn server_version(&self) -> Option<u16> {
         self.reason.strip_prefix(SPEAKS)?.split(' ').next()?.parse().ok()
     }
 }
@@ -168,7 +168,7 @@ pub(super) async fn introduce<D: Future<Output = io::Result<Connection>>>(
             return Ok((connection, version));
         };
         let refusal = error.get_ref().and_then(|it| it.downcast_ref::<Rejection>());
-        match refusal.and_then(Rejection::spoken) {
+        match refusal.and_then(Rejection::server_version) {
             // Each retry offers an older version, so the loop terminates.
             Some(spoken) if spoken < version && versions.include(spoken) => version = spoken,
             _ => return Err(error),

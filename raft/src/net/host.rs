@@ -23,7 +23,7 @@ use super::handshake::{Purpose, welcome};
 use super::link::{HEARTBEAT_WINDOW, SILENCE_MAX, STREAM_WINDOW, write_frames};
 use super::message::{Address, Streamed, Transferred};
 use super::outbox::{Message, Outbox};
-use super::{Connection, Shared};
+use super::{Connection, NetworkState};
 use crate::cluster::DATA_SPACE;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::{MachineId, TypeConfig};
@@ -42,7 +42,7 @@ pub const CONNECTIONS_MAX: usize = 256;
 type Request = AppendEntriesRequest<TypeConfig>;
 
 /// Accepts connections until the network is stopped.
-pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
+pub(super) async fn accept(shared: Arc<NetworkState>, listener: TcpListener) {
     let mut stopped = shared.stop.subscribe();
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
@@ -74,7 +74,7 @@ pub(super) async fn accept(shared: Arc<Shared>, listener: TcpListener) {
     }
 }
 
-async fn serve(shared: &Arc<Shared>, socket: TcpStream) -> io::Result<()> {
+async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let mut connection = shared.secure(socket).await?;
     let examine = |hello: &_| shared.examine(hello);
@@ -84,7 +84,7 @@ async fn serve(shared: &Arc<Shared>, socket: TcpStream) -> io::Result<()> {
         return serve_guest(shared, connection).await;
     }
     let (mut reading, mut writing) = tokio::io::split(connection);
-    let visit = Visit {
+    let visit = IncomingConnection {
         shared: Arc::clone(shared),
         outbox: Arc::default(),
         calls: Arc::new(Semaphore::new(CALLS_MAX)),
@@ -102,7 +102,7 @@ async fn serve(shared: &Arc<Shared>, socket: TcpStream) -> io::Result<()> {
 }
 
 /// Serves the single request of a guest connection.
-async fn serve_guest(shared: &Arc<Shared>, mut connection: Connection) -> io::Result<()> {
+async fn serve_guest(shared: &Arc<NetworkState>, mut connection: Connection) -> io::Result<()> {
     use tokio::io::AsyncWriteExt as _;
     let read = frame::read(&mut connection, GUEST_BYTES_MAX);
     let body = tokio::time::timeout(SILENCE_MAX, read)
@@ -126,8 +126,8 @@ fn malformed(why: &str) -> io::Error {
 }
 
 /// The state of one incoming peer connection.
-struct Visit {
-    shared: Arc<Shared>,
+struct IncomingConnection {
+    shared: Arc<NetworkState>,
     outbox: Arc<Outbox>,
     calls: Arc<Semaphore>,
     streams: BTreeMap<u64, mpsc::Sender<Request>>,
@@ -136,7 +136,7 @@ struct Visit {
     from: MachineId,
 }
 
-impl Visit {
+impl IncomingConnection {
     async fn read(mut self, reading: &mut (impl tokio::io::AsyncRead + Unpin)) -> io::Result<()> {
         loop {
             let read = tokio::time::timeout(SILENCE_MAX, frame::read(reading, FRAME_BYTES_MAX));
@@ -264,7 +264,7 @@ impl Visit {
 
 /// Passes a single append or a heartbeat to a replica, and returns the encoded response.
 async fn append(
-    shared: Arc<Shared>,
+    shared: Arc<NetworkState>,
     leader: MachineId,
     to: Address,
     request: Request,
@@ -276,7 +276,7 @@ async fn append(
 
 /// Passes a stream's append requests to a replica, and sends its responses in order.
 async fn append_all(
-    shared: Arc<Shared>,
+    shared: Arc<NetworkState>,
     (to, replica): (Address, Replica),
     requests: mpsc::Receiver<Request>,
     outbox: Arc<Outbox>,

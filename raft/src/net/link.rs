@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind};
 use super::handshake::{self, Hello, Purpose, introduce};
 use super::outbox::{Message, NotSent, Outbox};
-use super::{Connection, Shared, Traffic};
+use super::{Connection, NetworkState, Traffic};
 use crate::replica::type_config::MachineId;
 
 /// The timeout for establishing a connection.
@@ -57,14 +57,14 @@ pub(super) const APPEND_BYTES_MAX: u32 = 32 << 20;
 pub(super) struct Link {
     target: MachineId,
     purpose: Purpose,
-    live: Mutex<Option<Arc<Live>>>,
+    live: Mutex<Option<Arc<OpenConnection>>>,
     /// Notified when the peer is removed from the cluster.
     removed: Notify,
 }
 
 /// An established connection.
 #[derive(Debug)]
-pub(super) struct Live {
+pub(super) struct OpenConnection {
     outbox: Outbox,
     traffic: Arc<Traffic>,
     waiting: Mutex<Waiting>,
@@ -98,19 +98,19 @@ pub(super) enum Streaming {
 
 /// An in-flight request. Dropping it discards the response.
 #[derive(Debug)]
-pub(super) struct Asked {
-    live: Arc<Live>,
+pub(super) struct PendingResponse {
+    live: Arc<OpenConnection>,
     id: u64,
     answer: oneshot::Receiver<Bytes>,
 }
 
-impl Drop for Asked {
+impl Drop for PendingResponse {
     fn drop(&mut self) {
         self.live.waiting.lock().waiters.remove(&self.id);
     }
 }
 
-impl Asked {
+impl PendingResponse {
     /// Waits for the response. Returns `None` if the connection was lost or the peer reported a failure.
     pub(super) async fn answer(mut self) -> Option<Bytes> {
         (&mut self.answer).await.ok()
@@ -118,7 +118,11 @@ impl Asked {
 }
 
 impl Link {
-    pub(super) fn start(target: MachineId, purpose: Purpose, shared: &Arc<Shared>) -> Arc<Self> {
+    pub(super) fn start(
+        target: MachineId,
+        purpose: Purpose,
+        shared: &Arc<NetworkState>,
+    ) -> Arc<Self> {
         let link =
             Arc::new(Self { target, purpose, live: Mutex::default(), removed: Notify::new() });
         tokio::spawn(Arc::clone(&link).run(Arc::downgrade(shared)));
@@ -126,7 +130,7 @@ impl Link {
     }
 
     /// Returns the current connection, if it is established.
-    pub(super) fn live(&self) -> Option<Arc<Live>> {
+    pub(super) fn live(&self) -> Option<Arc<OpenConnection>> {
         self.live.lock().clone()
     }
 
@@ -135,7 +139,7 @@ impl Link {
         self.removed.notify_one();
     }
 
-    async fn run(self: Arc<Self>, shared: Weak<Shared>) {
+    async fn run(self: Arc<Self>, shared: Weak<NetworkState>) {
         tokio::select! {
             () = self.connect_again_and_again(shared) => {}
             () = self.removed.notified() => {}
@@ -146,7 +150,7 @@ impl Link {
     }
 
     /// Connects and reconnects until the network stops or the peer is removed.
-    async fn connect_again_and_again(&self, shared: Weak<Shared>) {
+    async fn connect_again_and_again(&self, shared: Weak<NetworkState>) {
         let mut pause = PAUSE_MIN;
         let mut was_connected = false;
         loop {
@@ -195,7 +199,7 @@ impl Link {
 
     fn dial(
         &self,
-        shared: Arc<Shared>,
+        shared: Arc<NetworkState>,
         address: String,
     ) -> impl Future<Output = io::Result<(Connection, u16)>> + Send + use<> {
         let hello = Hello {
@@ -229,12 +233,12 @@ impl Link {
         connection: Connection,
         version: u16,
         traffic: Arc<Traffic>,
-        shared: &Weak<Shared>,
+        shared: &Weak<NetworkState>,
     ) -> io::Error {
         if let Some(shared) = shared.upgrade() {
             shared.spoken.note(self.target, version);
         }
-        let live = Arc::new(Live {
+        let live = Arc::new(OpenConnection {
             outbox: Outbox::default(),
             traffic,
             waiting: Mutex::default(),
@@ -286,17 +290,17 @@ pub(super) async fn write_frames(
     }
 }
 
-impl Live {
+impl OpenConnection {
     /// Sends a request. Its response will carry the same message id.
     pub(super) fn ask(
         self: &Arc<Self>,
         kind: u8,
         payload: Bytes,
         urgent: bool,
-    ) -> Result<Asked, NotSent> {
+    ) -> Result<PendingResponse, NotSent> {
         let (sender, answer) = oneshot::channel();
         let id = self.register(Waiter::Answer(sender))?;
-        let asked = Asked { live: Arc::clone(self), id, answer };
+        let asked = PendingResponse { live: Arc::clone(self), id, answer };
         self.outbox.push(Message::new(kind, id, payload), urgent)?;
         Ok(asked)
     }

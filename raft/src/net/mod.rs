@@ -23,8 +23,8 @@ pub mod host;
 mod link;
 mod message;
 pub mod outbox;
+mod peer_versions;
 mod rollback;
-mod spoken;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -43,7 +43,7 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 use parking_lot::{Mutex, RwLock};
-use rotabase_engine::db::{Reserve, StoreError};
+use rotabase_engine::db::{DiskReserve, StoreError};
 use rotabase_engine::position::ShardId;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -54,11 +54,11 @@ use uuid::Uuid;
 pub use self::claim::{CALLED_WITHIN, Claim};
 use self::frame::kind;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
-use self::link::{Link, Live, STREAM_WINDOW, Streaming};
+use self::link::{Link, OpenConnection, STREAM_WINDOW, Streaming};
 use self::message::{Address, Streamed, Transferred};
+use self::peer_versions::PeerVersions;
 pub use self::rollback::Rollback;
 use self::rollback::RollbackDetector;
-use self::spoken::Spoken;
 use crate::metrics::add;
 use crate::remote::codec::{Codec, unpack};
 use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
@@ -105,7 +105,7 @@ impl Security for Plain {
 }
 
 /// The handler for guests: clients that connect without a member identity, such as joining nodes and administrators.
-pub trait Guests: Debug + Send + Sync + 'static {
+pub trait AdminHandler: Debug + Send + Sync + 'static {
     /// Handles an encoded request and returns the encoded response.
     fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes>;
 }
@@ -143,24 +143,24 @@ impl Traffic {
 /// This node's endpoint of the cluster network. It runs until [`Network::stop`], even if dropped.
 #[derive(Clone, Debug)]
 pub struct Network {
-    shared: Arc<Shared>,
+    shared: Arc<NetworkState>,
     accepting: Arc<Mutex<Option<JoinHandle<()>>>>,
 }
 
-struct Shared {
+struct NetworkState {
     cluster: Uuid,
     shards: u16,
     machine: MachineId,
     versions: Versions,
-    spoken: Spoken,
+    spoken: PeerVersions,
     rollback: RollbackDetector,
     security: Arc<dyn Security>,
     members: RwLock<Members>,
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
     services: RwLock<BTreeMap<u8, Arc<dyn Service>>>,
-    guests: OnceLock<Arc<dyn Guests>>,
+    guests: OnceLock<Arc<dyn AdminHandler>>,
     /// The disk space that this node keeps free.
-    reserve: OnceLock<Arc<Reserve>>,
+    reserve: OnceLock<Arc<DiskReserve>>,
     links: Mutex<BTreeMap<(MachineId, Purpose), Arc<Link>>>,
     traffic: Arc<Traffic>,
     /// The highest node id known to have been assigned.
@@ -172,7 +172,7 @@ struct Shared {
     stop: watch::Sender<bool>,
 }
 
-impl Debug for Shared {
+impl Debug for NetworkState {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Network")
             .field("machine", &self.machine)
@@ -184,22 +184,22 @@ impl Debug for Shared {
 impl Network {
     /// Starts accepting connections on `listener`.
     pub fn start(identity: &Identity, listener: TcpListener, security: Arc<dyn Security>) -> Self {
-        Self::start_speaking(Versions::SPOKEN, identity, listener, security)
+        Self::start_with_versions(Versions::SUPPORTED, identity, listener, security)
     }
 
     /// Like [`Network::start`], but supports only the given protocol versions.
-    pub fn start_speaking(
+    pub fn start_with_versions(
         versions: Versions,
         identity: &Identity,
         listener: TcpListener,
         security: Arc<dyn Security>,
     ) -> Self {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(NetworkState {
             cluster: identity.cluster,
             shards: identity.shards,
             machine: identity.machine,
             versions,
-            spoken: Spoken::default(),
+            spoken: PeerVersions::default(),
             rollback: RollbackDetector::default(),
             security,
             members: RwLock::default(),
@@ -224,13 +224,13 @@ impl Network {
     }
 
     /// Sets the handler for admin requests. Only the first call has an effect.
-    pub fn welcome_guests(&self, guests: Arc<dyn Guests>) {
+    pub fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>) {
         let _ = self.shared.guests.set(guests);
     }
 
     /// Makes the node reject replicated data entries once half of the disk reserve is used. Leaders resend them later.
     /// Only the first call has an effect.
-    pub fn spare(&self, reserve: Arc<Reserve>) {
+    pub fn set_disk_reserve(&self, reserve: Arc<DiskReserve>) {
         let _ = self.shared.reserve.set(reserve);
     }
 
@@ -325,7 +325,7 @@ pub async fn ask_as_guest(
         let (from, to) = (MachineId::default(), MachineId::default());
         let hello = Hello { cluster: Uuid::nil(), shards: 0, from, to, purpose: Purpose::Guest };
         let dial = || async { security.client(TcpStream::connect(address).await?, address).await };
-        let (mut connection, _) = handshake::introduce(dial, &hello, Versions::SPOKEN).await?;
+        let (mut connection, _) = handshake::introduce(dial, &hello, Versions::SUPPORTED).await?;
         connection.write_all(&frame::single(kind::CALL, question)).await?;
         connection.flush().await?;
         let body = frame::read(&mut connection, frame::FRAME_BYTES_MAX).await?;
@@ -338,10 +338,10 @@ pub async fn ask_as_guest(
     asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-impl Shared {
+impl NetworkState {
     /// Returns whether the disk is too full to accept replicated entries.
     fn is_spent(&self) -> bool {
-        self.reserve.get().is_some_and(|reserve| reserve.is_spent())
+        self.reserve.get().is_some_and(|reserve| reserve.is_half_used())
     }
 
     fn address_of(&self, machine: MachineId) -> Option<String> {
@@ -413,7 +413,7 @@ impl Shared {
         Some(Arc::clone(links.entry((machine, purpose)).or_insert_with(start)))
     }
 
-    fn live(self: &Arc<Self>, machine: MachineId, purpose: Purpose) -> Option<Arc<Live>> {
+    fn live(self: &Arc<Self>, machine: MachineId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
         self.link(machine, purpose)?.live().filter(|_| self.rollback.detected().is_none())
     }
 
@@ -450,7 +450,7 @@ impl Shared {
 #[derive(Clone, Debug)]
 struct Space {
     number: u8,
-    shared: Arc<Shared>,
+    shared: Arc<NetworkState>,
 }
 
 impl Space {
@@ -594,7 +594,7 @@ impl Transport for Space {
 
 /// Sends a stream's append requests, with at most `STREAM_WINDOW` awaiting a response.
 async fn pump(
-    live: Arc<Live>,
+    live: Arc<OpenConnection>,
     id: u64,
     address: Vec<u8>,
     mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
@@ -614,7 +614,7 @@ async fn pump(
 
 /// The leader's side of a replication stream.
 struct AppendStream {
-    live: Arc<Live>,
+    live: Arc<OpenConnection>,
     id: u64,
     answers: mpsc::Receiver<Streaming>,
     window: Arc<Semaphore>,

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::link::SILENCE_MAX;
 use super::message::Address;
-use super::{Network, Shared};
+use super::{Network, NetworkState};
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::{MachineId, TypeConfig};
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
@@ -106,7 +106,7 @@ impl Network {
     }
 }
 
-impl Shared {
+impl NetworkState {
     /// Examines a replica's response to a heartbeat from `leader`. Returns whether the response may be sent.
     pub(super) fn check_heartbeat(
         &self,

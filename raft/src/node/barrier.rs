@@ -13,9 +13,9 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use uuid::Uuid;
 
 use crate::error::WriteError;
-use crate::leader::reply::ShardAnswer;
+use crate::leader::reply::StatementReply;
 use crate::node::Node;
-use crate::remote::{LEADER_PATIENCE, LEADER_RETRY, LeaderHandle, RemoteLeader};
+use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader};
 use crate::shard::{Group, Shard};
 
 impl<D: Domain> Node<D> {
@@ -27,7 +27,7 @@ impl<D: Domain> Node<D> {
 
     /// Returns positions that cover all events up to a timestamp, acknowledged or not. Events decided after the call
     /// get later timestamps. A future timestamp is treated as the current time.
-    pub async fn instant_barrier(
+    pub async fn timestamp_barrier(
         &self,
         instant: Timestamp,
         deadline: Duration,
@@ -49,7 +49,7 @@ impl<D: Domain> Node<D> {
     }
 
     /// Returns whether a timestamp is in the future. Events can still have such timestamps if a clock was wrong.
-    pub fn is_to_come(&self, instant: Timestamp) -> bool {
+    pub fn is_in_future(&self, instant: Timestamp) -> bool {
         instant > self.inner.clock.tick()
     }
 
@@ -59,7 +59,7 @@ impl<D: Domain> Node<D> {
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let until = tokio::time::Instant::now() + deadline;
-        let patience = until.min(tokio::time::Instant::now() + LEADER_PATIENCE);
+        let patience = until.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
         loop {
             let read = self.read_indexes(instant, patience);
             let read = tokio::time::timeout_at(until, read).await;
@@ -95,7 +95,7 @@ impl<D: Domain> Node<D> {
             let indexes = leader.read_indexes::<D>(shards.clone(), instant).await?;
             Ok((shards, indexes))
         });
-        let at_home = async { Ok((here.clone(), self.read_indexes_here(&here, instant).await?)) };
+        let at_home = async { Ok((here.clone(), self.local_read_indexes(&here, instant).await?)) };
         let (at_home, elsewhere) = futures::try_join!(at_home, try_join_all(elsewhere))?;
         let mut positions = Positions::start(self.shards());
         for (shards, indexes) in elsewhere.into_iter().chain([at_home]) {
@@ -111,7 +111,7 @@ impl<D: Domain> Node<D> {
 
     /// Returns the read indexes of locally led shards. They cover all acknowledged writes or, if `instant` is given,
     /// all events up to that time.
-    pub(crate) async fn read_indexes_here(
+    pub(crate) async fn local_read_indexes(
         &self,
         shards: &[ShardId],
         instant: Option<Timestamp>,
@@ -137,10 +137,10 @@ impl<D: Domain> Node<D> {
     async fn settled_index(&self, shard: ShardId) -> Result<LogIndex, WriteError<D>> {
         // An empty statement is confirmed only after all earlier decisions.
         let nothing = (Vec::new(), Metadata::default(), Uuid::nil());
-        let answer = self.execute_in(shard, nothing, LEADER_PATIENCE.into(), false);
+        let answer = self.execute_in(shard, nothing, LEADER_WAIT_TIMEOUT.into(), false);
         match answer.await? {
-            ShardAnswer::Done(outcome) => Ok(outcome?.positions.get(shard).index()),
-            ShardAnswer::TooLong(..) => Err(WriteError::TooLarge),
+            StatementReply::Done(outcome) => Ok(outcome?.positions.get(shard).index()),
+            StatementReply::TooLong(..) => Err(WriteError::TooLarge),
         }
     }
 }

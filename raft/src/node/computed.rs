@@ -21,7 +21,7 @@ use rotabase_engine::position::Positions;
 
 use crate::error::WriteError;
 use crate::node::Node;
-use crate::remote::{LEADER_PATIENCE, LEADER_RETRY};
+use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT};
 use crate::request::Subject;
 use crate::transactions::write::Write;
 
@@ -31,7 +31,7 @@ const LOST_WHILE_HELD_MAX: usize = 8;
 
 /// The reason why an attempt of a computed statement stored nothing.
 #[derive(Debug)]
-pub enum Unstored<D: Domain, E> {
+pub enum AttemptError<D: Domain, E> {
     /// These aggregates or rows changed after the read, or another statement holds them.
     Late(Vec<Subject<D>>),
     /// A shard's leader changed, so a retry may succeed.
@@ -56,7 +56,7 @@ pub trait Computed<D: Domain>: Send {
         &mut self,
         write: Write<D>,
         after: &Positions,
-    ) -> impl Future<Output = Result<Self::Done, Unstored<D, Self::Error>>> + Send;
+    ) -> impl Future<Output = Result<Self::Done, AttemptError<D, Self::Error>>> + Send;
 
     /// Completes with an error when the statement is cancelled.
     fn stopped(&self) -> impl Future<Output = Self::Error> + Send;
@@ -79,15 +79,15 @@ impl<D: Domain> Node<D> {
         loop {
             match self.hold_and_store(statement, &wanted).await {
                 Ok(done) => return Ok(done),
-                Err(Unstored::Failed(error)) => return Err(error),
-                Err(Unstored::Moved(error)) => {
+                Err(AttemptError::Failed(error)) => return Err(error),
+                Err(AttemptError::Moved(error)) => {
                     let now = tokio::time::Instant::now();
-                    if now >= *patience.get_or_insert(now + LEADER_PATIENCE) {
+                    if now >= *patience.get_or_insert(now + LEADER_WAIT_TIMEOUT) {
                         return Err(error);
                     }
                     tokio::time::sleep(LEADER_RETRY).await;
                 }
-                Err(Unstored::Late(ids)) => {
+                Err(AttemptError::Late(ids)) => {
                     let held = wanted.len();
                     wanted.extend(ids);
                     lost_while_held += usize::from(wanted.len() == held);
@@ -103,18 +103,20 @@ impl<D: Domain> Node<D> {
         &self,
         statement: &mut C,
         wanted: &BTreeSet<Subject<D>>,
-    ) -> Result<C::Done, Unstored<D, C::Error>> {
+    ) -> Result<C::Done, AttemptError<D, C::Error>> {
         let mut write = self.begin(statement.metadata()).nowait(true);
         let held = tokio::select! { biased;
             held = write.hold(wanted) => held,
-            error = statement.stopped() => return Err(Unstored::Failed(error)),
+            error = statement.stopped() => return Err(AttemptError::Failed(error)),
         };
         match held {
             Ok(after) => statement.store(write, &after).await,
             // It was chosen to end a deadlock. It has released its rows, and queues for them again.
-            Err(WriteError::Conflict) => Err(Unstored::Late(Vec::new())),
-            Err(error) if error.is_passing(true) => Err(Unstored::Moved(statement.failed(error))),
-            Err(error) => Err(Unstored::Failed(statement.failed(error))),
+            Err(WriteError::Conflict) => Err(AttemptError::Late(Vec::new())),
+            Err(error) if error.is_retryable(true) => {
+                Err(AttemptError::Moved(statement.failed(error)))
+            }
+            Err(error) => Err(AttemptError::Failed(statement.failed(error))),
         }
     }
 }

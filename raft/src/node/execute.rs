@@ -12,9 +12,9 @@ use uuid::Uuid;
 
 use super::Node;
 use crate::error::WriteError;
-use crate::leader::reply::{Job, Reply, ShardAnswer, Statement, Withdrawal, reply_channel};
-use crate::remote::{LEADER_PATIENCE, Moves};
-use crate::request::{Outcome, Patience, Request};
+use crate::leader::reply::{Job, Reply, Statement, StatementReply, Withdrawal, reply_channel};
+use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
+use crate::request::{Outcome, Request, Timeouts};
 use crate::transactions::reservation::WriteId;
 use crate::transactions::write::Write;
 
@@ -36,23 +36,23 @@ pub(crate) struct QueueOptions {
     pub(crate) has_followers: bool,
 }
 
-/// The timeouts of a [`Patience`], as absolute deadlines.
+/// The timeouts of a [`Timeouts`], as absolute deadlines.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Until {
-    pub(crate) taken_up: Instant,
+pub(crate) struct Deadlines {
+    pub(crate) started: Instant,
     pub(crate) ended: Instant,
 }
 
-impl Until {
-    fn from_now(Patience { taken_up, ended }: Patience) -> Self {
+impl Deadlines {
+    fn from_now(Timeouts { started, ended }: Timeouts) -> Self {
         let now = tokio::time::Instant::now();
-        Self { taken_up: now + taken_up, ended: now + ended.max(taken_up) }
+        Self { started: now + started, ended: now + ended.max(started) }
     }
 
-    pub(crate) fn left(self) -> Patience {
+    pub(crate) fn left(self) -> Timeouts {
         let now = tokio::time::Instant::now();
         let left = |until: Instant| until.saturating_duration_since(now);
-        Patience { taken_up: left(self.taken_up), ended: left(self.ended) }
+        Timeouts { started: left(self.started), ended: left(self.ended) }
     }
 }
 
@@ -63,7 +63,7 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        patience: impl Into<Patience>,
+        patience: impl Into<Timeouts>,
     ) -> Result<Outcome, WriteError<D>> {
         let executed = self.execute_in_time(requests, metadata, patience.into(), false).await;
         executed.map_err(|error| self.inner.explain(error))
@@ -75,7 +75,7 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        patience: impl Into<Patience>,
+        patience: impl Into<Timeouts>,
     ) -> Result<Outcome, WriteError<D>> {
         let executed = self.execute_in_time(requests, metadata, patience.into(), true).await;
         executed.map_err(|error| self.inner.explain(error))
@@ -85,27 +85,27 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         mut metadata: Metadata,
-        patience: Patience,
+        patience: Timeouts,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
         if self.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
         }
         let transaction = self.transaction_of(&mut metadata);
-        let until = Until::from_now(patience);
+        let until = Deadlines::from_now(patience);
         let statement = (requests, metadata, transaction);
         if self.inner.config.networked {
             return Box::pin(self.execute_at_leader(statement, until, nowait)).await;
         }
         let Some(shard) = self.only_shard(&statement.0) else {
-            let moves = &mut Moves::default();
+            let moves = &mut RetryBudget::default();
             return Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await;
         };
         match self.execute_in(shard, statement, until.left(), nowait).await? {
-            ShardAnswer::Done(result) => result,
-            ShardAnswer::TooLong(requests, metadata) => {
+            StatementReply::Done(result) => result,
+            StatementReply::TooLong(requests, metadata) => {
                 let statement = (requests, metadata, transaction);
-                let moves = &mut Moves::default();
+                let moves = &mut RetryBudget::default();
                 Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await
             }
         }
@@ -128,14 +128,14 @@ impl<D: Domain> Node<D> {
     pub(crate) async fn execute_in_pieces(
         &self,
         (requests, metadata, transaction): StatementInput<D>,
-        until: Until,
+        until: Deadlines,
         nowait: bool,
-        moves: &mut Moves,
+        moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
         let id = self.next_write();
         let mut write = Write::new(self.clone(), id, metadata, transaction).nowait(nowait);
-        let decided = write.decide(requests, until.left().taken_up).await?;
-        moves.get_on();
+        let decided = write.decide(requests, until.left().started).await?;
+        moves.record_progress();
         let outcome = write.commit(until.left().ended).await?;
         Ok(Outcome { versions: decided.versions, emitted: decided.emitted, ..outcome })
     }
@@ -145,9 +145,9 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         statement: StatementInput<D>,
-        patience: Patience,
+        patience: Timeouts,
         nowait: bool,
-    ) -> Result<ShardAnswer<D>, WriteError<D>> {
+    ) -> Result<StatementReply<D>, WriteError<D>> {
         let options = QueueOptions { nowait, ..QueueOptions::default() };
         let reply = self.put(shard, statement, options);
         self.answered(shard, reply, patience).await
@@ -160,7 +160,7 @@ impl<D: Domain> Node<D> {
         shard: ShardId,
         (requests, metadata, transaction): StatementInput<D>,
         QueueOptions { series, has_followers, nowait }: QueueOptions,
-    ) -> Reply<ShardAnswer<D>> {
+    ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
         self.inner.shard(shard).enqueue(Job::Statement(Statement {
             requests,
@@ -178,16 +178,17 @@ impl<D: Domain> Node<D> {
     pub(crate) async fn answered(
         &self,
         shard: ShardId,
-        mut reply: Reply<ShardAnswer<D>>,
-        patience: Patience,
-    ) -> Result<ShardAnswer<D>, WriteError<D>> {
-        let all = Until::from_now(patience);
-        let mut until = all.taken_up;
+        mut reply: Reply<StatementReply<D>>,
+        patience: Timeouts,
+    ) -> Result<StatementReply<D>, WriteError<D>> {
+        let all = Deadlines::from_now(patience);
+        let mut until = all.started;
         let here = self.inner.shard(shard);
         loop {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
             // In a cluster, limit the wait for this node to become leader, because another node may be elected.
-            let slice = if self.inner.config.networked { left.min(LEADER_PATIENCE) } else { left };
+            let slice =
+                if self.inner.config.networked { left.min(LEADER_WAIT_TIMEOUT) } else { left };
             let error = match tokio::time::timeout(slice, &mut reply).await {
                 Ok(Some(answer)) => return Ok(answer),
                 Err(_) if slice < left && (here.leads() || !reply.is_queued()) => continue,

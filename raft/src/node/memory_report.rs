@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{Entry, Step};
+use rotabase_engine::entry::{CommitStep, Entry};
 use rotabase_engine::index::Prepared;
 use rotabase_engine::log::RowKind;
 use rotabase_engine::position::LogIndex;
@@ -106,7 +106,7 @@ impl<D: Domain> Shard<D> {
     fn has_outcome(&self, of: &Prepared, up_to: LogIndex) -> Result<bool, StoreError> {
         let rows = self.log.read(self.id, of.index..LogIndex(up_to.0 + 1), usize::MAX)?;
         for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {
-            if let Step::Outcome { attempt, prepared, .. } = Entry::decode(row.payload)?.step
+            if let CommitStep::Outcome { attempt, prepared, .. } = Entry::decode(row.payload)?.step
                 && (attempt, prepared) == (of.attempt, of.index)
             {
                 return Ok(true);

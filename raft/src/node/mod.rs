@@ -6,11 +6,11 @@
 mod barrier;
 pub mod computed;
 pub(crate) mod execute;
-pub(crate) mod follower;
 pub mod memory_report;
 mod open;
-pub(crate) mod refound;
-mod series;
+mod pipelined;
+pub(crate) mod read_replica;
+pub(crate) mod rebootstrap;
 mod status;
 
 use std::sync::Arc;
@@ -26,8 +26,8 @@ use rotabase_engine::position::{Positions, ShardId};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-use self::follower::Follower;
-use crate::cluster::standing::Standing;
+use self::read_replica::ReadReplica;
+use crate::cluster::fitness::LeaderFitness;
 use crate::error::WriteError;
 use crate::feed::NodeFeed;
 use crate::feed::row_subscription::RowSubscription;
@@ -72,7 +72,7 @@ pub struct NodeConfig {
     /// How far a timestamp may be ahead of the local clock and still be adopted.
     pub clock_offset_max: Duration,
     /// The node's clock and disk health relative to its peers, if it is a cluster member.
-    pub standing: Option<Arc<Standing>>,
+    pub fitness: Option<Arc<LeaderFitness>>,
 }
 
 impl Default for NodeConfig {
@@ -87,7 +87,7 @@ impl Default for NodeConfig {
             feed_bytes: 16 << 20,
             statement_bytes_max: STATEMENT_BYTES_MAX,
             clock_offset_max: CLOCK_OFFSET_DEFAULT,
-            standing: None,
+            fitness: None,
         }
     }
 }
@@ -117,7 +117,7 @@ pub(crate) struct NodeInner<D: Domain> {
     /// The shards. Empty on a read replica.
     pub(crate) shards: Vec<Arc<Shard<D>>>,
     /// The copied logs, if this node is a read replica.
-    pub(crate) follower: Option<Follower>,
+    pub(crate) follower: Option<ReadReplica>,
     pub(crate) feed: Arc<NodeFeed>,
     pub(crate) log: Arc<dyn ShardLog>,
     pub(crate) clock: Arc<HybridClock>,
@@ -144,7 +144,7 @@ impl<D: Domain> NodeInner<D> {
     /// no code for it.
     pub(crate) fn explain(&self, error: WriteError<D>) -> WriteError<D> {
         let are_others_full =
-            || self.config.standing.as_ref().is_some_and(|standing| standing.others_are_full());
+            || self.config.fitness.as_ref().is_some_and(|fitness| fitness.others_are_full());
         match error {
             WriteError::Overloaded if self.config.networked && are_others_full() => {
                 WriteError::DiskFull

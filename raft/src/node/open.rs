@@ -23,7 +23,7 @@ use crate::leader::batching::Batching;
 use crate::leader::reply::JobQueue;
 use crate::leader::speculation::Speculation;
 use crate::metrics::NodeMetrics;
-use crate::node::follower::refuse_follower;
+use crate::node::read_replica::refuse_follower;
 use crate::node::{Environment, Node, NodeConfig, NodeInner};
 use crate::placement::first_replica_id;
 use crate::remote::service::NodeService;
@@ -169,7 +169,7 @@ impl<D: Domain> Common<D> {
             log: Arc::clone(&self.log),
             applied,
             clock: Arc::clone(&self.clock),
-            standing: self.config.standing.clone(),
+            fitness: self.config.fitness.clone(),
             metrics: Arc::clone(&self.metrics),
             reservations: Arc::default(),
             row_locks: RowLocks::default(),

@@ -56,7 +56,7 @@ impl<D: Domain> Node<D> {
 
     fn is_led(&self, shard: &Shard<D>) -> bool {
         if shard.leads() {
-            return !shard.is_left_alone();
+            return !shard.has_lost_quorum();
         }
         self.inner.config.networked && self.inner.known_leader(shard.id).is_some()
     }
@@ -110,8 +110,8 @@ impl<D: Domain> Node<D> {
     }
 
     /// Describes the log corruption that reads have encountered, if any.
-    pub fn damage(&self) -> Option<String> {
-        self.inner.log.damage()
+    pub fn corruption(&self) -> Option<String> {
+        self.inner.log.corruption()
     }
 
     /// Returns the approximate total size of the logs, in bytes.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rotabase_engine::domain::DecodeError;
-use rotabase_engine::entry::{Attempt, Metadata, Parts};
+use rotabase_engine::entry::{Attempt, EntryCounts, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId, Version};
 use rotabase_engine::varint::{Reader, write_bytes, write_signed, write_unsigned};
@@ -15,7 +15,9 @@ use uuid::Uuid;
 
 use crate::replica::type_config::{Machine, MachineId};
 use crate::request::{Decided, Outcome};
-use crate::transactions::orders::{DecisionAnswer, IfUndecided, PartDecided, PartOutcome, Verdict};
+use crate::transactions::orders::{
+    CommitDecision, DecisionAnswer, IfUndecided, PartDecided, PartOutcome,
+};
 use crate::transactions::reservation::WriteId;
 
 type Read<T> = Result<T, DecodeError>;
@@ -83,7 +85,7 @@ macro_rules! encoded_as_inner {
     )*};
 }
 
-encoded_as_inner!(ShardId, Version, MachineId, Attempt, Parts, WriteId);
+encoded_as_inner!(ShardId, Version, MachineId, Attempt, EntryCounts, WriteId);
 
 /// The exclusive limit for decoded timestamps and positions. No node produces larger values, and arithmetic on them
 /// could overflow.
@@ -112,7 +114,7 @@ encoded_below_the_end! {
 
 encoded_by_fields! {
     Machine { id, address }
-    Verdict { commit, timestamp, parts }
+    CommitDecision { commit, timestamp, parts }
     PartOutcome { position, timestamp, committed, refused, leader, unknown }
     PartDecided { versions, emitted, bytes, entries, prepared }
     Decided { versions, emitted }

@@ -3,11 +3,11 @@
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
 
-use super::{LEADER_PATIENCE, LeaderHandle, Moves};
+use super::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget};
 use crate::error::WriteError;
-use crate::leader::reply::ShardAnswer;
+use crate::leader::reply::StatementReply;
 use crate::node::Node;
-use crate::node::execute::{StatementInput, Until};
+use crate::node::execute::{Deadlines, StatementInput};
 use crate::request::Outcome;
 
 impl<D: Domain> Node<D> {
@@ -15,10 +15,10 @@ impl<D: Domain> Node<D> {
     pub(crate) async fn execute_at_leader(
         &self,
         statement: StatementInput<D>,
-        until: Until,
+        until: Deadlines,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
-        let mut moves = Moves::default();
+        let mut moves = RetryBudget::default();
         loop {
             let result = self.execute_once(statement.clone(), until, nowait, &mut moves).await;
             let is_lost = |error: &WriteError<D>| {
@@ -26,7 +26,7 @@ impl<D: Domain> Node<D> {
                     || (planted::has(Bug::StatementRepeated)
                         && matches!(error, WriteError::OutcomeUnknown))
             };
-            if !result.as_ref().is_err_and(is_lost) || !moves.wait_until(self, until.taken_up).await
+            if !result.as_ref().is_err_and(is_lost) || !moves.wait_until(self, until.started).await
             {
                 return result;
             }
@@ -36,20 +36,22 @@ impl<D: Domain> Node<D> {
     async fn execute_once(
         &self,
         statement: StatementInput<D>,
-        until: Until,
+        until: Deadlines,
         nowait: bool,
-        moves: &mut Moves,
+        moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
         let Some(shard) = self.only_shard(&statement.0) else {
             return self.execute_in_pieces(statement, until, nowait, moves).await;
         };
-        let patience = until.taken_up.min(tokio::time::Instant::now() + LEADER_PATIENCE);
+        let patience = until.started.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
         let too_long = match self.inner.find_leader(shard, patience).await? {
             LeaderHandle::Local(_) => {
                 let transaction = statement.2;
                 match self.execute_in(shard, statement, until.left(), nowait).await? {
-                    ShardAnswer::Done(result) => return result,
-                    ShardAnswer::TooLong(requests, metadata) => (requests, metadata, transaction),
+                    StatementReply::Done(result) => return result,
+                    StatementReply::TooLong(requests, metadata) => {
+                        (requests, metadata, transaction)
+                    }
                 }
             }
             LeaderHandle::Remote(leader) => {

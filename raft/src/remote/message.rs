@@ -15,14 +15,14 @@ use crate::error::WriteError;
 use crate::replica::type_config::MachineId;
 use crate::request::Request;
 use crate::row_locks::{LockError, RowLock};
-use crate::transactions::orders::{IfUndecided, PartFailure, Verdict};
+use crate::transactions::orders::{CommitDecision, IfUndecided, PartFailure};
 use crate::transactions::reservation::WriteId;
 
 type Read<T> = Result<T, DecodeError>;
 
 /// A request to a remote shard leader.
 #[derive(Debug)]
-pub(crate) enum Ask<D: Domain> {
+pub(crate) enum LeaderRequest<D: Domain> {
     /// Decide and store a single-shard statement.
     Execute {
         shard: ShardId,
@@ -36,7 +36,7 @@ pub(crate) enum Ask<D: Domain> {
     /// Reserve aggregates for a write.
     Reserve { shard: ShardId, write: WriteId, may_wait: bool, ids: Vec<D::Id> },
     /// Decide part of a statement whose aggregates are reserved.
-    Decide { shard: ShardId, part: PartAsk<D> },
+    Decide { shard: ShardId, part: PartRequest<D> },
     /// Perform a step of the commit protocol.
     Order { shard: ShardId, order: OrderMessage },
     /// Discard a write's part and reservations. The response is empty.
@@ -55,7 +55,7 @@ pub(crate) enum Ask<D: Domain> {
 
 /// A request to decide one shard's part of a statement.
 #[derive(Debug)]
-pub(crate) struct PartAsk<D: Domain> {
+pub(crate) struct PartRequest<D: Domain> {
     pub(crate) write: WriteId,
     pub(crate) attempt: Attempt,
     pub(crate) deciding: ShardId,
@@ -70,7 +70,7 @@ pub(crate) enum OrderMessage {
     Store { write: WriteId },
     Prepare { write: WriteId, attempt: Attempt, deciding: ShardId },
     Decide { attempt: Attempt, if_undecided: IfUndecided },
-    Conclude { attempt: Attempt, write: Option<WriteId>, verdict: Verdict },
+    Conclude { attempt: Attempt, write: Option<WriteId>, verdict: CommitDecision },
 }
 
 impl<D: Domain> Codec for Request<D> {
@@ -138,7 +138,7 @@ impl<D: Domain> Codec for LockError<D> {
     }
 }
 
-impl<D: Domain> Codec for PartAsk<D> {
+impl<D: Domain> Codec for PartRequest<D> {
     fn put(&self, out: &mut Vec<u8>) {
         self.write.put(out);
         self.attempt.put(out);
@@ -160,7 +160,7 @@ impl<D: Domain> Codec for PartAsk<D> {
     }
 }
 
-impl<D: Domain> Codec for Ask<D> {
+impl<D: Domain> Codec for LeaderRequest<D> {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Execute { shard, deadline, transaction, metadata, requests, nowait } => {

@@ -18,7 +18,7 @@
 pub(crate) mod codec;
 mod execute;
 pub(crate) mod message;
-mod moves;
+mod retry;
 pub(crate) mod service;
 
 use std::sync::Arc;
@@ -33,14 +33,14 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use self::codec::{Codec, pack, unpack};
-use self::message::{Ask, OrderMessage, PartAsk};
-pub use self::moves::Moves;
+use self::message::{LeaderRequest, OrderMessage, PartRequest};
+pub use self::retry::RetryBudget;
 use crate::error::WriteError;
-use crate::leader::reply::{Job, ShardAnswer};
+use crate::leader::reply::{Job, StatementReply};
 use crate::node::NodeInner;
 use crate::node::execute::StatementInput;
 use crate::replica::type_config::MachineId;
-use crate::request::{Outcome, Patience};
+use crate::request::{Outcome, Timeouts};
 use crate::row_locks::{LockError, Locked, RowLock};
 use crate::shard::Shard;
 use crate::transactions::orders::{
@@ -50,13 +50,13 @@ use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{CallFailure, Transport};
 
 /// How long a statement waits for a shard to have a reachable leader before it fails.
-pub const LEADER_PATIENCE: Duration = Duration::from_secs(5);
+pub const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The polling interval while waiting for a leader.
 pub(crate) const LEADER_RETRY: Duration = Duration::from_millis(5);
 
 /// The minimum time that a leader waits for the outcome of a forwarded statement that it has started.
-const OUTCOME_PATIENCE: Duration = Duration::from_secs(30);
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time allowed beyond a statement's deadline for a remote leader's response to arrive.
 const ANSWER_GRACE: Duration = Duration::from_millis(500);
@@ -122,7 +122,7 @@ impl RemoteLeader {
     /// Sends a request and returns its response. An undecodable response counts as lost.
     fn ask<D: Domain, A: Codec + Send>(
         &self,
-        ask: &Ask<D>,
+        ask: &LeaderRequest<D>,
     ) -> impl Future<Output = Result<A, CallFailure>> + Send + use<D, A> {
         let (answer, machine) = (self.transport.call(self.machine, pack(ask)), self.machine);
         async move {
@@ -143,12 +143,12 @@ impl RemoteLeader {
     pub(crate) async fn execute<D: Domain>(
         &self,
         (requests, metadata, transaction): &StatementInput<D>,
-        patience: Patience,
+        patience: Timeouts,
         nowait: bool,
     ) -> Result<Option<Outcome>, WriteError<D>> {
-        let statement = Ask::Execute {
+        let statement = LeaderRequest::Execute {
             shard: self.shard,
-            deadline: patience.taken_up,
+            deadline: patience.started,
             transaction: *transaction,
             metadata: metadata.clone(),
             requests: requests.clone(),
@@ -172,7 +172,7 @@ impl RemoteLeader {
         instant: Option<Timestamp>,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
         let answer: Result<Vec<LogIndex>, WriteError<D>> = self
-            .ask::<D, _>(&Ask::ReadIndex { shards, instant })
+            .ask::<D, _>(&LeaderRequest::ReadIndex { shards, instant })
             .await
             .unwrap_or_else(|_| self.unavailable());
         answer
@@ -180,12 +180,12 @@ impl RemoteLeader {
 
     /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.
     pub(crate) async fn waits<D: Domain>(&self) -> Vec<(Uuid, Uuid)> {
-        self.ask::<D, _>(&Ask::Waits).await.unwrap_or_default()
+        self.ask::<D, _>(&LeaderRequest::Waits).await.unwrap_or_default()
     }
 
     /// Asks the leader to transfer its leadership to node `to`.
     pub(crate) async fn transfer<D: Domain>(&self, to: MachineId) -> Result<(), WriteError<D>> {
-        let ask = Ask::<D>::Transfer { shard: self.shard, to };
+        let ask = LeaderRequest::<D>::Transfer { shard: self.shard, to };
         self.ask::<D, Result<(), WriteError<D>>>(&ask).await.unwrap_or_else(|_| self.unavailable())
     }
 
@@ -230,7 +230,7 @@ impl RemoteLeader {
         reply: oneshot::Sender<A>,
         refused: impl FnOnce() -> A + Send + 'static,
     ) {
-        let asked = self.ask::<D, Option<A>>(&Ask::Order { shard: self.shard, order });
+        let asked = self.ask::<D, Option<A>>(&LeaderRequest::Order { shard: self.shard, order });
         crate::runtime::spawn(async move {
             let answer = match asked.await {
                 Ok(answer) => answer,
@@ -260,7 +260,7 @@ impl<D: Domain> LeaderHandle<D> {
         match self {
             Self::Local(shard) => reserve(shard, write, ids, may_wait).await,
             Self::Remote(leader) => {
-                let ask = Ask::Reserve { shard: leader.shard, write, may_wait, ids };
+                let ask = LeaderRequest::Reserve { shard: leader.shard, write, may_wait, ids };
                 leader.ask::<D, _>(&ask).await.unwrap_or_else(|_| leader.unavailable())
             }
         }
@@ -269,13 +269,13 @@ impl<D: Domain> LeaderHandle<D> {
     /// Asks the leader to decide its part of a statement.
     pub(crate) fn decide(
         &self,
-        part: PartAsk<D>,
+        part: PartRequest<D>,
     ) -> BoxFuture<'static, Result<PartDecided, PartFailure<D>>> {
         match self {
             Self::Local(shard) => Box::pin(decide(Arc::clone(shard), part)),
             Self::Remote(leader) => {
                 let shard = leader.shard;
-                let asked = leader.ask::<D, _>(&Ask::Decide { shard, part });
+                let asked = leader.ask::<D, _>(&LeaderRequest::Decide { shard, part });
                 Box::pin(async move {
                     asked.await.unwrap_or_else(|failure| {
                         Err(PartFailure::Other(match failure {
@@ -311,7 +311,8 @@ impl<D: Domain> LeaderHandle<D> {
             }
             Self::Remote(leader) => {
                 let shard = leader.shard;
-                let asked = leader.ask::<D, _>(&Ask::Lock { shard, transaction, waits, rows });
+                let asked =
+                    leader.ask::<D, _>(&LeaderRequest::Lock { shard, transaction, waits, rows });
                 let lost = |_| Err(LockError::Unreachable(WriteError::Unavailable { shard }));
                 asked.await.unwrap_or_else(lost)
             }
@@ -323,7 +324,8 @@ impl<D: Domain> LeaderHandle<D> {
         match self {
             Self::Local(shard) => shard.unlock_rows(transaction, only_waits),
             Self::Remote(leader) => {
-                let ask = Ask::<D>::Unlock { shard: leader.shard, transaction, only_waits };
+                let ask =
+                    LeaderRequest::<D>::Unlock { shard: leader.shard, transaction, only_waits };
                 // The message is lost only if the connection closes, which also releases the locks.
                 drop(leader.transport.call(leader.machine, pack(&ask)));
             }
@@ -343,7 +345,7 @@ impl<D: Domain> LeaderHandle<D> {
         match self {
             Self::Local(shard) => shard.abort(write),
             Self::Remote(leader) => {
-                let ask = Ask::<D>::Abort { shard: leader.shard, write };
+                let ask = LeaderRequest::<D>::Abort { shard: leader.shard, write };
                 // The message is lost only if the connection closes, which also aborts the write.
                 drop(leader.transport.call(leader.machine, pack(&ask)));
             }
@@ -391,16 +393,16 @@ pub(crate) async fn wait_for_rows<D: Domain>(
 /// does not lead the shard.
 fn decide<D: Domain>(
     shard: Arc<Shard<D>>,
-    part: PartAsk<D>,
+    part: PartRequest<D>,
 ) -> impl Future<Output = Result<PartDecided, PartFailure<D>>> + Send + use<D> {
     let (reply, mut answer) = oneshot::channel();
-    let PartAsk { write, attempt, deciding, continues, metadata, requests } = part;
+    let PartRequest { write, attempt, deciding, continues, metadata, requests } = part;
     let job = PartJob { write, attempt, deciding, continues, requests, metadata, reply };
     shard.enqueue(Job::Part(job));
     async move {
         let unavailable = || Err(PartFailure::Other(WriteError::Unavailable { shard: shard.id }));
         loop {
-            match tokio::time::timeout(LEADER_PATIENCE, &mut answer).await {
+            match tokio::time::timeout(LEADER_WAIT_TIMEOUT, &mut answer).await {
                 Ok(answer) => return answer.unwrap_or_else(|_| unavailable()),
                 Err(_) if shard.leads() || !shard.has_others() => {}
                 // If the part is decided later, the coordinator aborts it.
@@ -412,10 +414,10 @@ fn decide<D: Domain>(
 
 /// Converts a statement's result for a remote requester. `None` means that it must be sent in pieces.
 pub(crate) fn outcome_of<D: Domain>(
-    answer: Result<ShardAnswer<D>, WriteError<D>>,
+    answer: Result<StatementReply<D>, WriteError<D>>,
 ) -> Result<Option<Outcome>, WriteError<D>> {
     match answer? {
-        ShardAnswer::Done(result) => result.map(Some),
-        ShardAnswer::TooLong(..) => Ok(None),
+        StatementReply::Done(result) => result.map(Some),
+        StatementReply::TooLong(..) => Ok(None),
     }
 }

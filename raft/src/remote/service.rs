@@ -14,14 +14,14 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::codec::{pack, unpack};
-use super::message::{Ask, OrderMessage};
-use super::{OUTCOME_PATIENCE, decide, outcome_of, wait_for, wait_for_rows};
+use super::message::{LeaderRequest, OrderMessage};
+use super::{OUTCOME_TIMEOUT, decide, outcome_of, wait_for, wait_for_rows};
 use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
 use crate::node::{Node, NodeInner};
 use crate::replica::type_config::{Machine, MachineId};
-use crate::request::Patience;
+use crate::request::Timeouts;
 use crate::row_locks::LockError;
 use crate::transactions::orders::{IfUndecided, Order, PartDecided, PartFailure};
 use crate::transactions::reservation::WriteId;
@@ -89,7 +89,7 @@ impl<D: Domain> Session for NodeSession<D> {
     fn call(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
         let nothing = || futures::future::ready(Bytes::new()).boxed();
         let Some(node) = self.node.upgrade() else { return nothing() };
-        match unpack::<Ask<D>>(&request) {
+        match unpack::<LeaderRequest<D>>(&request) {
             Ok(ask) if ask.shards().iter().all(|shard| shard.0 < node.log.shards()) => {
                 self.answer(&Node { inner: node }, ask)
             }
@@ -102,7 +102,7 @@ impl<D: Domain> Session for NodeSession<D> {
     }
 }
 
-impl<D: Domain> Ask<D> {
+impl<D: Domain> LeaderRequest<D> {
     /// Returns the shards that the request addresses.
     fn shards(&self) -> Vec<ShardId> {
         match self {
@@ -122,9 +122,9 @@ impl<D: Domain> Ask<D> {
 
 impl<D: Domain> NodeSession<D> {
     /// Handles the row lock requests: `Lock`, `Unlock` and `Waits`.
-    fn answer_of_rows(&self, node: &Node<D>, ask: Ask<D>) -> BoxFuture<'static, Bytes> {
+    fn answer_of_rows(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
-            Ask::Lock { shard, transaction, waits, rows } => {
+            LeaderRequest::Lock { shard, transaction, waits, rows } => {
                 self.locked.lock().insert((transaction, shard));
                 let locked = node.inner.shard(shard).lock_rows(transaction, rows, waits);
                 async move {
@@ -133,7 +133,7 @@ impl<D: Domain> NodeSession<D> {
                 }
                 .boxed()
             }
-            Ask::Unlock { shard, transaction, only_waits } => {
+            LeaderRequest::Unlock { shard, transaction, only_waits } => {
                 if !only_waits {
                     self.locked.lock().remove(&(transaction, shard));
                 }
@@ -148,12 +148,11 @@ impl<D: Domain> NodeSession<D> {
         }
     }
 
-    fn answer(&self, node: &Node<D>, ask: Ask<D>) -> BoxFuture<'static, Bytes> {
+    fn answer(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
-            Ask::Execute { shard, deadline, transaction, metadata, requests, nowait } => {
+            LeaderRequest::Execute { shard, deadline, transaction, metadata, requests, nowait } => {
                 let node = node.clone();
-                let patience =
-                    Patience { taken_up: deadline, ended: deadline.max(OUTCOME_PATIENCE) };
+                let patience = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
                 async move {
                     let statement = (requests, metadata, transaction);
                     let answer = node.execute_in(shard, statement, patience, nowait).await;
@@ -161,7 +160,7 @@ impl<D: Domain> NodeSession<D> {
                 }
                 .boxed()
             }
-            Ask::Reserve { shard, write, may_wait, ids } => {
+            LeaderRequest::Reserve { shard, write, may_wait, ids } => {
                 self.touched.lock().insert((write, shard));
                 let reserved = node.inner.shard(shard).reserve(write, ids, may_wait);
                 async move {
@@ -170,7 +169,7 @@ impl<D: Domain> NodeSession<D> {
                 }
                 .boxed()
             }
-            Ask::Decide { shard, part } => {
+            LeaderRequest::Decide { shard, part } => {
                 let led_here = Arc::clone(&node.inner.shards[usize::from(shard.0)]);
                 let decided = decide(led_here, part);
                 async move {
@@ -179,28 +178,28 @@ impl<D: Domain> NodeSession<D> {
                 }
                 .boxed()
             }
-            Ask::Order { shard, order } => self.run(node, shard, order),
-            Ask::Abort { shard, write } => {
+            LeaderRequest::Order { shard, order } => self.run(node, shard, order),
+            LeaderRequest::Abort { shard, write } => {
                 self.touched.lock().remove(&(write, shard));
                 node.inner.shard(shard).abort(write);
                 futures::future::ready(Bytes::new()).boxed()
             }
-            ask @ (Ask::Lock { .. } | Ask::Unlock { .. } | Ask::Waits) => {
-                self.answer_of_rows(node, ask)
-            }
-            Ask::ReadIndex { shards, instant } => {
+            ask @ (LeaderRequest::Lock { .. }
+            | LeaderRequest::Unlock { .. }
+            | LeaderRequest::Waits) => self.answer_of_rows(node, ask),
+            LeaderRequest::ReadIndex { shards, instant } => {
                 let node = node.clone();
                 async move {
                     let answer: Result<Vec<LogIndex>, WriteError<D>> =
-                        node.read_indexes_here(&shards, instant).await;
+                        node.local_read_indexes(&shards, instant).await;
                     pack(&answer)
                 }
                 .boxed()
             }
-            Ask::Transfer { shard, to } => {
+            LeaderRequest::Transfer { shard, to } => {
                 let node = node.clone();
                 async move {
-                    let answer: Result<(), WriteError<D>> = node.transfer_here(shard, to).await;
+                    let answer: Result<(), WriteError<D>> = node.transfer_local(shard, to).await;
                     pack(&answer)
                 }
                 .boxed()

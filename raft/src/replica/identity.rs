@@ -20,7 +20,7 @@ const FOUNDED: &str = "founded";
 const ORIGIN: &str = "origin";
 
 /// Records in new logs that this node bootstraps a cluster without existing data.
-pub(crate) async fn note_founded(log: &dyn ShardLog) -> Result<(), StoreError> {
+pub(crate) async fn record_bootstrap(log: &dyn ShardLog) -> Result<(), StoreError> {
     let value = Bytes::from_static(&[1]);
     let note = |done| WriteTask::Meta { shard: ShardId(0), name: FOUNDED, value, done };
     submit_and_wait(log, note).await

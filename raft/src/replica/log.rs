@@ -18,7 +18,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::log::Committed;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::writer::{Done, WriteTask};
+use rotabase_engine::writer::{OnDurable, WriteTask};
 use tokio::sync::oneshot;
 
 use crate::replica::records::{self, VOTE};
@@ -65,7 +65,7 @@ impl ReplicaLog {
     }
 
     /// Returns the write task that persists a vote.
-    pub(crate) fn vote_task(&self, vote: &Vote, done: Done) -> WriteTask {
+    pub(crate) fn vote_task(&self, vote: &Vote, done: OnDurable) -> WriteTask {
         let value = records::encode_vote(vote);
         WriteTask::Meta { shard: self.shard, name: VOTE, value, done }
     }
@@ -262,7 +262,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         if let Some(task) = self.committed_task() {
             submit(&*self.log, task).await.map_err(io::Error::other)?;
         }
-        let done: Done =
+        let done: OnDurable =
             Box::new(move |result| callback.io_completed(result.map_err(io::Error::other)));
         let task = if rows.is_empty() {
             WriteTask::Sync(done)

@@ -253,7 +253,7 @@ pub(crate) fn sole_membership(replica: ReplicaId, machine: &Machine) -> Membersh
 
 #[cfg(test)]
 mod tests {
-    use rotabase_engine::entry::{Attempt, EntryBuilder, Parts, Step};
+    use rotabase_engine::entry::{Attempt, CommitStep, EntryBuilder, EntryCounts};
     use rotabase_engine::env::{Clock, Timestamp};
     use rotabase_engine::schedule::Schedule;
 
@@ -298,9 +298,9 @@ mod tests {
         };
         let pipeline = Pipeline::new(shard, Arc::new(Batching::new(1)), clock, Arc::default());
         let attempt = Attempt::new(Timestamp(1), 1);
-        let (prepared, parts) = (LogIndex(99), Parts::default());
-        let missing = Step::Outcome { attempt, commit: true, prepared, parts };
-        for (sequence, step) in (0..).zip([missing, Step::Events]) {
+        let (prepared, parts) = (LogIndex(99), EntryCounts::default());
+        let missing = CommitStep::Outcome { attempt, commit: true, prepared, parts };
+        for (sequence, step) in (0..).zip([missing, CommitStep::Events]) {
             let (timestamp, answers) = (Timestamp(1), Vec::new());
             let sequence_of_entry = Some(sequence);
             let content =

@@ -13,8 +13,8 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::{OptionalSend, alias};
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::{Attempt, CommittedEntry, Resolved, Step};
-use rotabase_engine::index::{Applied as Index, Effect, Indexer, Prepared};
+use rotabase_engine::entry::{Attempt, CommitStep, CommittedEntry, ResolvedEntry};
+use rotabase_engine::index::{Effect, IndexProgress as Index, Indexer, Prepared};
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
@@ -61,14 +61,14 @@ pub(crate) struct OpenAttempt {
 }
 
 impl AppliedState {
-    fn note_step(&mut self, index: LogIndex, step: Step) {
+    fn note_step(&mut self, index: LogIndex, step: CommitStep) {
         match step {
-            Step::Prepare { attempt, deciding } => {
+            CommitStep::Prepare { attempt, deciding } => {
                 let open = self.prepared.entry(attempt).or_default();
                 open.deciding = deciding;
                 open.prepares.insert(index);
             }
-            Step::Outcome { attempt, prepared, .. } => {
+            CommitStep::Outcome { attempt, prepared, .. } => {
                 if let Some(open) = self.prepared.get_mut(&attempt) {
                     open.prepares.remove(&prepared);
                     if open.prepares.is_empty() {
@@ -76,7 +76,7 @@ impl AppliedState {
                     }
                 }
             }
-            Step::Events | Step::Decision { .. } => {}
+            CommitStep::Events | CommitStep::Decision { .. } => {}
         }
     }
 }
@@ -87,7 +87,7 @@ struct Batch {
     entries: Vec<Published>,
     voids: Vec<LogIndex>,
     /// The batch's prepares, decisions and outcomes.
-    steps: Vec<(LogIndex, Step)>,
+    steps: Vec<(LogIndex, CommitStep)>,
     responders: Vec<(ApplyResponder<TypeConfig>, Applied)>,
     last: Option<LogId>,
     membership: Option<StoredMembership>,
@@ -119,7 +119,7 @@ impl StateMachine {
         let prepared = log.prepared(shard)?;
         let prepared = prepared.into_iter().filter(|_| !planted::has(Bug::LostPrepare));
         for Prepared { attempt, index, deciding } in prepared {
-            state.note_step(index, Step::Prepare { attempt, deciding });
+            state.note_step(index, CommitStep::Prepare { attempt, deciding });
         }
         let indexer = log.indexer(shard);
         Ok(Self { shard, log, feed, clock, indexer, state: Arc::new(Mutex::new(state)) })
@@ -160,7 +160,7 @@ impl StateMachine {
     fn apply_row(
         &mut self,
         row: &LogRow,
-        resolved: Option<Resolved>,
+        resolved: Option<ResolvedEntry>,
         batch: &mut Batch,
     ) -> Result<Applied, StoreError> {
         batch.last = Some(records::log_id_of(row.index, row.leader));
@@ -176,7 +176,7 @@ impl StateMachine {
         Ok(if effect == Effect::Void { Applied::Void } else { Applied::Done })
     }
 
-    fn apply_events(&mut self, row: &LogRow, resolved: Resolved, batch: &mut Batch) -> Effect {
+    fn apply_events(&mut self, row: &LogRow, resolved: ResolvedEntry, batch: &mut Batch) -> Effect {
         let effect = self.indexer.apply(row, Some(&resolved));
         let entry = resolved.entry;
         batch.bytes += row.bytes();

@@ -19,7 +19,7 @@ use rotabase_engine::position::ShardId;
 use uuid::Uuid;
 
 use crate::node::Node;
-use crate::remote::{LEADER_PATIENCE, LeaderHandle, Moves, RemoteLeader};
+use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, RetryBudget};
 use crate::replica::type_config::MachineId;
 use crate::row_locks::{LockError, Row, RowLock};
 
@@ -88,12 +88,12 @@ impl<D: Domain> Node<D> {
         }
         let asked = elsewhere.values().map(RemoteLeader::waits::<D>);
         join_all(asked).await.into_iter().for_each(note);
-        is_youngest_of_circle(&waits, transaction) && !planted::has(Bug::DeadlockUndetected)
+        is_deadlock_victim(&waits, transaction) && !planted::has(Bug::DeadlockUndetected)
     }
 }
 
 /// Returns whether a transaction is on a cycle in which it has the highest id. This selects one victim per cycle.
-fn is_youngest_of_circle(waits: &BTreeMap<Uuid, BTreeSet<Uuid>>, transaction: Uuid) -> bool {
+fn is_deadlock_victim(waits: &BTreeMap<Uuid, BTreeSet<Uuid>>, transaction: Uuid) -> bool {
     let (mut seen, mut next) = (BTreeSet::new(), vec![transaction]);
     while let Some(at) = next.pop() {
         for holder in waits.get(&at).into_iter().flatten() {
@@ -147,14 +147,14 @@ impl<D: Domain> HeldRows<D> {
         if !holder.node.inner.config.networked {
             return holder.lock_at(shard, &leader, rows, waits).await;
         }
-        let mut moves = Moves::default();
+        let mut moves = RetryBudget::default();
         loop {
             let asked = tokio::time::Instant::now();
             match holder.lock_at(shard, &leader, rows.clone(), waits).await {
-                Err(LockError::Unreachable(error)) if error.is_passing(false) => {
+                Err(LockError::Unreachable(error)) if error.is_retryable(false) => {
                     if asked.elapsed() > RELOCK_GRACE {
                         // The time spent in a leader's queue does not count as time without a leader.
-                        moves = Moves::default();
+                        moves = RetryBudget::default();
                     }
                     if !moves.wait(&holder.node).await {
                         return Err(LockError::Unreachable(error));
@@ -181,7 +181,7 @@ impl<D: Domain> HeldRows<D> {
 
 impl<D: Domain> LockHolder<D> {
     async fn find_leader(&self, shard: ShardId) -> Result<LeaderHandle<D>, LockError<D>> {
-        let until = tokio::time::Instant::now() + LEADER_PATIENCE;
+        let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
         self.node.inner.find_leader(shard, until).await.map_err(LockError::Unreachable)
     }
 
@@ -314,7 +314,7 @@ mod tests {
             (who(4), BTreeSet::from([who(1)])),
         ]
         .into();
-        let told = (1..=4).filter(|number| is_youngest_of_circle(&waits, who(*number)));
+        let told = (1..=4).filter(|number| is_deadlock_victim(&waits, who(*number)));
         assert_eq!(told.collect::<Vec<_>>(), [3]);
     }
 }

@@ -172,7 +172,7 @@ impl<D: Domain> RowLocks<D> {
     }
 
     /// Whether another transaction has locked a row that a request changes.
-    pub(crate) fn hinder(&self, transaction: Uuid, requests: &[Request<D>]) -> bool {
+    pub(crate) fn blocks(&self, transaction: Uuid, requests: &[Request<D>]) -> bool {
         if self.held.load(Ordering::Acquire) == 0 || planted::has(Bug::RowLocksIgnored) {
             return false;
         }

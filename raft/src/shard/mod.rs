@@ -10,13 +10,13 @@ use openraft::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{Attempt, Entry, Step};
+use rotabase_engine::entry::{Attempt, CommitStep, Entry};
 use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
 pub use self::status::ShardStatus;
-use crate::cluster::standing::Standing;
+use crate::cluster::fitness::LeaderFitness;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::leader::batching::Batching;
@@ -28,7 +28,7 @@ use crate::replica::state_machine::AppliedState;
 use crate::replica::type_config::{Machine, ReplicaId};
 use crate::row_locks::{Locked, RowLock, RowLocks};
 use crate::storage::shard_log::{ShardLog, read_row};
-use crate::transactions::orders::{Order, PartOrders, Verdict};
+use crate::transactions::orders::{CommitDecision, Order, PartOrders};
 use crate::transactions::reservation::{Reservations, Reserved, WriteId};
 use crate::transport::Replica;
 
@@ -83,7 +83,7 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) applied: Arc<Mutex<AppliedState>>,
     pub(crate) clock: Arc<HybridClock>,
     /// The node's clock and disk health relative to its peers, if it is a cluster member.
-    pub(crate) standing: Option<Arc<Standing>>,
+    pub(crate) fitness: Option<Arc<LeaderFitness>>,
     pub(crate) metrics: Arc<NodeMetrics>,
     pub(crate) reservations: Arc<Reservations<D>>,
     pub(crate) row_locks: RowLocks<D>,
@@ -197,12 +197,12 @@ impl<D: Domain> Shard<D> {
 
     /// Returns whether this node declines to lead, because its clock is untrusted and another voter exists.
     pub(crate) fn yields(&self) -> bool {
-        self.standing.as_ref().is_some_and(|standing| standing.yields()) && self.others_vote()
+        self.fitness.as_ref().is_some_and(|fitness| fitness.yields()) && self.others_vote()
     }
 
     /// Returns whether a peer has free disk space and the shard has another voter.
     pub(crate) fn others_have_room(&self) -> bool {
-        self.standing.as_ref().is_some_and(|standing| standing.others_have_room())
+        self.fitness.as_ref().is_some_and(|fitness| fitness.others_have_room())
             && self.others_vote()
     }
 
@@ -220,12 +220,15 @@ impl<D: Domain> Shard<D> {
     }
 
     /// Returns an attempt's decision if this replica has applied one. Such a decision is final.
-    pub(crate) fn stored_decision(&self, attempt: Attempt) -> Result<Option<Verdict>, StoreError> {
+    pub(crate) fn stored_decision(
+        &self,
+        attempt: Attempt,
+    ) -> Result<Option<CommitDecision>, StoreError> {
         let Some(index) = self.log.decision(self.id, attempt)? else { return Ok(None) };
         let entry = Entry::decode(read_row(&*self.log, self.id, index)?.payload)?;
         match entry.step {
-            Step::Decision { commit, parts, .. } => {
-                Ok(Some(Verdict { commit, timestamp: entry.timestamp, parts }))
+            CommitStep::Decision { commit, parts, .. } => {
+                Ok(Some(CommitDecision { commit, timestamp: entry.timestamp, parts }))
             }
             _ => Err(StoreError::Corrupted(format!(
                 "log entry {} of shard {} is not a decision",

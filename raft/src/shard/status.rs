@@ -45,7 +45,7 @@ const QUORUM_SILENCE_HEARTBEATS: u64 = 8;
 
 impl<D: Domain> Shard<D> {
     /// Returns whether this node leads the shard but has had no recent response from a quorum.
-    pub(crate) fn is_left_alone(&self) -> bool {
+    pub(crate) fn has_lost_quorum(&self) -> bool {
         let Some(replica) = self.group.raft().filter(|_| self.others_vote()) else { return false };
         let metrics = replica.metrics();
         let answered = metrics.borrow_watched().last_quorum_acked;

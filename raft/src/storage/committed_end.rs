@@ -3,9 +3,9 @@
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{LogRow, LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::rebuild::noted_end;
+use rotabase_engine::rebuild::recorded_commit_index;
 
-use crate::node::follower::is_follower;
+use crate::node::read_replica::is_read_replica;
 use crate::replica::records;
 
 /// The read size when scanning the log.
@@ -14,10 +14,10 @@ const READ_BYTES: usize = 4 << 20;
 /// Returns the last index of a shard that is certainly committed. On a single node or a read replica, that is the end
 /// of the log. On a cluster member, it is the saved commit index, which may lag.
 pub fn committed_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex>, StoreError> {
-    if is_follower(store)? || is_alone(store, shard)? {
+    if is_read_replica(store)? || is_alone(store, shard)? {
         return Ok(store.marks(shard).last);
     }
-    noted_end(store, shard)
+    recorded_commit_index(store, shard)
 }
 
 /// Returns whether the applied membership and all later ones have a single replica.

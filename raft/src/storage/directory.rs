@@ -12,7 +12,7 @@ use rotabase_engine::aggregates::{
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Attempt;
-use rotabase_engine::index::{Applied, Indexer, Prepared};
+use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
 use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask};
@@ -111,8 +111,8 @@ impl DirectoryStore {
     }
 
     /// Records in new logs that this node bootstraps a cluster without existing data.
-    pub async fn note_founded(&self) -> Result<(), StoreError> {
-        identity::note_founded(&*self.log).await
+    pub async fn record_bootstrap(&self) -> Result<(), StoreError> {
+        identity::record_bootstrap(&*self.log).await
     }
 
     /// Returns whether this node bootstrapped its cluster on empty logs that do not derive from another database.
@@ -162,8 +162,8 @@ impl<D: Domain> AggregateSource<D> for Aggregates<D> {
 }
 
 impl ShardLog for DirectoryLog {
-    fn damage(&self) -> Option<String> {
-        self.store.damage().map(str::to_owned)
+    fn corruption(&self) -> Option<String> {
+        self.store.corruption().map(str::to_owned)
     }
 
     fn shards(&self) -> u16 {
@@ -208,7 +208,7 @@ impl ShardLog for DirectoryLog {
         self.store.committed(shard)
     }
 
-    fn applied(&self, shard: ShardId) -> Option<Applied> {
+    fn applied(&self, shard: ShardId) -> Option<IndexProgress> {
         self.store.index().applied(shard)
     }
 
@@ -240,8 +240,8 @@ impl ShardLog for DirectoryLog {
         self.writer.try_submit(task)
     }
 
-    fn when_room(&self, notify: Box<dyn FnOnce() + Send>) {
-        self.writer.when_room(notify);
+    fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>) {
+        self.writer.on_capacity(notify);
     }
 
     fn failure(&self) -> Option<StoreError> {

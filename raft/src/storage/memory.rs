@@ -10,11 +10,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{Attempt, Entry, Resolved, Step};
-use rotabase_engine::index::{Applied, Indexer, Prepared};
+use rotabase_engine::entry::{Attempt, CommitStep, Entry, ResolvedEntry};
+use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
 use rotabase_engine::log::{Committed, Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
-use rotabase_engine::writer::{Done, SubmitError, WriteTask};
+use rotabase_engine::writer::{OnDurable, SubmitError, WriteTask};
 use rustc_hash::FxHashMap;
 
 use crate::storage::aggregate_source::{AggregateSource, Store};
@@ -45,7 +45,7 @@ struct Content {
     rows: BTreeMap<LogIndex, LogRow>,
     meta: BTreeMap<&'static str, Bytes>,
     committed: Option<Committed>,
-    applied: Option<Applied>,
+    applied: Option<IndexProgress>,
     voids: Vec<LogIndex>,
     /// The log index and ordinal of each aggregate's events.
     index: BTreeMap<Bytes, Vec<(LogIndex, usize)>>,
@@ -54,8 +54,8 @@ struct Content {
 }
 
 struct Unsynced {
-    change: Change,
-    done: Option<Done>,
+    change: LogChange,
+    done: Option<OnDurable>,
 }
 
 impl std::fmt::Debug for Unsynced {
@@ -65,12 +65,12 @@ impl std::fmt::Debug for Unsynced {
 }
 
 #[derive(Clone, Debug)]
-enum Change {
+enum LogChange {
     Append(ShardId, Vec<LogRow>),
     Truncate(ShardId, Option<LogIndex>),
     Meta(ShardId, &'static str, Bytes),
     Committed(ShardId, Committed),
-    Index(ShardId, Applied),
+    Index(ShardId, IndexProgress),
     Nothing,
 }
 
@@ -164,8 +164,8 @@ impl MemoryLog {
     }
 }
 
-impl Change {
-    fn of(task: WriteTask) -> (Self, Option<Done>) {
+impl LogChange {
+    fn of(task: WriteTask) -> (Self, Option<OnDurable>) {
         match task {
             WriteTask::Append { shard, rows, done } => (Self::Append(shard, rows), Some(done)),
             WriteTask::Truncate { shard, keep, done } => (Self::Truncate(shard, keep), Some(done)),
@@ -212,7 +212,7 @@ impl Content {
     }
 
     /// Indexes the entries up to `applied`.
-    fn follow(&mut self, applied: Applied) {
+    fn follow(&mut self, applied: IndexProgress) {
         let from = self.applied.map_or(LogIndex(0), |before| LogIndex(before.index.0 + 1));
         let mut entries = self.applied.map_or(0, |before| before.entries);
         let rows: Vec<LogRow> = self
@@ -230,7 +230,7 @@ impl Content {
             }
             entries += 1;
             self.note_step(row.index, &entry.step);
-            if !resolved.happens() {
+            if !resolved.is_in_feed() {
                 continue;
             }
             for (ordinal, event) in entry.events.iter().enumerate() {
@@ -242,24 +242,24 @@ impl Content {
         self.applied = Some(applied);
     }
 
-    fn resolve(&self, row: &LogRow) -> Resolved {
+    fn resolve(&self, row: &LogRow) -> ResolvedEntry {
         let decode = |row: &LogRow| Entry::decode(row.payload.clone());
         let entry = decode(row).expect("log entries in memory are valid");
         let prepare = |prepared| decode(&self.rows[&prepared]);
-        Resolved::new(row.index, entry, prepare).expect("log entries in memory are valid")
+        ResolvedEntry::new(row.index, entry, prepare).expect("log entries in memory are valid")
     }
 
-    fn note_step(&mut self, index: LogIndex, step: &Step) {
+    fn note_step(&mut self, index: LogIndex, step: &CommitStep) {
         match step {
-            Step::Events => {}
-            Step::Prepare { attempt, deciding } => {
+            CommitStep::Events => {}
+            CommitStep::Prepare { attempt, deciding } => {
                 let prepared = Prepared { attempt: *attempt, index, deciding: *deciding };
                 self.prepared.insert(prepared);
             }
-            Step::Decision { attempt, .. } => {
+            CommitStep::Decision { attempt, .. } => {
                 self.decisions.insert(*attempt, index);
             }
-            Step::Outcome { attempt, prepared, .. } => {
+            CommitStep::Outcome { attempt, prepared, .. } => {
                 self.prepared.retain(|open| (open.attempt, open.index) != (*attempt, *prepared));
             }
         }
@@ -348,7 +348,7 @@ impl ShardLog for MemoryLog {
         Ok(self.with_shard(shard, |content| content.committed))
     }
 
-    fn applied(&self, shard: ShardId) -> Option<Applied> {
+    fn applied(&self, shard: ShardId) -> Option<IndexProgress> {
         self.with_shard(shard, |content| content.applied)
     }
 
@@ -383,7 +383,7 @@ impl ShardLog for MemoryLog {
             if let Some(error) = &inner.failed {
                 return Err(SubmitError::Failed(error.clone()));
             }
-            let (change, done) = Change::of(task);
+            let (change, done) = LogChange::of(task);
             change.clone().make(&mut inner.written);
             inner.unsynced.push_back(Unsynced { change, done });
         }
@@ -391,7 +391,7 @@ impl ShardLog for MemoryLog {
         Ok(())
     }
 
-    fn when_room(&self, notify: Box<dyn FnOnce() + Send>) {
+    fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>) {
         notify();
     }
 

@@ -9,12 +9,12 @@ use std::ops::Range;
 use bytes::Bytes;
 use rotabase_engine::aggregates::AggregateStats;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::{Attempt, Entry, Resolved};
-use rotabase_engine::index::{Applied, Indexer, Prepared};
+use rotabase_engine::entry::{Attempt, Entry, ResolvedEntry};
+use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
 use rotabase_engine::log::{Committed, Leader, LogRow, LogSizes, RowKind};
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::writer::{Done, SubmitError, WriteTask};
+use rotabase_engine::writer::{OnDurable, SubmitError, WriteTask};
 use tokio::sync::oneshot;
 
 /// The logs of all shards of one node, with the guarantees of [`rotabase_engine::log`] and [`rotabase_engine::writer`].
@@ -57,7 +57,7 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError>;
 
     /// Returns the last entry that the index covers.
-    fn applied(&self, shard: ShardId) -> Option<Applied>;
+    fn applied(&self, shard: ShardId) -> Option<IndexProgress>;
 
     /// Returns an indexer that continues after the last indexed entry.
     fn indexer(&self, shard: ShardId) -> Indexer;
@@ -83,7 +83,7 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError>;
 
     /// Calls `notify` once the write queue may have capacity.
-    fn when_room(&self, notify: Box<dyn FnOnce() + Send>);
+    fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>);
 
     /// Returns the error that has stopped all writes, if any.
     fn failure(&self) -> Option<StoreError>;
@@ -94,7 +94,7 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     }
 
     /// Describes the log corruption that reads have encountered, if any.
-    fn damage(&self) -> Option<String> {
+    fn corruption(&self) -> Option<String> {
         None
     }
 
@@ -145,19 +145,20 @@ pub(crate) fn resolve_all<'r>(
     log: &dyn ShardLog,
     shard: ShardId,
     rows: impl Iterator<Item = &'r LogRow>,
-) -> Result<Vec<Option<Resolved>>, StoreError> {
+) -> Result<Vec<Option<ResolvedEntry>>, StoreError> {
     let decode = |row: &LogRow| {
         let has_events = row.kind == RowKind::Events;
-        let entry = has_events.then(|| Entry::decode_happening(row.payload.clone())).transpose()?;
+        let entry = has_events.then(|| Entry::decode_effective(row.payload.clone())).transpose()?;
         Ok::<_, StoreError>((row.index, entry))
     };
     let entries = rows.map(decode).collect::<Result<Vec<_>, _>>()?;
-    let outcomes = entries.iter().filter_map(|(_, entry)| entry.as_ref()?.pending_on());
+    let outcomes = entries.iter().filter_map(|(_, entry)| entry.as_ref()?.required_prepare());
     let parallelism =
         if outcomes.count() > 1 { crate::runtime::parallelism() } else { Parallelism::single() };
     let resolve = |(index, entry): (_, Option<Entry>)| {
-        let prepare = |prepared| Ok(Entry::decode_row(read_row(log, shard, prepared)?.payload)?);
-        entry.map(|entry| Resolved::new(index, entry, prepare)).transpose()
+        let prepare =
+            |prepared| Ok(Entry::decode_verified(read_row(log, shard, prepared)?.payload)?);
+        entry.map(|entry| ResolvedEntry::new(index, entry, prepare)).transpose()
     };
     parallelism.each(entries, resolve).into_iter().collect()
 }
@@ -167,14 +168,14 @@ pub(crate) fn resolve(
     log: &dyn ShardLog,
     shard: ShardId,
     row: &LogRow,
-) -> Result<Option<Resolved>, StoreError> {
+) -> Result<Option<ResolvedEntry>, StoreError> {
     Ok(resolve_all(log, shard, std::iter::once(row))?.pop().flatten())
 }
 
 /// Submits a task and waits until it is durable. `task` builds it from the completion callback.
 pub(crate) async fn submit_and_wait(
     log: &dyn ShardLog,
-    task: impl FnOnce(Done) -> WriteTask,
+    task: impl FnOnce(OnDurable) -> WriteTask,
 ) -> Result<(), StoreError> {
     let (written, wait) = oneshot::channel();
     let task = task(Box::new(move |result| {
@@ -194,7 +195,7 @@ pub(crate) async fn submit(log: &dyn ShardLog, mut task: WriteTask) -> Result<()
             Err(SubmitError::Full(back)) => task = *back,
         }
         let (room, wait) = oneshot::channel();
-        log.when_room(Box::new(move || {
+        log.on_capacity(Box::new(move || {
             // The waiter may be gone.
             let _ = room.send(());
         }));

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{Attempt, Parts};
+use rotabase_engine::entry::{Attempt, EntryCounts};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
@@ -32,7 +32,9 @@ use crate::metrics::add;
 use crate::node::Node;
 use crate::remote::LeaderHandle;
 use crate::request::Outcome;
-use crate::transactions::orders::{DecisionAnswer, IfUndecided, Order, PartOutcome, Verdict};
+use crate::transactions::orders::{
+    CommitDecision, DecisionAnswer, IfUndecided, Order, PartOutcome,
+};
 use crate::transactions::reservation::WriteId;
 
 /// The delay before retrying a shard that has lost its leader.
@@ -66,7 +68,7 @@ impl<D: Domain> Commit<D> {
                 1 => self.store_in(&[*shard]).await,
                 _ => self.store_beside_reads(*shard).await,
             },
-            _ => self.commit_parts(Parts(parts)).await,
+            _ => self.commit_parts(EntryCounts(parts)).await,
         };
         self.node.inner.open_writes.fetch_sub(1, Ordering::AcqRel);
         result
@@ -127,12 +129,12 @@ impl<D: Domain> Commit<D> {
         };
         // Later changes to the aggregates that were read must get later timestamps.
         let stored = result.as_ref().map_or(Timestamp::default(), |outcome| outcome.timestamp);
-        let verdict = Verdict::abort(self.node.inner.clock.tick_after(stored));
+        let verdict = CommitDecision::abort(self.node.inner.clock.tick_after(stored));
         self.conclude_in(&readers, attempt, &verdict).await;
         result
     }
 
-    async fn commit_parts(&self, parts: Parts) -> Result<Outcome, WriteError<D>> {
+    async fn commit_parts(&self, parts: EntryCounts) -> Result<Outcome, WriteError<D>> {
         let attempt = self.attempt;
         let alone = || parts.0.iter().find(|(_, entries)| *entries == 1);
         let (deciding, own_part) = match (self.deciding, alone()) {
@@ -212,7 +214,7 @@ impl<D: Domain> Commit<D> {
         attempt: Attempt,
         deciding: ShardId,
         mut if_undecided: IfUndecided,
-    ) -> Result<Result<(Verdict, Position), WriteError<D>>, WriteError<D>> {
+    ) -> Result<Result<(CommitDecision, Position), WriteError<D>>, WriteError<D>> {
         let mut certain = true;
         let mut leader = Some(self.leader_of(deciding).clone());
         loop {
@@ -254,7 +256,7 @@ impl<D: Domain> Commit<D> {
         if !others.contains(&deciding) {
             self.leader_of(deciding).abort(self.write);
         }
-        let verdict = Verdict::abort(self.node.inner.clock.tick());
+        let verdict = CommitDecision::abort(self.node.inner.clock.tick());
         self.conclude_in(others, attempt, &verdict).await;
         error
     }
@@ -263,7 +265,7 @@ impl<D: Domain> Commit<D> {
         &self,
         shards: &[ShardId],
         attempt: Attempt,
-        verdict: &Verdict,
+        verdict: &CommitDecision,
     ) -> Vec<Part> {
         let write = Some(self.write);
         let told =

@@ -32,9 +32,9 @@ use uuid::Uuid;
 
 use super::write::Write;
 use crate::error::WriteError;
-use crate::leader::reply::ShardAnswer;
+use crate::leader::reply::StatementReply;
 use crate::node::Node;
-use crate::remote::{LEADER_PATIENCE, LeaderHandle, Moves};
+use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget};
 use crate::request::Request;
 
 /// Keys share `2^BUCKET_BITS` locks, which bounds the locks of a bulk load. All nodes of a cluster must use the same value.
@@ -126,10 +126,10 @@ async fn following_leader<D: Domain, T, F>(
 where
     F: Future<Output = Result<T, WriteError<D>>>,
 {
-    let mut moves = Moves::default();
+    let mut moves = RetryBudget::default();
     loop {
         match request().await {
-            Err(error) if error.is_passing(false) && moves.wait(node).await => {}
+            Err(error) if error.is_retryable(false) && moves.wait(node).await => {}
             result => return result,
         }
     }
@@ -143,12 +143,12 @@ async fn probe<D: Domain>(
 ) -> Result<Position, WriteError<D>> {
     let request = |id: &D::Id| Request { id: id.clone(), expected_version: None, command: None };
     let statement = (fences.iter().map(request).collect(), Metadata::default(), Uuid::nil());
-    let until = tokio::time::Instant::now() + LEADER_PATIENCE;
+    let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
     let outcome = match node.inner.find_leader(shard, until).await? {
         LeaderHandle::Local(_) => {
             match node.execute_in(shard, statement, FENCE_TIMEOUT.into(), false).await {
-                Ok(ShardAnswer::Done(outcome)) => outcome.map(Some),
-                Ok(ShardAnswer::TooLong(..)) => Ok(None),
+                Ok(StatementReply::Done(outcome)) => outcome.map(Some),
+                Ok(StatementReply::TooLong(..)) => Ok(None),
                 Err(error) => Err(error),
             }
         }

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{Attempt, Metadata, Parts};
+use rotabase_engine::entry::{Attempt, EntryCounts, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, ShardId, Version};
 use tokio::sync::oneshot;
@@ -74,7 +74,7 @@ pub(crate) enum Order {
         attempt: Attempt,
         /// The write whose reservations to release. `None` if recovery sent the order.
         write: Option<WriteId>,
-        verdict: Verdict,
+        verdict: CommitDecision,
         reply: oneshot::Sender<PartOutcome>,
     },
 }
@@ -121,25 +121,25 @@ pub(crate) struct PartOutcome {
 pub(crate) enum IfUndecided {
     /// Commit, with a timestamp later than `after` (the latest prepare) and than the deciding node's clock. If
     /// `own_part` is set, the deciding shard's part was not prepared and is stored with the decision.
-    Commit { write: WriteId, after: Timestamp, parts: Parts, own_part: bool },
+    Commit { write: WriteId, after: Timestamp, parts: EntryCounts, own_part: bool },
     /// Abort the transaction.
     Abort,
 }
 
 /// The commit or abort decision of a two-phase commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Verdict {
+pub(crate) struct CommitDecision {
     pub(crate) commit: bool,
     /// The timestamp of the transaction's events.
     pub(crate) timestamp: Timestamp,
     /// The participating shards, with their entry counts.
-    pub(crate) parts: Parts,
+    pub(crate) parts: EntryCounts,
 }
 
-impl Verdict {
+impl CommitDecision {
     /// Creates an abort decision.
     pub(crate) fn abort(timestamp: Timestamp) -> Self {
-        Self { commit: false, timestamp, parts: Parts::default() }
+        Self { commit: false, timestamp, parts: EntryCounts::default() }
     }
 }
 
@@ -147,7 +147,7 @@ impl Verdict {
 #[derive(Debug)]
 pub(crate) enum DecisionAnswer {
     /// The decision is committed, at this position of the deciding shard.
-    Decided { verdict: Verdict, position: Position },
+    Decided { verdict: CommitDecision, position: Position },
     /// This request logged no decision, although an earlier one may have. Carries the leader if it is another node.
     Refused(Option<Machine>),
     /// The decision may or may not have been logged.

@@ -131,7 +131,7 @@ impl<D: Domain> Reservations<D> {
 
     /// Takes aggregates from their current holders. A prepare recovered from the log takes precedence over in-memory
     /// reservations.
-    pub(crate) fn seize(&self, write: WriteId, mut ids: Vec<D::Id>) {
+    pub(crate) fn take_over(&self, write: WriteId, mut ids: Vec<D::Id>) {
         ids.sort_unstable();
         ids.dedup();
         let mut table = self.table.lock();

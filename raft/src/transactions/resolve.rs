@@ -16,7 +16,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::metrics::add;
 use crate::node::NodeInner;
-use crate::transactions::orders::{DecisionAnswer, IfUndecided, Order, Verdict};
+use crate::transactions::orders::{CommitDecision, DecisionAnswer, IfUndecided, Order};
 
 /// The delay before retrying orphans that could not be resolved.
 const RETRY: Duration = Duration::from_millis(50);
@@ -87,13 +87,13 @@ async fn ask<D: Domain>(
     node: &NodeInner<D>,
     deciding: ShardId,
     attempt: Attempt,
-) -> Option<Verdict> {
+) -> Option<CommitDecision> {
     if deciding.0 >= node.log.shards() {
         tracing::error!(%attempt, shard = deciding.0, "a transaction refers to a shard that does not exist");
         return None;
     }
     if planted::has(Bug::ResolvedWithoutAsking) {
-        return Some(Verdict::abort(node.clock.tick()));
+        return Some(CommitDecision::abort(node.clock.tick()));
     }
     let shard = node.shard(deciding);
     // A locally applied decision is final, so there is no need to ask the leader.

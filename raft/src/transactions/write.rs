@@ -18,8 +18,8 @@ use uuid::Uuid;
 
 use crate::error::WriteError;
 use crate::node::Node;
-use crate::remote::message::PartAsk;
-use crate::remote::{LEADER_PATIENCE, LEADER_RETRY, LeaderHandle};
+use crate::remote::message::PartRequest;
+use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle};
 use crate::request::{Decided, Outcome, Request, Subject};
 use crate::row_locks::held_rows::HeldRows;
 use crate::row_locks::{LockError, RowLock};
@@ -41,7 +41,7 @@ pub struct Write<D: Domain> {
     metadata: Arc<Metadata>,
     transaction: Uuid,
     /// The shards in which the write has reservations, with its progress in each.
-    shards: BTreeMap<ShardId, Touched>,
+    shards: BTreeMap<ShardId, ShardProgress>,
     /// The leader of each shard at the time of the write's first request to it.
     leaders: BTreeMap<ShardId, LeaderHandle<D>>,
     /// The aggregates reserved in advance by [`Write::hold`], in ascending order.
@@ -59,7 +59,7 @@ pub struct Write<D: Domain> {
 
 /// A write's progress in one shard.
 #[derive(Clone, Copy, Debug, Default)]
-struct Touched {
+struct ShardProgress {
     decided: bool,
     /// The write's memory usage in the shard.
     bytes: usize,
@@ -69,7 +69,7 @@ struct Touched {
 }
 
 /// How long a committing node may be cut off from the cluster before it reports an unknown outcome.
-const CUT_OFF_PATIENCE: Duration = Duration::from_secs(10);
+const PARTITIONED_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
@@ -81,7 +81,7 @@ enum Stage {
 }
 
 /// The requests of a piece that belong to one shard, with their original indexes.
-struct Share<D: Domain> {
+struct ShardRequests<D: Domain> {
     shard: ShardId,
     numbers: Vec<usize>,
     requests: Vec<Request<D>>,
@@ -217,7 +217,7 @@ impl<D: Domain> Write<D> {
         }
         self.held = ids.into_iter().cloned().collect();
         // The entries of earlier holders may still be in flight.
-        self.node.settled_barrier(LEADER_PATIENCE).await
+        self.node.settled_barrier(LEADER_WAIT_TIMEOUT).await
     }
 
     /// Decides more requests on top of the earlier ones, and reserves their aggregates until the write ends. Request
@@ -253,11 +253,11 @@ impl<D: Domain> Write<D> {
         &mut self,
         requests: Vec<Request<D>>,
     ) -> Result<Decided, WriteError<D>> {
-        let patience = tokio::time::Instant::now() + LEADER_PATIENCE;
+        let patience = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
         let mut again = false;
         loop {
             let decided = self.decide_pieces(requests.clone()).await;
-            let moved = decided.as_ref().is_err_and(|error| error.is_passing(again));
+            let moved = decided.as_ref().is_err_and(|error| error.is_retryable(again));
             if !moved || tokio::time::Instant::now() >= patience {
                 return decided;
             }
@@ -328,15 +328,15 @@ impl<D: Domain> Write<D> {
         Ok(())
     }
 
-    fn split(&self, first: usize, piece: Vec<Request<D>>) -> Vec<Share<D>> {
+    fn split(&self, first: usize, piece: Vec<Request<D>>) -> Vec<ShardRequests<D>> {
         if self.node.shards() == 1 {
             let numbers = (first..first + piece.len()).collect();
-            return vec![Share { shard: ShardId(0), numbers, requests: piece }];
+            return vec![ShardRequests { shard: ShardId(0), numbers, requests: piece }];
         }
-        let mut shares: BTreeMap<ShardId, Share<D>> = BTreeMap::new();
+        let mut shares: BTreeMap<ShardId, ShardRequests<D>> = BTreeMap::new();
         for (number, request) in (first..).zip(piece) {
             let shard = self.node.shard_of(&request.id);
-            let of_shard = shares.entry(shard).or_insert_with(|| Share {
+            let of_shard = shares.entry(shard).or_insert_with(|| ShardRequests {
                 shard,
                 numbers: Vec::new(),
                 requests: Vec::new(),
@@ -347,7 +347,7 @@ impl<D: Domain> Write<D> {
         shares.into_values().collect()
     }
 
-    async fn reserve_share(&mut self, share: &Share<D>) -> Result<(), WriteError<D>> {
+    async fn reserve_share(&mut self, share: &ShardRequests<D>) -> Result<(), WriteError<D>> {
         let mut ids = share.requests.iter().map(|request| &request.id);
         if !self.held.is_empty() && ids.all(|id| self.held.binary_search(id).is_ok()) {
             return Ok(());
@@ -369,7 +369,7 @@ impl<D: Domain> Write<D> {
         let leader = match self.leaders.get(&shard) {
             Some(leader) => leader.clone(),
             None => {
-                let until = tokio::time::Instant::now() + LEADER_PATIENCE;
+                let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
                 self.node.inner.find_leader(shard, until).await?
             }
         };
@@ -386,7 +386,7 @@ impl<D: Domain> Write<D> {
         let continues = self.shards.get(&shard).is_some_and(|touched| touched.decided);
         let metadata = Arc::clone(&self.metadata);
         let write = self.id;
-        self.leader_of(shard).decide(PartAsk {
+        self.leader_of(shard).decide(PartRequest {
             write,
             attempt,
             deciding,
@@ -409,7 +409,7 @@ impl<D: Domain> Write<D> {
             decided.emitted[*number] = *emitted;
         }
         let PartDecided { bytes, entries, prepared, .. } = *part;
-        let touched = Touched { decided: true, bytes, entries, prepared };
+        let touched = ShardProgress { decided: true, bytes, entries, prepared };
         self.shards.insert(shard, touched);
     }
 
@@ -460,7 +460,7 @@ impl<D: Domain> Write<D> {
         tokio::select! { biased;
             outcome = ended => outcome,
             // The other nodes resolve the transaction without this one.
-            () = self.node.cut_off_for(CUT_OFF_PATIENCE) => Err(WriteError::OutcomeUnknown),
+            () = self.node.cut_off_for(PARTITIONED_TIMEOUT) => Err(WriteError::OutcomeUnknown),
         }
     }
 

@@ -89,10 +89,10 @@ async fn instant_barrier_works_despite_future_timestamps() {
     time_of(&node, &of_shard).await;
     clock.set(26 * YEAR);
     let ahead = node.newest_time();
-    assert!(node.is_to_come(ahead));
+    assert!(node.is_in_future(ahead));
     let now = Timestamp::from_microseconds(26 * YEAR);
-    assert!(!node.is_to_come(now));
-    let closed = node.instant_barrier(now, DEADLINE).await.unwrap();
+    assert!(!node.is_in_future(now));
+    let closed = node.timestamp_barrier(now, DEADLINE).await.unwrap();
     let later = execute(&node, vec![deposit(of_shard[0] + 1, 1, 2)]).await.unwrap();
     assert!(later.timestamp > now && !closed.covers(&later.positions));
     assert!(node.settled_barrier(DEADLINE).await.unwrap().covers(&later.positions));

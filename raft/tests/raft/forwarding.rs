@@ -95,14 +95,14 @@ async fn dropped_write_releases_remote_reservations() {
 
 /// The responses that clients received for cross-shard transfers.
 #[derive(Default)]
-struct Told {
+struct ClientLog {
     acknowledged: Mutex<Vec<(u64, Outcome)>>,
     refused: Mutex<Vec<u64>>,
     next_tag: AtomicU64,
     stop: AtomicBool,
 }
 
-impl Told {
+impl ClientLog {
     async fn transfer(self: Arc<Self>, node: Node<Accounts>, accounts: Vec<u32>, seed: u64) {
         let random = Seeded::new(seed);
         let any =
@@ -190,7 +190,7 @@ async fn fund(cluster: &Cluster) -> Vec<u32> {
 async fn distributed_transactions_are_atomic_when_nodes_crash() {
     let mut cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
-    let told = Arc::new(Told::default());
+    let told = Arc::new(ClientLog::default());
     for round in 0..6_usize {
         told.stop.store(false, Ordering::Relaxed);
         let clients = told.clients(&cluster, &accounts, 100 * u64::try_from(round).unwrap());
@@ -208,7 +208,7 @@ async fn distributed_transactions_are_atomic_when_nodes_crash() {
 }
 
 /// Waits for recovery, and asserts that all nodes have the same history and that it matches the clients' responses.
-async fn check_in_the_end(cluster: Cluster, told: &Told) {
+async fn check_in_the_end(cluster: Cluster, told: &ClientLog) {
     wait_until_resolved(&cluster).await;
     cluster.settle().await;
     cluster.check_equal();
@@ -220,7 +220,7 @@ async fn check_in_the_end(cluster: Cluster, told: &Told) {
 async fn distributed_transactions_are_atomic_when_links_are_cut() {
     let cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
-    let told = Arc::new(Told::default());
+    let told = Arc::new(ClientLog::default());
     let clients = told.clients(&cluster, &accounts, 0);
     for round in 0..6 {
         told.wait_for_more(20).await;
@@ -260,7 +260,7 @@ async fn isolated_node_rejects_statements_and_stores_nothing() {
 async fn instant_barrier_covers_all_earlier_transactions() {
     let cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
-    let told = Arc::new(Told::default());
+    let told = Arc::new(ClientLog::default());
     let clients = told.clients(&cluster, &accounts, 0);
     let mut barriers = Vec::new();
     for round in 0..30_usize {
@@ -268,7 +268,7 @@ async fn instant_barrier_covers_all_earlier_transactions() {
         // Transfers with older timestamps may still be in flight.
         let newest = told.acknowledged.lock().iter().map(|(_, outcome)| outcome.timestamp).max();
         let (node, instant) = (&cluster.nodes[round % 3], newest.unwrap());
-        barriers.push((instant, node.instant_barrier(instant, DEADLINE).await.unwrap()));
+        barriers.push((instant, node.timestamp_barrier(instant, DEADLINE).await.unwrap()));
     }
     told.stop.store(true, Ordering::Relaxed);
     join_all(clients).await;

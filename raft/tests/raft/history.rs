@@ -13,7 +13,7 @@ use crate::world::DEADLINE;
 
 /// A decoded event with its log position.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Happened {
+pub(crate) struct StoredEvent {
     pub(crate) shard: ShardId,
     pub(crate) position: Position,
     pub(crate) account: u32,
@@ -44,14 +44,14 @@ pub(crate) fn entries(node: &Node<Accounts>) -> Vec<CommittedEntry> {
     entries
 }
 
-pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<Happened> {
+pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<StoredEvent> {
     let mut all = Vec::new();
     for entry in entries {
         for (position, event) in entry.events() {
             let account = Accounts::decode_id(event.aggregate).unwrap();
             let decoded = Accounts::decode_event(event.kind, event.payload).unwrap();
             let (tag, amount) = (decoded.tag, decoded.amount);
-            all.push(Happened {
+            all.push(StoredEvent {
                 shard: entry.shard,
                 position,
                 account,
@@ -97,7 +97,7 @@ pub(crate) fn check_answers(
     refused: &BTreeSet<u64>,
 ) {
     let happened = happened(entries);
-    let by_tag: BTreeMap<u64, &Happened> = happened.iter().map(|it| (it.tag, it)).collect();
+    let by_tag: BTreeMap<u64, &StoredEvent> = happened.iter().map(|it| (it.tag, it)).collect();
     for (account, tag, outcome) in acknowledged {
         let it = by_tag
             .get(tag)

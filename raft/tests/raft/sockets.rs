@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use rotabase_raft::net::{Guests, Identity, Members, Network, Plain, ask_as_guest};
+use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::transport::{Service, Session};
 use rotabase_raft::type_config::MachineId;
@@ -169,7 +169,7 @@ async fn malformed_input_closes_only_its_connection() {
 #[derive(Debug)]
 struct Echo;
 
-impl Guests for Echo {
+impl AdminHandler for Echo {
     fn answer(&self, question: Bytes) -> futures::future::BoxFuture<'static, Bytes> {
         Box::pin(async move { question })
     }
@@ -187,7 +187,7 @@ async fn non_members_are_rejected_but_guest_requests_are_served() {
         assert!(!network.reaches(id), "{stranger:?} is of another cluster, or no member");
         network.stop().await;
     }
-    cluster.networks[0].welcome_guests(Arc::new(Echo));
+    cluster.networks[0].set_admin_handler(Arc::new(Echo));
     let answer = ask_as_guest(&cluster.addresses[&id], &Plain, b"hello", PATIENCE).await.unwrap();
     assert_eq!(answer, Bytes::from_static(b"hello"));
     cluster.stop().await;
@@ -195,14 +195,14 @@ async fn non_members_are_rejected_but_guest_requests_are_served() {
 
 /// A notification about a peer's connection.
 #[derive(Debug, PartialEq, Eq)]
-enum Heard {
+enum PeerEvent {
     Lost(MachineId),
     Found(MachineId),
 }
 
 /// A service that only reports when peers exit and connect.
 #[derive(Debug)]
-struct Listening(mpsc::UnboundedSender<Heard>);
+struct Listening(mpsc::UnboundedSender<PeerEvent>);
 
 impl Service for Listening {
     fn open(&self) -> Box<dyn Session> {
@@ -210,11 +210,11 @@ impl Service for Listening {
     }
 
     fn lost(&self, machine: MachineId) {
-        self.0.send(Heard::Lost(machine)).unwrap();
+        self.0.send(PeerEvent::Lost(machine)).unwrap();
     }
 
     fn found(&self, machine: MachineId) {
-        self.0.send(Heard::Found(machine)).unwrap();
+        self.0.send(PeerEvent::Found(machine)).unwrap();
     }
 
     fn is_led_by(&self, _: MachineId) -> bool {
@@ -246,14 +246,14 @@ async fn peers_are_notified_when_a_node_stops_and_returns() {
     cluster.networks[0].stop().await;
     for hears in &mut heard {
         let lost = tokio::time::timeout(PATIENCE, hears.recv()).await.unwrap();
-        assert_eq!(lost, Some(Heard::Lost(id)));
+        assert_eq!(lost, Some(PeerEvent::Lost(id)));
     }
     let listener = TcpListener::bind(&cluster.addresses[&id]).await.unwrap();
     cluster.networks[0] = Network::start(&identity(1, 1), listener, Arc::new(Plain));
     cluster.networks[0].set_members(cluster.addresses.clone());
     for hears in &mut heard {
         let found = tokio::time::timeout(PATIENCE, hears.recv()).await.unwrap();
-        assert_eq!(found, Some(Heard::Found(id)));
+        assert_eq!(found, Some(PeerEvent::Found(id)));
     }
     cluster.stop().await;
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use rotabase_engine::record::seal;
 use rotabase_raft::net::handshake::{PROTOCOL_VERSION, Versions};
-use rotabase_raft::net::{Guests, Identity, Members, Network, Plain, ask_as_guest};
+use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::type_config::MachineId;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -53,7 +53,7 @@ impl Machines {
     fn open(&self, program: Versions, id: u32, listener: TcpListener) -> Network {
         let cluster = Uuid::from_u128(1);
         let identity = Identity { cluster, shards: 1, machine: MachineId(id) };
-        let network = Network::start_speaking(program, &identity, listener, Arc::new(Plain));
+        let network = Network::start_with_versions(program, &identity, listener, Arc::new(Plain));
         network.set_members(self.addresses.clone());
         network
     }
@@ -123,7 +123,7 @@ async fn nodes_without_a_common_version_do_not_connect() {
 #[derive(Debug)]
 struct Echo;
 
-impl Guests for Echo {
+impl AdminHandler for Echo {
     fn answer(&self, question: Bytes) -> BoxFuture<'static, Bytes> {
         Box::pin(async move { question })
     }
@@ -132,7 +132,7 @@ impl Guests for Echo {
 #[tokio::test]
 async fn guest_request_works_across_protocol_versions() {
     let machines = Machines::start(&[speaks(PROTOCOL_VERSION - 1, PROTOCOL_VERSION + 1)]).await;
-    machines.networks[0].welcome_guests(Arc::new(Echo));
+    machines.networks[0].set_admin_handler(Arc::new(Echo));
     let address = &machines.addresses[&MachineId(1)];
     let answer = ask_as_guest(address, &Plain, b"hello", PATIENCE).await.unwrap();
     assert_eq!(answer, Bytes::from_static(b"hello"));

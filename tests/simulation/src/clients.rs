@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use crate::counting::add_one;
-use crate::history::{Answer, Asked, History};
+use crate::history::{Answer, History, RecordedStatement};
 use crate::machine::{Machine, MachineClock, Process, Role, wait_for};
 use crate::planning::{Undoable, aggregates};
 use crate::random::SeededRandom;
@@ -27,7 +27,7 @@ use crate::workload::{self, Statement, Workload};
 pub(crate) const DEADLINE: Duration = Duration::from_secs(3);
 
 /// The time after which a client stops waiting for a response.
-const PATIENCE: Duration = Duration::from_secs(9);
+const TIMEOUT: Duration = Duration::from_secs(9);
 
 /// The state shared by all clients, the fault injector and the oracles.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl World {
             let _ = reply.send(work.await);
         };
         self.tasks.start(Some(process.life), task.boxed());
-        tokio::time::timeout(PATIENCE, answer).await.ok()?.ok()
+        tokio::time::timeout(TIMEOUT, answer).await.ok()?.ok()
     }
 
     /// Executes a statement on a process and records the result.
@@ -213,7 +213,14 @@ impl World {
         let ended = self.tasks.elapsed();
         self.tasks.note(format!("{transaction} {answer:?}"));
         let heard = answer.clone();
-        self.history.record(Asked { transaction, aggregates, events, began, ended, answer });
+        self.history.record(RecordedStatement {
+            transaction,
+            aggregates,
+            events,
+            began,
+            ended,
+            answer,
+        });
         heard
     }
 }
@@ -245,7 +252,7 @@ async fn at_once(process: Process, statement: Statement, transaction: Uuid) -> A
 
 async fn in_series(process: Process, series: Vec<(Uuid, Statement)>) -> Vec<Answer> {
     let series = series.into_iter().map(|(id, statement)| (requests(statement), metadata(id)));
-    let executed = process.node.execute_series(series.collect(), DEADLINE).await;
+    let executed = process.node.execute_pipelined(series.collect(), DEADLINE).await;
     executed.into_iter().map(answer_of).collect()
 }
 

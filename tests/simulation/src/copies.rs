@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use object_store::memory::InMemory;
-use rotabase_backup::{Copy, CopyError, CopyWriter, Location, Until, Wanted};
+use rotabase_backup::{Backup, BackupError, BackupWriter, Location, RecoveryTarget, RestoreTarget};
 use rotabase_engine::env::{Clock as _, Timestamp};
 use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::writer::WriteTask;
@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::clients::World;
 use crate::following::{Message, follow, next};
-use crate::history::{Happened, happened};
+use crate::history::{CommittedEvent, happened};
 use crate::machine::{CLUSTER, Machine, Process, Role, SHARDS, Site};
 use crate::network_conditions::Conditions;
 use crate::oracles::entries;
@@ -26,20 +26,20 @@ use crate::random::SeededRandom;
 use rotabase_raft::type_config::MachineId;
 
 /// The time limit for a restored or recovered database to start serving.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The timeout of a barrier request.
 const BARRIER: Duration = Duration::from_secs(1);
 
 /// The backup location of a simulation.
 #[derive(Debug)]
-pub(crate) struct Copies {
+pub(crate) struct Backups {
     place: Location,
     /// Whether the backup's end time came from a clock that was ahead. Later events may then have earlier timestamps.
     is_early: AtomicBool,
 }
 
-impl Copies {
+impl Backups {
     pub(crate) fn new() -> Arc<Self> {
         let place = Location::new("simulated", Arc::new(InMemory::new()));
         Arc::new(Self { place, is_early: AtomicBool::new(false) })
@@ -47,10 +47,10 @@ impl Copies {
 }
 
 /// Runs backups until the simulation stops.
-pub(crate) async fn copier(
+pub(crate) async fn run_backups(
     world: Arc<World>,
     conditions: Arc<Conditions>,
-    copies: Arc<Copies>,
+    copies: Arc<Backups>,
     random: SeededRandom,
 ) {
     while !world.stop.load(Ordering::Relaxed) {
@@ -72,11 +72,11 @@ pub(crate) async fn copier(
 async fn take(
     world: &World,
     conditions: &Arc<Conditions>,
-    copies: &Copies,
+    copies: &Backups,
     source: &Process,
-) -> Result<(), CopyError> {
+) -> Result<(), BackupError> {
     let mut writer =
-        CopyWriter::open(copies.place.clone(), &CLUSTER.to_string(), SHARDS, &[]).await?;
+        BackupWriter::open(copies.place.clone(), &CLUSTER.to_string(), SHARDS, &[]).await?;
     let client = MachineId(u32::MAX);
     let mut arriving = follow(world, conditions, source, client, &writer.resume(), true);
     let clock = world.clock_of(source.life.machine);
@@ -94,7 +94,7 @@ async fn take(
         }
         if wanted.is_none() {
             let (at, is_early) = (clock.now_microseconds(), clock.is_ahead());
-            let barrier = source.node.instant_barrier(Timestamp::from_microseconds(at), BARRIER);
+            let barrier = source.node.timestamp_barrier(Timestamp::from_microseconds(at), BARRIER);
             wanted = barrier.await.ok().map(|positions| (at, is_early, positions));
         }
     }
@@ -102,7 +102,7 @@ async fn take(
 }
 
 /// Restores the backup and recovers one machine's disk, then compares both with the committed events.
-pub(crate) async fn check(world: &World, copies: &Copies, site: &Site, random: &SeededRandom) {
+pub(crate) async fn check(world: &World, copies: &Backups, site: &Site, random: &SeededRandom) {
     let machines = world.machines();
     let sound = machines.iter().find_map(|machine| {
         let process = machine.process()?;
@@ -130,8 +130,8 @@ pub(crate) async fn check(world: &World, copies: &Copies, site: &Site, random: &
 /// An event without its log position, which changes if recovery resolves its transaction later.
 type Event = (ShardId, Vec<u8>, u64, Timestamp, Option<Uuid>);
 
-fn same(events: &[Happened]) -> BTreeSet<Event> {
-    let event = |it: &Happened| {
+fn same(events: &[CommittedEvent]) -> BTreeSet<Event> {
+    let event = |it: &CommittedEvent| {
         (it.shard, it.aggregate.clone(), it.version.0, it.timestamp, it.transaction)
     };
     events.iter().map(event).collect()
@@ -141,20 +141,20 @@ async fn of_disk(
     left: &Arc<Machine>,
     site: &Site,
     random: &SeededRandom,
-) -> Result<Vec<Happened>, String> {
+) -> Result<Vec<CommittedEvent>, String> {
     let machine = Machine::alone(Some(left), site, random.split());
-    machine.found_anew(|_| Box::pin(async { Ok(()) })).await?;
+    machine.convert_to_single_node(|_| Box::pin(async { Ok(()) })).await?;
     serve(&machine).await
 }
 
 async fn check_copy(
-    all: &[Happened],
-    copies: &Copies,
+    all: &[CommittedEvent],
+    copies: &Backups,
     site: &Site,
     random: &SeededRandom,
 ) -> Result<(), String> {
-    let copy = match Copy::open(copies.place.clone(), None).await {
-        Err(CopyError::Empty(_)) => return Ok(()),
+    let copy = match Backup::open(copies.place.clone(), None).await {
+        Err(BackupError::Empty(_)) => return Ok(()),
         copy => copy.map_err(|error| error.to_string())?,
     };
     copy.verify().await.map_err(|error| error.to_string())?;
@@ -164,10 +164,11 @@ async fn check_copy(
     let times = all.iter().map(|event| event.timestamp.microseconds()).filter(|time| *time <= at);
     let times: Vec<i64> = times.collect();
     let instant = times.get(random.index(times.len().max(1))).copied();
-    let until = instant.filter(|_| random.chance(500)).map_or(Until::End, Until::Instant);
+    let until =
+        instant.filter(|_| random.chance(500)).map_or(RecoveryTarget::End, RecoveryTarget::Instant);
     let machine = Machine::alone(None, site, random.split());
-    let wanted = Wanted { until: until.clone(), latest_time: None };
-    let restored = machine.found_anew(|store| {
+    let wanted = RestoreTarget { until: until.clone(), latest_time: None };
+    let restored = machine.convert_to_single_node(|store| {
         Box::pin(async move {
             let restored = copy.restore(&wanted, |shard, rows| {
                 let append = || WriteTask::Append { shard, rows, done: Box::new(|_| ()) };
@@ -181,14 +182,19 @@ async fn check_copy(
     compare(all, &events, &until, at)
 }
 
-fn compare(all: &[Happened], events: &[Happened], until: &Until, at: i64) -> Result<(), String> {
+fn compare(
+    all: &[CommittedEvent],
+    events: &[CommittedEvent],
+    until: &RecoveryTarget,
+    at: i64,
+) -> Result<(), String> {
     let (has, happened) = (same(events), same(all));
     if let Some(foreign) = has.difference(&happened).next() {
         return Err(format!("{until:?}: it has {foreign:?}, which did not happen"));
     }
     let wanted = |time: Timestamp, instant: i64| time.microseconds() <= instant;
     let (complete, exact) = match until {
-        Until::Instant(instant) => (*instant, true),
+        RecoveryTarget::Instant(instant) => (*instant, true),
         _ => (at, false),
     };
     if let Some(missing) = happened.iter().find(|it| wanted(it.3, complete) && !has.contains(*it)) {
@@ -215,9 +221,9 @@ fn compare(all: &[Happened], events: &[Happened], until: &Until, at: i64) -> Res
 }
 
 /// Boots a single node, waits until it has resolved all in-doubt transactions, and returns its events.
-async fn serve(machine: &Arc<Machine>) -> Result<Vec<Happened>, String> {
+async fn serve(machine: &Arc<Machine>) -> Result<Vec<CommittedEvent>, String> {
     machine.boot();
-    let until = tokio::time::Instant::now() + PATIENCE;
+    let until = tokio::time::Instant::now() + TIMEOUT;
     loop {
         if let Some(process) = machine.process()
             && process.node.status().iter().all(|shard| shard.leading)

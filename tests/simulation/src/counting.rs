@@ -4,7 +4,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AggregateId, AirportCode, Command, MinimumGroundTime, Schedule};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Computed, Request, Unstored, Write, WriteError};
+use rotabase_raft::{AttemptError, Computed, Request, Write, WriteError};
 use uuid::Uuid;
 
 use crate::clients::{DEADLINE, failed, metadata};
@@ -76,17 +76,19 @@ impl Computed<Schedule> for Step {
         &mut self,
         mut write: Write<Schedule>,
         after: &Positions,
-    ) -> Result<Answer, Unstored<Schedule, Answer>> {
+    ) -> Result<Answer, AttemptError<Schedule, Answer>> {
         if !wait_for(&self.process, after, DEADLINE).await {
-            return Err(Unstored::Failed(Answer::Refused("the projections are late".to_owned())));
+            return Err(AttemptError::Failed(Answer::Refused(
+                "the projections are late".to_owned(),
+            )));
         }
-        let late = || Unstored::Late(vec![(AggregateId::Airport(self.counter), Some(0))]);
+        let late = || AttemptError::Late(vec![(AggregateId::Airport(self.counter), Some(0))]);
         let ended = |error: WriteError<Schedule>| match error {
             WriteError::VersionMismatch { .. } | WriteError::Conflict => late(),
-            error if error.is_passing(false) => Unstored::Moved(failed(&error)),
-            error => Unstored::Failed(failed(&error)),
+            error if error.is_retryable(false) => AttemptError::Moved(failed(&error)),
+            error => AttemptError::Failed(failed(&error)),
         };
-        let request = self.request().map_err(Unstored::Failed)?;
+        let request = self.request().map_err(AttemptError::Failed)?;
         let decided = write.decide(vec![request], DEADLINE).await.map_err(ended)?;
         let positions = write.commit(DEADLINE).await.map_err(ended)?.positions;
         let emitted = decided.emitted.iter().sum();

@@ -11,7 +11,7 @@ use rotabase_raft::type_config::MachineId;
 use crate::clients::World;
 use crate::machine::{Machine, Role, SHARDS};
 use crate::network_conditions::Conditions;
-use crate::operator::{Act, Operator};
+use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
 
 /// The number of fault kinds per seed. It is small so that faults do not mask each other.
@@ -248,11 +248,13 @@ impl FaultInjector {
             Fault::BitFlip => return self.flip_bit(&machine),
             Fault::Flush => machine.flush_often(*random.pick(&[0, 100, 500])),
             Fault::Transfer => self.transfer(&machine).await,
-            Fault::Join => return self.operator.begin(Act::Join),
-            Fault::Drain => return self.operator.begin(Act::Drain),
-            Fault::MoveShard => return self.operator.begin(Act::Move),
+            Fault::Join => return self.operator.begin(AdminOperation::Join),
+            Fault::Drain => return self.operator.begin(AdminOperation::Drain),
+            Fault::MoveShard => return self.operator.begin(AdminOperation::Move),
             // Removing a member is safe only while no other member is corrupt.
-            Fault::Remove => return self.damaged.is_none() && self.operator.begin(Act::Remove),
+            Fault::Remove => {
+                return self.damaged.is_none() && self.operator.begin(AdminOperation::Remove);
+            }
             Fault::DiskLoss => return self.lose_disk(machine),
         }
         true
@@ -267,7 +269,7 @@ impl FaultInjector {
     }
 
     async fn crash(&self, machine: &Arc<Machine>, torn: bool) {
-        self.lie_in_wait(machine).await;
+        self.wait_until_vulnerable(machine).await;
         let all = self.random.chance(300);
         machine.kill(torn, |unsynced| if all { unsynced } else { self.random.index(unsynced + 1) });
         // Sometimes restart before the other nodes notice the crash.
@@ -277,7 +279,7 @@ impl FaultInjector {
     }
 
     async fn cut_power(&self) {
-        self.lie_in_wait(&self.machine()).await;
+        self.wait_until_vulnerable(&self.machine()).await;
         for machine in &self.world.machines() {
             machine.kill(false, |unsynced| self.random.index(unsynced + 1));
         }
@@ -288,7 +290,7 @@ impl FaultInjector {
     }
 
     /// Usually waits until the machine has unsynced writes or an open prepare.
-    async fn lie_in_wait(&self, machine: &Arc<Machine>) {
+    async fn wait_until_vulnerable(&self, machine: &Arc<Machine>) {
         if self.random.chance(400) {
             return;
         }

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::clients::World;
-use crate::history::{Happened, happened};
+use crate::history::{CommittedEvent, happened};
 use crate::machine::{Machine, Process, Role};
 use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
@@ -26,7 +26,7 @@ use crate::random::SeededRandom;
 const HEARTBEAT: Duration = Duration::from_millis(100);
 
 /// The time without messages after which a consumer switches sources.
-const PATIENCE: Duration = Duration::from_millis(700);
+const TIMEOUT: Duration = Duration::from_millis(700);
 
 /// A message from a source to a consumer.
 pub(super) enum Message {
@@ -88,7 +88,7 @@ pub(super) fn follow(
 }
 
 pub(super) async fn next(arriving: &mut Arriving) -> Option<Message> {
-    let (at, message) = tokio::time::timeout(PATIENCE, arriving.recv()).await.ok()??;
+    let (at, message) = tokio::time::timeout(TIMEOUT, arriving.recv()).await.ok()??;
     tokio::time::sleep_until(at).await;
     Some(message)
 }
@@ -146,11 +146,11 @@ pub(crate) async fn feed_replica(
 
 /// The events that a subscriber has received.
 #[derive(Debug, Default)]
-pub(crate) struct Shown {
-    state: Mutex<BTreeMap<ShardId, Vec<Happened>>>,
+pub(crate) struct ReceivedEvents {
+    state: Mutex<BTreeMap<ShardId, Vec<CommittedEvent>>>,
 }
 
-impl Shown {
+impl ReceivedEvents {
     /// Returns the position of the last received event in each shard.
     pub(crate) fn positions(&self) -> Positions {
         let state = self.state.lock().expect("no thread panics while it holds the lock");
@@ -164,7 +164,7 @@ impl Shown {
     }
 
     /// Records events, skipping duplicates by position.
-    fn take(&self, events: Vec<Happened>) {
+    fn take(&self, events: Vec<CommittedEvent>) {
         let mut state = self.state.lock().expect("no thread panics while it holds the lock");
         for event in events {
             let shown = state.entry(event.shard).or_default();
@@ -175,12 +175,12 @@ impl Shown {
     }
 
     /// Compares a shard's received events with `events`, up to the last one received. Returns the first difference.
-    pub(crate) fn compare(&self, shard: ShardId, events: &[Happened]) -> Option<String> {
+    pub(crate) fn compare(&self, shard: ShardId, events: &[CommittedEvent]) -> Option<String> {
         let state = self.state.lock().expect("no thread panics while it holds the lock");
         let shown = state.get(&shard).map_or(&[][..], Vec::as_slice);
         let newest = shown.last().map_or(Position::START, |event| event.position);
         let expected = events.iter().filter(|it| it.shard == shard && it.position <= newest);
-        let mut expected: Vec<&Happened> = expected.collect();
+        let mut expected: Vec<&CommittedEvent> = expected.collect();
         expected.sort_by_key(|event| event.position);
         let differs = shown.iter().zip(&expected).find(|(shown, expected)| *shown != **expected);
         match differs {
@@ -201,7 +201,7 @@ impl Shown {
 pub(crate) async fn subscriber(
     world: Arc<World>,
     conditions: Arc<Conditions>,
-    shown: Arc<Shown>,
+    shown: Arc<ReceivedEvents>,
     random: SeededRandom,
 ) {
     while !world.stop.load(Ordering::Relaxed) {

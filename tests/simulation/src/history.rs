@@ -22,7 +22,7 @@ pub(crate) enum Answer {
 
 /// A recorded statement and its response.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct RecordedStatement {
     pub(crate) transaction: Uuid,
     /// The encoded aggregate id of each command.
     pub(crate) aggregates: Vec<Vec<u8>>,
@@ -35,7 +35,7 @@ pub(crate) struct Asked {
 
 /// A committed event and its position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Happened {
+pub(crate) struct CommittedEvent {
     pub(crate) shard: ShardId,
     pub(crate) position: Position,
     pub(crate) aggregate: Vec<u8>,
@@ -45,12 +45,12 @@ pub(crate) struct Happened {
 }
 
 /// Returns the events in `entries`.
-pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<Happened> {
+pub(crate) fn happened(entries: &[CommittedEntry]) -> Vec<CommittedEvent> {
     let mut all = Vec::new();
     for entry in entries {
         for (position, event) in entry.events() {
             let metadata = entry.entry.metadata.get(usize::from(event.metadata));
-            all.push(Happened {
+            all.push(CommittedEvent {
                 shard: entry.shard,
                 position,
                 aggregate: event.aggregate.to_vec(),
@@ -71,7 +71,7 @@ pub(crate) struct History {
 
 #[derive(Debug, Default)]
 struct HistoryState {
-    asked: Vec<Asked>,
+    asked: Vec<RecordedStatement>,
     /// The transaction ids of each group of pipelined statements.
     series: Vec<Vec<Uuid>>,
     acknowledged: Positions,
@@ -83,7 +83,7 @@ impl History {
         self.state.lock().expect("nothing panics while it holds the history")
     }
 
-    pub(crate) fn record(&self, asked: Asked) {
+    pub(crate) fn record(&self, asked: RecordedStatement) {
         let mut state = self.state();
         if let Answer::Stored { positions, .. } = &asked.answer {
             state.acknowledged.merge(positions);
@@ -128,14 +128,14 @@ impl History {
     }
 
     /// Checks the recorded responses against the committed events.
-    pub(crate) fn check(&self, events: &[Happened]) {
+    pub(crate) fn check(&self, events: &[CommittedEvent]) {
         let (asked, series) = {
             let state = self.state();
             (state.asked.clone(), state.series.clone())
         };
         let mut wrong = check_versions(events);
         wrong.extend(check_series(&series, &asked, events));
-        let mut of_transaction: BTreeMap<Uuid, Vec<&Happened>> = BTreeMap::new();
+        let mut of_transaction: BTreeMap<Uuid, Vec<&CommittedEvent>> = BTreeMap::new();
         for event in events {
             let Some(transaction) = event.transaction else {
                 wrong.push(format!("an event belongs to no statement: {event:?}"));
@@ -156,7 +156,7 @@ impl History {
 }
 
 /// Checks that each aggregate's versions are consecutive from 1 and that its timestamps never decrease.
-fn check_versions(events: &[Happened]) -> Vec<String> {
+fn check_versions(events: &[CommittedEvent]) -> Vec<String> {
     let mut wrong = Vec::new();
     let mut newest: BTreeMap<&[u8], (Version, Timestamp)> = BTreeMap::new();
     for event in events {
@@ -172,7 +172,7 @@ fn check_versions(events: &[Happened]) -> Vec<String> {
     wrong
 }
 
-fn check_statement(asked: &Asked, found: &[&Happened]) -> Vec<String> {
+fn check_statement(asked: &RecordedStatement, found: &[&CommittedEvent]) -> Vec<String> {
     let mut wrong = Vec::new();
     match &asked.answer {
         Answer::Refused(why) if !found.is_empty() => {
@@ -209,7 +209,11 @@ fn check_statement(asked: &Asked, found: &[&Happened]) -> Vec<String> {
 }
 
 /// Checks that no pipelined statement committed after an earlier one in its pipeline was lost.
-fn check_series(series: &[Vec<Uuid>], asked: &[Asked], events: &[Happened]) -> Vec<String> {
+fn check_series(
+    series: &[Vec<Uuid>],
+    asked: &[RecordedStatement],
+    events: &[CommittedEvent],
+) -> Vec<String> {
     let happened: BTreeSet<Uuid> = events.iter().filter_map(|event| event.transaction).collect();
     let unknown = asked.iter().filter(|asked| matches!(asked.answer, Answer::Unknown));
     let unknown: BTreeSet<Uuid> = unknown.map(|asked| asked.transaction).collect();
@@ -226,7 +230,7 @@ fn check_series(series: &[Vec<Uuid>], asked: &[Asked], events: &[Happened]) -> V
 }
 
 /// Checks real-time order: a statement that starts after another was acknowledged gets a higher version.
-fn check_order(asked: &[Asked]) -> Vec<String> {
+fn check_order(asked: &[RecordedStatement]) -> Vec<String> {
     let mut stored: BTreeMap<&[u8], Vec<(Duration, Duration, Version)>> = BTreeMap::new();
     for asked in asked {
         let Answer::Stored { versions, emitted, .. } = &asked.answer else { continue };

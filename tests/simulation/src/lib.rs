@@ -12,7 +12,7 @@
 //! the order that [`tasks`] dictates, so a seed always reproduces the same run.
 //!
 //! 1. A cluster is bootstrapped, grows to three members and loads a schedule. One seed in four uses a single node
-//!    instead ([`Options::is_lone`]), which has its own commit protocol, and its clients pipeline statements.
+//!    instead ([`Options::is_single_node`]), which has its own commit protocol, and its clients pipeline statements.
 //! 2. Clients run while a few kinds of faults, chosen by the seed, are injected ([`faults`]). These may include
 //!    membership changes and shard moves ([`operator`]). With [`Options::contention`], most clients compete for keys,
 //!    references and row locks ([`contention`]).
@@ -46,7 +46,7 @@ use std::time::Duration;
 
 use rotabase_engine::db::DiskFaults;
 use rotabase_engine::planted;
-use rotabase_raft::cluster::FOUNDER;
+use rotabase_raft::cluster::BOOTSTRAP_NODE;
 use rotabase_raft::net::Members;
 use rotabase_raft::simulated::SimulatedNetwork;
 use rotabase_raft::type_config::MachineId;
@@ -57,9 +57,9 @@ pub use random::SeededRandom;
 pub use rotabase_engine::planted::Bug;
 
 use clients::{World, client};
-use copies::Copies;
+use copies::Backups;
 use faults::{FaultInjector, restart_failed};
-use following::{Shown, feed_replica, subscriber};
+use following::{ReceivedEvents, feed_replica, subscriber};
 use history::Answer;
 use machine::{Machine, Role, Site};
 use network_conditions::Conditions;
@@ -107,7 +107,7 @@ pub struct Options {
 
 impl Options {
     /// Whether this seed simulates a single node instead of a cluster. One seed in four does, in runs of seven.
-    pub fn is_lone(&self) -> bool {
+    pub fn is_single_node(&self) -> bool {
         self.seed / 7 % 4 == 1
     }
 }
@@ -219,9 +219,9 @@ struct Simulation {
     conditions: Arc<Conditions>,
     world: Arc<World>,
     operator: Arc<Operator>,
-    shown: Vec<Arc<Shown>>,
+    shown: Vec<Arc<ReceivedEvents>>,
     /// The backup location.
-    copies: Arc<Copies>,
+    copies: Arc<Backups>,
     site: Site,
     random: SeededRandom,
 }
@@ -231,7 +231,7 @@ impl Simulation {
         let random = SeededRandom::new(options.seed);
         let conditions = Conditions::new(Arc::clone(&tasks), random.split());
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&conditions));
-        let is_lone = options.is_lone();
+        let is_lone = options.is_single_node();
         let site = Site {
             tasks: Arc::clone(&tasks),
             network,
@@ -240,7 +240,7 @@ impl Simulation {
             is_lone,
         };
         let machine = |id, role| Machine::new((id, role), Members::new(), &site, random.split());
-        let mut machines = vec![machine(FOUNDER, Role::Member)];
+        let mut machines = vec![machine(BOOTSTRAP_NODE, Role::Member)];
         machines.extend((100..100 + REPLICAS).map(|id| machine(MachineId(id), Role::Replica)));
         let world = Arc::new(World {
             tasks: Arc::clone(&tasks),
@@ -255,7 +255,7 @@ impl Simulation {
         });
         let operator = Operator::new(Arc::clone(&world), site.clone(), random.split());
         let shown = vec![Arc::default()];
-        let copies = Copies::new();
+        let copies = Backups::new();
         Self { options, tasks, conditions, world, operator, shown, copies, site, random }
     }
 
@@ -316,7 +316,8 @@ impl Simulation {
     /// Starts the clients, the subscribers and the backup task.
     fn begin(&self) {
         let (world, conditions) = (Arc::clone(&self.world), Arc::clone(&self.conditions));
-        let task = copies::copier(world, conditions, Arc::clone(&self.copies), self.random.split());
+        let task =
+            copies::run_backups(world, conditions, Arc::clone(&self.copies), self.random.split());
         self.tasks.start(None, Box::pin(task));
         for number in 0..CLIENTS {
             let (world, random) = (Arc::clone(&self.world), self.random.split());
@@ -363,7 +364,7 @@ impl Simulation {
             }
         }
         if let Some(damaged) = damaged {
-            self.start_anew(damaged).await;
+            self.restart_node(damaged).await;
         }
         oracles::check(&self.world, &self.shown, damaged);
         if damaged.is_none() && !self.world.history.has_wrong() {
@@ -398,7 +399,7 @@ impl Simulation {
     }
 
     /// Restarts a machine to empty its caches, so that it must read from disk.
-    async fn start_anew(&self, machine: MachineId) {
+    async fn restart_node(&self, machine: MachineId) {
         for machine in self.world.machines().iter().filter(|it| it.id == machine) {
             machine.kill(false, |unsynced| unsynced);
             machine.boot();

@@ -16,7 +16,7 @@ use rotabase_engine::schedule::Schedule;
 use rotabase_engine::writer::LogWriter;
 use rotabase_queries::projection::{ProjectionOptions, Projections, Retention, Stepped};
 use rotabase_raft::cluster::{
-    CONTROL_SPACE, Cluster, ClusterNetwork, ClusterOptions, DATA_SPACE, FOUNDER,
+    BOOTSTRAP_NODE, CONTROL_SPACE, Cluster, ClusterNetwork, ClusterOptions, DATA_SPACE,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::Members;
@@ -28,7 +28,7 @@ use uuid::Uuid;
 
 use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
-use crate::tasks::{Life, Tasks};
+use crate::tasks::{Incarnation, Tasks};
 
 /// The cluster ID.
 pub(super) const CLUSTER: Uuid = Uuid::from_u128(1);
@@ -103,7 +103,7 @@ pub(crate) struct Machine {
 
 #[derive(Debug, Default)]
 struct MachineState {
-    life: Option<Life>,
+    life: Option<Incarnation>,
     process: Option<Process>,
     /// The error with which the process failed, until it is collected.
     failure: Option<String>,
@@ -128,7 +128,7 @@ struct MachineState {
 /// A running process that serves requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Process {
-    pub(crate) life: Life,
+    pub(crate) life: Incarnation,
     pub(crate) node: Node<Schedule>,
     pub(crate) projections: Arc<Projections>,
     pub(crate) store: Arc<DirectoryStore>,
@@ -190,7 +190,7 @@ impl Machine {
     pub(crate) fn alone(left: Option<&Self>, site: &Site, random: SeededRandom) -> Arc<Self> {
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&site.conditions));
         let site = Site { network, is_lone: true, ..site.clone() };
-        let machine = Self::new((FOUNDER, Role::Member), Members::new(), &site, random);
+        let machine = Self::new((BOOTSTRAP_NODE, Role::Member), Members::new(), &site, random);
         let Some(left) = left else { return machine };
         let mut machine = Arc::into_inner(machine).expect("the machine has no other owner yet");
         machine.disk = Arc::clone(&left.disk);
@@ -199,7 +199,7 @@ impl Machine {
     }
 
     /// Lets `fill` write to the log, then converts it into a single-node database with a new cluster ID.
-    pub(crate) async fn found_anew(
+    pub(crate) async fn convert_to_single_node(
         self: &Arc<Self>,
         fill: impl FnOnce(Arc<DirectoryStore>) -> BoxFuture<'static, Result<(), String>>,
     ) -> Result<(), String> {
@@ -208,7 +208,7 @@ impl Machine {
         fill(Arc::clone(&store)).await?;
         let name = Uuid::from_u128(2);
         let founded =
-            rotabase_raft::found_anew(&store, name, Arc::<MachineClock>::clone(&self.clock)).await;
+            rotabase_raft::rebootstrap(&store, name, Arc::<MachineClock>::clone(&self.clock)).await;
         founded.map_err(|error| error.to_string())?;
         store.close();
         drop(store);
@@ -335,7 +335,7 @@ impl Machine {
     }
 
     /// Ends the process, as production does after a storage failure.
-    fn fail(&self, life: Life, why: &str) {
+    fn fail(&self, life: Incarnation, why: &str) {
         if self.site.tasks.is_alive(life) {
             self.site.tasks.end_life(life);
             self.site.network.remove(self.id);
@@ -345,7 +345,7 @@ impl Machine {
         }
     }
 
-    async fn open(self: Arc<Self>, life: Life) -> Result<(), String> {
+    async fn open(self: Arc<Self>, life: Incarnation) -> Result<(), String> {
         let store = self.open_store(life, LOG, SHARDS)?;
         self.check_log(&store);
         let cluster_network = self.site.network.attach(self.id, (CLUSTER, SHARDS));
@@ -363,7 +363,7 @@ impl Machine {
                 let environment = self.environment(&store, &*cluster_network);
                 let node = match role {
                     Role::Member => Node::open(config, environment).await,
-                    Role::Replica => Node::open_follower(config, environment).await,
+                    Role::Replica => Node::open_read_replica(config, environment).await,
                 };
                 (node.map_err(|error| error.to_string())?, None)
             }
@@ -385,7 +385,7 @@ impl Machine {
 
     async fn open_member(
         self: &Arc<Self>,
-        life: Life,
+        life: Incarnation,
         store: &Arc<DirectoryStore>,
         cluster_network: Arc<dyn ClusterNetwork>,
     ) -> Result<(Node<Schedule>, Option<Cluster>), String> {
@@ -404,7 +404,7 @@ impl Machine {
         let config = NodeConfig { feed_bytes: FEED_BYTES, ..cluster.node_config() };
         let environment = Environment { transport: cluster.transport(), ..environment };
         let node = Node::open(config, environment).await.map_err(|error| error.to_string())?;
-        cluster.tend(&node);
+        cluster.reconcile(&node);
         Ok((node, Some(cluster)))
     }
 
@@ -466,7 +466,7 @@ impl Machine {
 
     fn open_store(
         self: &Arc<Self>,
-        life: Life,
+        life: Incarnation,
         name: &str,
         shards: u16,
     ) -> Result<Arc<DirectoryStore>, String> {
@@ -508,7 +508,12 @@ async fn write(machine: Arc<Machine>, writer: Arc<LogWriter>, due: Arc<Notify>) 
 }
 
 /// Applies newly committed entries to the projections.
-async fn fold(machine: Arc<Machine>, life: Life, node: Node<Schedule>, mut stepped: Stepped) {
+async fn fold(
+    machine: Arc<Machine>,
+    life: Incarnation,
+    node: Node<Schedule>,
+    mut stepped: Stepped,
+) {
     let mut changes = node.subscribe(&node.applied());
     loop {
         loop {

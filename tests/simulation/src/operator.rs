@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use rotabase_engine::position::ShardId;
 use rotabase_raft::cluster::control::ClusterState;
-use rotabase_raft::cluster::placing::Placement;
-use rotabase_raft::cluster::{Admin, AdminAnswer, Admission, Cluster, ClusterStatus};
+use rotabase_raft::cluster::voter_placement::Placement;
+use rotabase_raft::cluster::{AdminRequest, AdminResponse, Admission, Cluster, ClusterStatus};
 use rotabase_raft::type_config::MachineId;
 
 use crate::clients::World;
@@ -22,14 +22,14 @@ const MEMBERS_MAX: usize = 5;
 const VOTERS: usize = 3;
 
 /// The timeout of an admin request.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The number of attempts to remove a live member.
 const ATTEMPTS: u32 = 3;
 
 /// An administrative operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum AdminOperation {
     /// Adds a member.
     Join,
     /// Drains a member, or restores a drained one.
@@ -73,7 +73,7 @@ impl Operator {
     }
 
     /// Starts an operation. Returns false if another one is in progress.
-    pub(crate) fn begin(self: &Arc<Self>, act: Act) -> bool {
+    pub(crate) fn begin(self: &Arc<Self>, act: AdminOperation) -> bool {
         let operator = Arc::clone(self);
         self.start(async move { operator.act(act).await })
     }
@@ -135,21 +135,21 @@ impl Operator {
         clusters.map(Cluster::status).collect()
     }
 
-    async fn act(&self, act: Act) {
+    async fn act(&self, act: AdminOperation) {
         let Some(status) = self.statuses().into_iter().next() else { return };
         let members: Vec<MachineId> = status.members.iter().map(|member| member.machine).collect();
         let drained = status.members.iter().find(|member| member.draining);
         let draining = drained.map(|member| member.machine);
         let machine = *self.random.pick(&members);
         match act {
-            Act::Join if members.len() >= MEMBERS_MAX => {}
-            Act::Remove if members.len() > VOTERS => self.let_go(machine).await,
-            Act::Drain if members.len() > VOTERS => {
-                let question = draining.map_or(Admin::Drain(machine), Admin::Restore);
+            AdminOperation::Join if members.len() >= MEMBERS_MAX => {}
+            AdminOperation::Remove if members.len() > VOTERS => self.let_go(machine).await,
+            AdminOperation::Drain if members.len() > VOTERS => {
+                let question = draining.map_or(AdminRequest::Drain(machine), AdminRequest::Restore);
                 // Ignore a rejection, which means that the cluster changed meanwhile.
                 self.ask(&question).await;
             }
-            Act::Move if members.len() > VOTERS => self.move_shard(&status).await,
+            AdminOperation::Move if members.len() > VOTERS => self.move_shard(&status).await,
             // The other operations need more members, so add one.
             _ => self.join().await,
         }
@@ -167,16 +167,16 @@ impl Operator {
         }
         let shard = ShardId(u16::try_from(at).expect("few"));
         let (from, to) = (*self.random.pick(&voters), *self.random.pick(&others));
-        self.ask(&Admin::Move { shard, from, to }).await;
+        self.ask(&AdminRequest::Move { shard, from, to }).await;
     }
 
     /// Adds a member, retrying until it is admitted or the cluster is full.
     async fn join(&self) {
         let token = self.random.below(u64::MAX);
         let machine = loop {
-            let question = Admin::Join { address: address(MachineId(0)).address, token };
+            let question = AdminRequest::Join { address: address(MachineId(0)).address, token };
             match self.ask(&question).await {
-                Some(Ok(AdminAnswer::Admitted(admission))) => break self.admitted(admission),
+                Some(Ok(AdminResponse::Admitted(admission))) => break self.admitted(admission),
                 Some(Err(refusal)) if refusal.contains("at most") => return,
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
@@ -204,7 +204,7 @@ impl Operator {
 
     /// Sends one request to remove a member. Returns whether the member is known to be removed.
     async fn remove(&self, machine: MachineId) -> bool {
-        match self.ask(&Admin::Remove(machine)).await {
+        match self.ask(&AdminRequest::Remove(machine)).await {
             Some(Ok(_)) => true,
             Some(Err(refusal)) if refusal.contains("not a member") => true,
             Some(Err(_)) | None => {
@@ -237,7 +237,7 @@ impl Operator {
     }
 
     /// Sends an admin request to a random member. Returns `None` if there is no response.
-    async fn ask(&self, question: &Admin) -> Option<Result<AdminAnswer, String>> {
+    async fn ask(&self, question: &AdminRequest) -> Option<Result<AdminResponse, String>> {
         let members = self.members();
         if members.is_empty() {
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -248,7 +248,7 @@ impl Operator {
         let asked = question.clone();
         let asking = async move { network.ask_as_guest(machine, &asked).await };
         let asking = self.world.ask(process, asking);
-        let answer = tokio::time::timeout(PATIENCE, asking).await.ok().flatten();
+        let answer = tokio::time::timeout(TIMEOUT, asking).await.ok().flatten();
         let outcome = answer.as_ref().map(|answer| answer.as_ref().map(|_| ()));
         self.world.tasks.note(format!("{question:?}: {outcome:?}"));
         answer

@@ -19,7 +19,7 @@ use rotabase_raft::type_config::MachineId;
 use crate::clients::World;
 use crate::contention;
 use crate::counting::lost;
-use crate::following::Shown;
+use crate::following::ReceivedEvents;
 use crate::history::happened;
 use crate::machine::{Machine, Process, Role, SHARDS};
 
@@ -77,7 +77,7 @@ type StoredRows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// Compares the machines' logs and projections with each other, the client history, the subscribers and a fresh
 /// rebuild.
-pub(crate) fn check(world: &World, shown: &[Arc<Shown>], damaged: Option<MachineId>) {
+pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], damaged: Option<MachineId>) {
     let history = &world.history;
     let mut first: Option<(MachineId, Vec<CommittedEntry>, StoredRows)> = None;
     let mut system: Option<Vec<CommittedEntry>> = None;
@@ -129,7 +129,7 @@ pub(crate) fn check(world: &World, shown: &[Arc<Shown>], damaged: Option<Machine
     }
     let source = machines.iter().find(|machine| machine.id == id);
     if let Some(process) = source.and_then(|machine| machine.process()) {
-        match fold_anew(process.node.feed()) {
+        match rebuild_projections(process.node.feed()) {
             Ok(folded) if folded == rows => {}
             Ok(folded) => {
                 let differs = difference(&folded, &rows);
@@ -229,7 +229,7 @@ fn difference(one: &[(Vec<u8>, Vec<u8>)], other: &[(Vec<u8>, Vec<u8>)]) -> Strin
 }
 
 /// Rebuilds the projections from the whole feed and returns their rows.
-fn fold_anew(feed: Arc<dyn Feed>) -> Result<StoredRows, String> {
+fn rebuild_projections(feed: Arc<dyn Feed>) -> Result<StoredRows, String> {
     let disk = MemoryDisk::new();
     let home = tempfile::tempdir().map_err(|error| error.to_string())?;
     let options = ProjectionOptions {

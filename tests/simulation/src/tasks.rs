@@ -4,7 +4,7 @@
 //! woken task therefore only marks itself ready. The scheduler then releases the ready tasks in the order of their
 //! creation. Time advances when no task is ready.
 //!
-//! Each task belongs to one run of a machine's process (a [`Life`]) or to no machine. The tasks of a paused machine
+//! Each task belongs to one run of a machine's process (a [`Incarnation`]) or to no machine. The tasks of a paused machine
 //! stay ready without running. The tasks of an ended life never run again, as if the process had been killed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 /// One run of a machine's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Life {
+pub(crate) struct Incarnation {
     pub(crate) machine: MachineId,
     number: u64,
 }
@@ -35,12 +35,12 @@ pub(crate) struct Tasks {
 #[derive(Default)]
 struct TasksState {
     /// The life of the running task.
-    current: Option<Life>,
+    current: Option<Incarnation>,
     next_task: u64,
     tasks: BTreeMap<u64, Task>,
     ready: BTreeSet<u64>,
     lives: BTreeMap<MachineId, u64>,
-    alive: BTreeSet<Life>,
+    alive: BTreeSet<Incarnation>,
     paused: BTreeSet<MachineId>,
     waker: Option<Waker>,
     opened: Option<Instant>,
@@ -51,7 +51,7 @@ struct TasksState {
 }
 
 struct Task {
-    life: Option<Life>,
+    life: Option<Incarnation>,
     waker: Option<Waker>,
     may_go_on: bool,
 }
@@ -141,23 +141,23 @@ impl Tasks {
     }
 
     /// Registers a new run of a machine's process.
-    pub(crate) fn begin_life(&self, machine: MachineId) -> Life {
+    pub(crate) fn begin_life(&self, machine: MachineId) -> Incarnation {
         let mut state = self.state();
         let number = state.lives.entry(machine).or_default();
         *number += 1;
-        let life = Life { machine, number: *number };
+        let life = Incarnation { machine, number: *number };
         state.alive.insert(life);
         life
     }
 
     /// Ends a life, so that its tasks never run again.
-    pub(crate) fn end_life(&self, life: Life) {
+    pub(crate) fn end_life(&self, life: Incarnation) {
         let mut state = self.state();
         state.alive.remove(&life);
         state.paused.remove(&life.machine);
     }
 
-    pub(crate) fn is_alive(&self, life: Life) -> bool {
+    pub(crate) fn is_alive(&self, life: Incarnation) -> bool {
         self.state().alive.contains(&life)
     }
 
@@ -174,7 +174,7 @@ impl Tasks {
     }
 
     /// Spawns a task that belongs to `life`, or to no machine.
-    pub(crate) fn start(&self, life: Option<Life>, task: BoxFuture<'static, ()>) {
+    pub(crate) fn start(&self, life: Option<Incarnation>, task: BoxFuture<'static, ()>) {
         let before = std::mem::replace(&mut self.state().current, life);
         runtime::spawn(task);
         self.state().current = before;
@@ -185,7 +185,7 @@ impl Tasks {
         let life = {
             let state = self.state();
             let number = state.lives.get(&machine).copied().unwrap_or_default();
-            Some(Life { machine, number }).filter(|life| state.alive.contains(life))
+            Some(Incarnation { machine, number }).filter(|life| state.alive.contains(life))
         };
         if life.is_some() {
             self.start(life, task);
@@ -211,7 +211,7 @@ impl TaskControl for TaskOrder {
 struct OrderedTask {
     tasks: Arc<Tasks>,
     id: u64,
-    before: Option<Life>,
+    before: Option<Incarnation>,
 }
 
 impl TaskPermit for OrderedTask {

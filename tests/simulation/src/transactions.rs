@@ -16,7 +16,7 @@ use crate::clients::{DEADLINE, failed, metadata};
 use crate::history::Answer;
 use crate::machine::{Process, wait_for};
 use crate::random::SeededRandom;
-use rotabase_tests::isolation::{End, Forbids, History, Operation, Transaction, Value};
+use rotabase_tests::isolation::{End, ForbiddenCycles, History, Operation, Transaction, Value};
 
 /// The recorded operations and outcomes of all list transactions.
 #[derive(Debug, Default)]
@@ -77,7 +77,7 @@ impl Transactions {
             lists: lists.iter().map(|list| read(seen, *list)).collect::<Result<_, _>>()?,
             sets: Vec::new(),
         };
-        history.check(Forbids::All)
+        history.check(ForbiddenCycles::All)
     }
 }
 
@@ -164,11 +164,11 @@ async fn try_write(
 /// Reads all lists as of one timestamp. Returns `None` if that timestamp cannot be closed in time.
 pub(crate) async fn look(process: Process, lists: Vec<RotationId>) -> Option<Vec<Operation>> {
     let at = process.projections.snapshot().newest();
-    if process.node.is_to_come(at) {
+    if process.node.is_in_future(at) {
         // The timestamp came from a clock that was ahead.
         return None;
     }
-    let closed = process.node.instant_barrier(at, DEADLINE).await.ok()?;
+    let closed = process.node.timestamp_barrier(at, DEADLINE).await.ok()?;
     if !wait_for(&process, &closed, DEADLINE).await {
         return None;
     }

@@ -63,7 +63,8 @@ fn nodes_converge_without_data_loss_under_all_faults() {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times > 0, "{fault:?} never came");
     }
-    let lone = (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_lone());
+    let lone =
+        (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_single_node());
     assert!(lone.count() >= 48, "one seed in four simulates a single node");
     let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
     assert!(stored > 5000, "clients are served: {stored}");

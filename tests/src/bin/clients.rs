@@ -11,7 +11,7 @@ use std::time::Instant;
 
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool::{self, Printed};
+use rotabase_tests::tool::{self, ProgramOutput};
 
 const USAGE: &str = "usage: clients [--install] [--record] [NAME...]";
 
@@ -123,7 +123,7 @@ impl Client {
     }
 
     /// Runs the script against the server on a loopback port.
-    fn run(&self, port: u16) -> Printed {
+    fn run(&self, port: u16) -> ProgramOutput {
         let mut command = self.command();
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_of_libpq(name)) {
             command.env_remove(name);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::{eventually, free_port};
-use rotabase_tests::load::Told;
+use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 
@@ -126,7 +126,7 @@ async fn upgrade(from: &Path, to: &Path) {
         nodes.push(node);
     }
     settle(from, &nodes[0]);
-    let told = Arc::new(Told::default());
+    let told = Arc::new(WriteLog::default());
     let clients = (0..CLIENTS).map(|client| told.client_of(any_of(&nodes, client)));
     let clients: Vec<_> = clients.collect();
     told.wait_for_more(STATEMENTS).await;

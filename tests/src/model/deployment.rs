@@ -35,7 +35,7 @@ pub(super) enum Deployment {
 impl Deployment {
     pub(super) fn start(topology: Topology) -> Self {
         let Topology::SingleNode(shards) = topology else {
-            return Self::Cluster(Arc::new(Cluster::start_of_shards(NODES, CLUSTER_SHARDS)));
+            return Self::Cluster(Arc::new(Cluster::start_with_shards(NODES, CLUSTER_SHARDS)));
         };
         let directory = tempfile::tempdir().expect("a temporary directory");
         let data = directory.path().join("data");

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use rotabase_tests::server::Server;
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 /// The id of rotation number `number`.
 fn id(number: u8) -> String {
@@ -57,9 +57,9 @@ const VIOLATIONS: &str =
     FROM schedule_violations v JOIN legs l ON l.id = leg_id LEFT JOIN legs o ON o.id = other_leg_id
     ORDER BY 1, 2, 3, 4, 5";
 
-async fn planned() -> (Server, Talk) {
+async fn planned() -> (Server, TestClient) {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run("SET TimeZone = 'UTC'").await;
     talk.run(&three_days()).await;
     (server, talk)
@@ -221,7 +221,7 @@ async fn conflicting_assignments_are_violations_not_errors() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn airplane_shows_current_else_next_else_last_rotation() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let shown = "SELECT right(rotation_id::text, 1) FROM airplanes";
     let start = [
         "INSERT INTO airplanes (registration) VALUES ('D-AIZA')",
@@ -382,7 +382,7 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
     talk.run("INSERT INTO rotations (name) SELECT 'N' || n FROM generate_series(1, 40) n").await;
     let mut sessions = Vec::new();
     for session in 0..4 {
-        let own = Talk::to(&server).await;
+        let own = TestClient::to(&server).await;
         sessions.push(tokio::spawn(async move {
             let mut added = 0;
             for number in 1..=40 {
@@ -406,7 +406,7 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
     assert_eq!(talk.one("SELECT count(*) FROM airplane_rotations").await, "40");
 
     // DELETE waits for a locked row, and skips a row that another session has deleted.
-    let other = Talk::to(&server).await;
+    let other = TestClient::to(&server).await;
     talk.run("BEGIN; SELECT FROM airplane_rotations WHERE rotation = 'N1' FOR UPDATE").await;
     let delete = "DELETE FROM airplane_rotations WHERE rotation = 'N1' RETURNING rotation";
     other.refused(&format!("SET lock_timeout = '100ms'; {delete}"), "55P03").await;
@@ -501,7 +501,7 @@ async fn history_and_privileges_cover_multiple_rotations() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_a_year_of_assignments_loads_in_one_copy() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run(
         "INSERT INTO airplanes (registration) SELECT 'D-A' || n FROM generate_series(100, 179) n;
          INSERT INTO rotations (name) SELECT 'W' || n FROM generate_series(0, 1794) n;

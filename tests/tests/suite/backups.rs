@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::load::Told;
+use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{DEADLINE, Server, binary, make_sharded};
-use rotabase_tests::tool::{self, Printed};
-use rotabase_tests::walk::{Walked, walk};
+use rotabase_tests::tool::{self, ProgramOutput};
+use rotabase_tests::walk::{WalkthroughOutput, walk};
 use tempfile::TempDir;
 
 /// Queries that dump the whole schedule, including its events.
@@ -19,15 +19,15 @@ const EVERYTHING: &str = "SELECT * FROM airports ORDER BY code; SELECT * FROM ai
     SELECT * FROM schedule_violations ORDER BY kind, leg_id, other_leg_id; \
     SELECT * FROM events ORDER BY shard, position;";
 
-fn rotabase(arguments: &[&str]) -> Printed {
+fn rotabase(arguments: &[&str]) -> ProgramOutput {
     tool::run(Command::new(binary()).args(arguments), "")
 }
 
-fn back_up(server: &Server, to: &Path) -> Printed {
+fn back_up(server: &Server, to: &Path) -> ProgramOutput {
     rotabase(&["backup", "--from", &server.conninfo(), "--to", to.to_str().unwrap()])
 }
 
-fn restore(from: &Path, data: &Path, more: &[&str]) -> Printed {
+fn restore(from: &Path, data: &Path, more: &[&str]) -> ProgramOutput {
     let arguments = ["restore", "--from", from.to_str().unwrap(), "--data", data.to_str().unwrap()];
     rotabase(&[&arguments[..], more].concat())
 }
@@ -71,7 +71,7 @@ fn change(server: &Server, name: &str) {
 }
 
 fn walked(page: &str, section: &str) {
-    let Walked { printed, logs } = walk(page, section);
+    let WalkthroughOutput { printed, logs } = walk(page, section);
     assert!(printed.success, "{section}: {}\n{}\n{logs}", printed.out, printed.err);
 }
 
@@ -175,7 +175,7 @@ async fn continuous_backup_survives_being_killed_and_node_kills() {
     let world = World::new();
     let mut cluster = Cluster::start(3);
     let backup = world.path("backup");
-    let told = Arc::new(Told::default());
+    let told = Arc::new(WriteLog::default());
     let clients = vec![told.client(cluster.node(2)), told.client(cluster.node(3))];
     let ports = [1, 2, 3].map(|node| cluster.node(node).port.to_string()).join(",");
     let from = format!("host=127.0.0.1,127.0.0.1,127.0.0.1 port={ports} user=rotabase");

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use rotabase_tests::certificates;
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::load::Told;
+use rotabase_tests::load::WriteLog;
 use rotabase_tests::schedule;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
-use rotabase_tests::walk::{Walked, walk};
+use rotabase_tests::walk::{WalkthroughOutput, walk};
 
 /// Dumps the whole schedule, including its events.
 fn shown(server: &Server) -> String {
@@ -82,7 +82,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
     let mut cluster = Cluster::start(3);
-    let told = Arc::new(Told::default());
+    let told = Arc::new(WriteLog::default());
     for victim in 1..=3 {
         let survivors: Vec<usize> = (1..=3).filter(|node| *node != victim).collect();
         let clients: Vec<_> =
@@ -193,7 +193,8 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
 /// Runs the walkthrough in `docs/operations/clusters.md`.
 #[test]
 fn the_walk_through_works() {
-    let Walked { printed, logs } = walk("docs/operations/clusters.md", "Run three nodes");
+    let WalkthroughOutput { printed, logs } =
+        walk("docs/operations/clusters.md", "Run three nodes");
     assert!(printed.success, "{printed:?}\n{logs}");
     assert!(printed.out.contains("connected") && printed.out.contains("FRA"), "{printed:?}");
 }

@@ -9,7 +9,7 @@ use rotabase_tests::server::Server;
 
 use super::lock_conflicts::{PAUSE, attempt, session, state};
 use super::references::sixteen_shards;
-use super::transactions::{R1, R2, Talk, leg, two};
+use super::transactions::{R1, R2, TestClient, leg, two};
 
 const LEG_ROTATIONS: &str = "COPY leg_rotations FROM STDIN (FORMAT csv)";
 
@@ -24,7 +24,7 @@ fn line(rotation: &str, number: usize) -> String {
     format!("{rotation},LH,{number},,FRA,2026-03-0{}\n", 1 + number / 12)
 }
 
-async fn concurrent_loads_succeed(sessions: &[Talk]) {
+async fn concurrent_loads_succeed(sessions: &[TestClient]) {
     let first = &sessions[0];
     first.run(LEGS).await;
     let export = first.0.copy_out("COPY ssim TO STDOUT").await.unwrap();
@@ -37,7 +37,7 @@ async fn concurrent_loads_succeed(sessions: &[Talk]) {
         assert_eq!(first.one("SELECT count(*) FROM legs").await, "40");
 
         // Each session puts other legs into the same new rotation.
-        let assign = async |(number, talk): (usize, &Talk)| {
+        let assign = async |(number, talk): (usize, &TestClient)| {
             let mut input = String::new();
             for leg in (1..=40).filter(|leg| leg % sessions.len() == number) {
                 write!(input, "{}", line(["New 1", "new1"][number % 2], leg)).unwrap();
@@ -49,7 +49,7 @@ async fn concurrent_loads_succeed(sessions: &[Talk]) {
     }
     let id = first.one("SELECT id FROM legs WHERE flight_number = 1").await;
     let call = format!("CALL delay_leg('{id}', '1 hour')");
-    let delay = async |talk: &Talk| {
+    let delay = async |talk: &TestClient| {
         for _ in 0..5 {
             talk.run(&call).await;
         }
@@ -69,7 +69,7 @@ async fn concurrent_loads_and_delays_succeed_on_one_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_loads_and_delays_succeed_on_a_cluster() {
-    let cluster = Cluster::start_of_shards(3, 3);
+    let cluster = Cluster::start_with_shards(3, 3);
     concurrent_loads_succeed(&join_all([1, 2, 3].map(|it| session(cluster.node(it)))).await).await;
 }
 

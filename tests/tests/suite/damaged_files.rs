@@ -19,7 +19,7 @@ fn tables(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// Corrupts one byte per kilobyte in the first half of a file, which holds data blocks.
-fn damage(path: &Path) {
+fn corruption(path: &Path) {
     let mut bytes = std::fs::read(path).expect("a file");
     let half = bytes.len() / 2;
     bytes[..half].iter_mut().step_by(1024).for_each(|byte| *byte ^= 0x20);
@@ -52,7 +52,7 @@ fn corrupt_log_is_repaired_from_other_members() {
     let events = cluster.node(1).psql(EVENTS).expect_success();
     for _ in 0..2 {
         cluster.stop(3);
-        damage(&tables(&cluster.data(3).join("log"))[0]);
+        corruption(&tables(&cluster.data(3).join("log"))[0]);
         cluster.restart(3);
         eventually("the node returns the same data as the others", || {
             let told = cluster.node(3).psql(EVENTS);
@@ -70,7 +70,7 @@ fn corrupt_log_is_repaired_from_other_members() {
 
 #[test]
 fn corruption_found_while_serving_is_repaired() {
-    let mut cluster = Cluster::start_of_shards(3, 1);
+    let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.node(1).psql(&INSERT_MUCH.repeat(8)).expect_success();
     let events = cluster.node(1).psql(EVENTS).expect_success();
     cluster.stop(3);
@@ -101,7 +101,7 @@ fn corrupt_projections_are_rebuilt() {
         directories.filter_map(|it| tables(&it).into_iter().next()).collect();
     assert!(!damaged.is_empty());
     for path in &damaged {
-        damage(path);
+        corruption(path);
     }
     let server = Server::start_on(&data, &[]);
     eventually("the rows are there again", || {

@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::isolation::{End, Forbids, History, Operation, Transaction, Value};
+use rotabase_tests::isolation::{End, ForbiddenCycles, History, Operation, Transaction, Value};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
 use tokio_postgres::SimpleQueryMessage;
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 const LISTS: usize = 4;
 const SETS: usize = 4;
@@ -73,7 +73,7 @@ fn values(rows: &[String]) -> Vec<Value> {
 }
 
 /// Runs a query and parses the values in its result.
-async fn read(talk: &Talk, sql: &str) -> Result<Vec<Value>, tokio_postgres::Error> {
+async fn read(talk: &TestClient, sql: &str) -> Result<Vec<Value>, tokio_postgres::Error> {
     let messages = talk.0.simple_query(sql).await?;
     let rows = messages.iter().filter_map(|message| match message {
         SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap_or("").to_owned()),
@@ -93,7 +93,12 @@ fn end_of(error: &tokio_postgres::Error) -> End {
 }
 
 /// Runs a random transaction. The operations before a failure are recorded too.
-async fn transact(talk: &Talk, begin: &str, dice: &SplitMix, next: &AtomicU32) -> Transaction {
+async fn transact(
+    talk: &TestClient,
+    begin: &str,
+    dice: &SplitMix,
+    next: &AtomicU32,
+) -> Transaction {
     let mut operations = Vec::new();
     let ended = async {
         talk.0.batch_execute(begin).await?;
@@ -134,7 +139,7 @@ async fn transact(talk: &Talk, begin: &str, dice: &SplitMix, next: &AtomicU32) -
 }
 
 async fn history_of(servers: &[&Server], begin: &'static str) -> History {
-    let main = Talk::to(servers[0]).await;
+    let main = TestClient::to(servers[0]).await;
     let lists = (0..LISTS).map(|list| format!("('{}', '')", list_id(list)));
     let sets = (0..SETS).map(|set| format!("('{}', 'set {set}')", set_id(set)));
     let rows = lists.chain(sets).collect::<Vec<_>>().join(", ");
@@ -142,7 +147,7 @@ async fn history_of(servers: &[&Server], begin: &'static str) -> History {
     let (next, until) = (Arc::new(AtomicU32::new(1)), Instant::now() + LASTS_MAX);
     let mut sessions = Vec::new();
     for session in 0..SESSIONS {
-        let talk = Talk::to(servers[session % servers.len()]).await;
+        let talk = TestClient::to(servers[session % servers.len()]).await;
         talk.run("SET rotabase.consistency = 'strong'").await;
         let next = Arc::clone(&next);
         sessions.push(tokio::spawn(async move {
@@ -174,10 +179,10 @@ async fn history_of(servers: &[&Server], begin: &'static str) -> History {
     history
 }
 
-const LEVELS: [(&str, Forbids); 3] = [
-    ("BEGIN", Forbids::Rows),
-    ("BEGIN ISOLATION LEVEL REPEATABLE READ", Forbids::OneAntiDependency),
-    ("BEGIN ISOLATION LEVEL SERIALIZABLE", Forbids::All),
+const LEVELS: [(&str, ForbiddenCycles); 3] = [
+    ("BEGIN", ForbiddenCycles::Rows),
+    ("BEGIN ISOLATION LEVEL REPEATABLE READ", ForbiddenCycles::OneAntiDependency),
+    ("BEGIN ISOLATION LEVEL SERIALIZABLE", ForbiddenCycles::All),
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -35,7 +35,7 @@ fn spent(server: &Server) -> [f64; 4] {
 
 #[test]
 fn idle_shards_share_their_heartbeats() {
-    let cluster = Cluster::start_of_shards(3, 64);
+    let cluster = Cluster::start_with_shards(3, 64);
     let all = || {
         let mut sum = [0.0; 4];
         for node in 1..=3 {

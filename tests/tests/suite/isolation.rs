@@ -2,7 +2,7 @@
 
 use rotabase_tests::cluster::Cluster;
 
-use super::transactions::{R1, R2, Talk, leg, two};
+use super::transactions::{R1, R2, TestClient, leg, two};
 
 const SERIALIZABLE: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
 const REPEATABLE: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
@@ -31,7 +31,7 @@ fn looks(a: &str, b: &str) -> Vec<String> {
 }
 
 /// Attempts write skew: two sessions each see both rotations empty, and each fills one. The second commit must fail.
-async fn skew(one: &Talk, other: &Talk) {
+async fn skew(one: &TestClient, other: &TestClient) {
     for begin in ["BEGIN", REPEATABLE, SERIALIZABLE] {
         for (number, look) in looks(R1, R2).into_iter().enumerate() {
             for talk in [one, other] {
@@ -59,7 +59,8 @@ async fn empty_reads_prevent_write_skew() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn empty_reads_prevent_write_skew_across_nodes() {
     let cluster = Cluster::start(3);
-    let (one, other) = (Talk::to(cluster.node(1)).await, Talk::to(cluster.node(2)).await);
+    let (one, other) =
+        (TestClient::to(cluster.node(1)).await, TestClient::to(cluster.node(2)).await);
     for talk in [&one, &other] {
         talk.run("SET rotabase.consistency = 'strong'").await;
     }

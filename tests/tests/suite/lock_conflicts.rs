@@ -6,7 +6,7 @@ use futures::future::join_all;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 /// Long enough for a statement that does not wait to end.
 pub(super) const PAUSE: Duration = Duration::from_millis(400);
@@ -31,8 +31,8 @@ fn raise(code: &str, minutes: u32) -> String {
 }
 
 /// A session that reads the newest state and never hangs.
-pub(super) async fn session(server: &Server) -> Talk {
-    let talk = Talk::to(server).await;
+pub(super) async fn session(server: &Server) -> TestClient {
+    let talk = TestClient::to(server).await;
     talk.run("SET rotabase.consistency = 'strong'; SET statement_timeout = '25s'").await;
     talk
 }
@@ -46,7 +46,7 @@ pub(super) fn state<T>(result: Result<T, tokio_postgres::Error>) -> String {
 }
 
 /// Runs a text and returns its SQLSTATE.
-pub(super) async fn attempt(talk: &Talk, sql: &str) -> String {
+pub(super) async fn attempt(talk: &TestClient, sql: &str) -> String {
     state(talk.0.batch_execute(sql).await)
 }
 
@@ -59,7 +59,7 @@ fn leader(cluster: &Cluster, asked: usize) -> usize {
 }
 
 /// Each session locks one airport, writes the next one and commits. Exactly one of them has to get 40P01.
-async fn commit_in_a_cycle(sessions: &[Talk]) {
+async fn commit_in_a_cycle(sessions: &[TestClient]) {
     for (talk, code) in sessions.iter().zip(CODES) {
         talk.run_all(&["BEGIN", &lock(code)]).await;
     }
@@ -74,7 +74,7 @@ async fn commit_in_a_cycle(sessions: &[Talk]) {
 }
 
 /// One side of the cycle waits in COMMIT and the other one in `FOR UPDATE`. The victim sends no ROLLBACK.
-async fn commit_against_a_lock(one: &Talk, other: &Talk) {
+async fn commit_against_a_lock(one: &TestClient, other: &TestClient) {
     one.run_all(&["BEGIN", &lock("FRA")]).await;
     other.run_all(&["BEGIN", &lock("MUC")]).await;
     one.run(&raise("MUC", 1)).await;
@@ -103,7 +103,7 @@ async fn deadlocks_at_commit_are_detected_on_one_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deadlocks_at_commit_are_detected_across_nodes() {
-    let cluster = Cluster::start_of_shards(3, 3);
+    let cluster = Cluster::start_with_shards(3, 3);
     deadlocks_are_detected([1, 2, 3].map(|node| cluster.node(node))).await;
 }
 
@@ -118,7 +118,7 @@ async fn lock_timeout_ends_a_commit_that_waits_for_a_row() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiters_keep_waiting_during_a_leader_transfer() {
-    let cluster = Cluster::start_of_shards(3, 1);
+    let cluster = Cluster::start_with_shards(3, 1);
     let sessions = join_all([1, 2, 3].map(|node| session(cluster.node(node)))).await;
     let (holder, locker, writer) = (&sessions[0], &sessions[1], &sessions[2]);
     holder.run_all(&[AIRPORTS, "BEGIN", &lock("FRA")]).await;
@@ -142,7 +142,7 @@ async fn waiters_keep_waiting_during_a_leader_transfer() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transaction_that_has_lost_its_lock_cannot_overwrite_an_update() {
-    let cluster = Cluster::start_of_shards(3, 1);
+    let cluster = Cluster::start_with_shards(3, 1);
     let first = leader(&cluster, 1);
     let (second, third) = (first % 3 + 1, (first + 1) % 3 + 1);
     let (holder, writer) =

@@ -5,10 +5,10 @@ use futures::future::join_all;
 use rotabase_tests::server::Server;
 
 use super::lock_conflicts::session;
-use super::transactions::{Talk, two};
+use super::transactions::{TestClient, two};
 
 /// The airports and airplanes that no other transaction has locked.
-async fn unlocked(talk: &Talk) -> String {
+async fn unlocked(talk: &TestClient) -> String {
     let mut keys = talk.rows("SELECT code FROM airports ORDER BY 1 FOR UPDATE SKIP LOCKED").await;
     keys.extend(talk.rows("SELECT registration FROM airplanes FOR UPDATE SKIP LOCKED").await);
     keys.join(" ")
@@ -83,7 +83,7 @@ async fn a_queue_in_one_statement_gives_each_job_to_one_worker() {
     let claim = "UPDATE airplanes SET aircraft_type = $1 WHERE registration = (
         SELECT registration FROM airplanes WHERE aircraft_type IS DISTINCT FROM $1
         ORDER BY registration LIMIT 1 FOR UPDATE SKIP LOCKED)";
-    let work = async |talk: &Talk| {
+    let work = async |talk: &TestClient| {
         let mut claimed = 0;
         while talk.0.execute(claim, &[&"320"]).await.unwrap() == 1 {
             claimed += 1;

@@ -3,9 +3,9 @@
 use std::process::Command;
 
 use rotabase_tests::server::Server;
-use rotabase_tests::tool::{self, Printed};
+use rotabase_tests::tool::{self, ProgramOutput};
 
-fn as_user(server: &Server, user: &str, more: &str, script: &str) -> Printed {
+fn as_user(server: &Server, user: &str, more: &str, script: &str) -> ProgramOutput {
     let conninfo = server.conninfo().replace("user=rotabase", &format!("user={user}"));
     let mut psql = Command::new("psql");
     psql.args(["-XAt", "-v", "ON_ERROR_STOP=1"]).arg(format!("{conninfo} {more}"));

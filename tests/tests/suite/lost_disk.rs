@@ -45,7 +45,7 @@ fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     assert!(refused.contains(&command), "{refused}");
     cluster.command(1, &["remove", "3"]).expect_success();
     let replacing = Server::start_on(&data, &arguments);
-    cluster.take_in(3, replacing);
+    cluster.adopt(3, replacing);
     cluster.wait_for_voters(&[1, 2, 4]);
     let codes = "SELECT code FROM airports;";
     assert_eq!(cluster.node(3).psql(codes).expect_success(), "FRA\n");
@@ -57,7 +57,7 @@ fn a_member_is_started_again_with_the_arguments_it_has_joined_with() {
     cluster.kill(1);
     let (data, peer, seed) = (cluster.data(1), cluster.peer(1).to_owned(), cluster.peer(2));
     let again = Server::start_on(&data, &["--peer", &peer, "--join", seed]);
-    cluster.take_in(1, again);
+    cluster.adopt(1, again);
     cluster.node(1).psql("INSERT INTO airports (code) VALUES ('FRA');").expect_success();
     let codes = "SELECT code FROM airports;";
     assert_eq!(cluster.node(3).psql(codes).expect_success(), "FRA\n");

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use rotabase_tests::cluster::free_port;
 use rotabase_tests::server::{DEADLINE, Server, binary};
-use rotabase_tests::tool::{self, Printed};
+use rotabase_tests::tool::{self, ProgramOutput};
 
 /// A running S3 mock server, which is killed when dropped.
 struct Storage {
@@ -53,7 +53,7 @@ impl Storage {
         storage
     }
 
-    fn rotabase(&self, arguments: &[&str]) -> Printed {
+    fn rotabase(&self, arguments: &[&str]) -> ProgramOutput {
         let mut program = Command::new(binary());
         program
             .args(arguments)

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::load::connect;
-use rotabase_tests::net::{Net, psql_at_home};
+use rotabase_tests::net::{Net, psql_on_host};
 use rotabase_tests::register::{History, INITIAL, Span, Value, check_session};
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use tempfile::TempDir;
@@ -41,7 +41,7 @@ impl Lab {
             if node == 1 {
                 // Remote clients need a password.
                 let script = format!("ALTER ROLE rotabase PASSWORD '{PASSWORD}';");
-                psql_at_home(&lab.net, 1, PORT, &script);
+                psql_on_host(&lab.net, 1, PORT, &script);
             }
         }
         lab.wait_for_voters();

@@ -6,7 +6,7 @@ use rotabase_tests::server::{self, Server};
 use tokio::runtime::Runtime;
 use tokio_postgres::{Client, Statement};
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 const ADD_LEG: &str = "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
     arrival_airport, departure_time, arrival_time) \
@@ -46,7 +46,7 @@ async fn run(client: &Client, add: &Statement, rotations: &[String], run: &Run) 
 }
 
 /// Creates two rotations and returns their ids, plus a third id that does not exist.
-async fn rotations(talk: &Talk, kind: u8) -> Vec<String> {
+async fn rotations(talk: &TestClient, kind: u8) -> Vec<String> {
     let ids: Vec<String> =
         (0..3).map(|number| format!("{kind:08x}-0000-4000-8000-{number:012x}")).collect();
     for id in &ids[..2] {
@@ -55,13 +55,13 @@ async fn rotations(talk: &Talk, kind: u8) -> Vec<String> {
     ids
 }
 
-async fn legs(talk: &Talk, rotation: &str) -> Vec<String> {
+async fn legs(talk: &TestClient, rotation: &str) -> Vec<String> {
     let legs = "SELECT flight_number, departure_time FROM legs WHERE rotation_id";
     talk.rows(&format!("{legs} = '{rotation}' ORDER BY departure_time")).await
 }
 
 /// Returns the departure times of a rotation's legs in the order of their events.
-async fn history(talk: &Talk, rotation: &str) -> Vec<String> {
+async fn history(talk: &TestClient, rotation: &str) -> Vec<String> {
     talk.rows(&format!(
         "SELECT l.departure_time FROM legs l JOIN leg_history h ON h.leg_id = l.id \
          WHERE l.rotation_id = '{rotation}' ORDER BY h.version"
@@ -77,7 +77,7 @@ async fn pipelined_statements_match_sequential_execution() {
 }
 
 async fn end_as_if_they_had_waited(server: &Server) {
-    let talk = Talk::to(server).await;
+    let talk = TestClient::to(server).await;
     let add = talk.0.prepare(ADD_LEG).await.unwrap();
     let (together, alone) = (rotations(&talk, 1).await, rotations(&talk, 2).await);
     let runs = runs();
@@ -101,7 +101,7 @@ async fn end_as_if_they_had_waited(server: &Server) {
 #[tokio::test]
 async fn pipelined_read_sees_earlier_writes() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let rotations = rotations(&talk, 1).await;
     let add = talk.0.prepare(ADD_LEG).await.unwrap();
     let count = talk.0.prepare("SELECT count(*) FROM legs").await.unwrap();
@@ -126,7 +126,7 @@ fn kill_leaves_a_prefix_of_pipelined_statements() {
     let data = directory.path().join("data");
     server::make_sharded(&data);
     let mut server = Server::start_on(&data, &[]);
-    let rotations = runtime.block_on(async { rotations(&Talk::to(&server).await, 1).await });
+    let rotations = runtime.block_on(async { rotations(&TestClient::to(&server).await, 1).await });
     let mut stored = 0;
     for round in 0..4 {
         let kill_after = 100 + 37 * round;

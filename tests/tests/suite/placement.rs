@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::load::Told;
+use rotabase_tests::load::WriteLog;
 
 /// Returns the number of shards that each node votes in, according to node `asked`.
 fn votes(cluster: &Cluster, asked: usize) -> String {
@@ -18,7 +18,7 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
     assert_eq!(votes(&cluster, 1), "1:16 2:16 3:16");
     let refused = cluster.command(2, &["drain", "3"]);
     assert!(!refused.success && refused.err.contains("too few nodes"), "{refused:?}");
-    let told = Arc::new(Told::default());
+    let told = Arc::new(WriteLog::default());
     let clients = (1..=3).flat_map(|node| [node, node]).map(|node| told.client(cluster.node(node)));
     let clients: Vec<_> = clients.collect();
     told.wait_for_more(100).await;

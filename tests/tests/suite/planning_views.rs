@@ -2,7 +2,7 @@
 
 use rotabase_tests::server::Server;
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 /// An airplane with two rotations, an airplane with none, an open leg, and a leg operated by another carrier.
 const SCHEDULE: &str = "
@@ -20,7 +20,7 @@ const SCHEDULE: &str = "
 const VIEWS: [&str; 5] =
     ["airplane_legs", "open_legs", "block_hours", "ground_times", "type_mismatches"];
 
-async fn columns(talk: &Talk, relation: &str) -> String {
+async fn columns(talk: &TestClient, relation: &str) -> String {
     talk.rows(&format!(
         "SELECT column_name || ' ' || udt_name FROM information_schema.columns
          WHERE table_name = '{relation}' ORDER BY ordinal_position"
@@ -32,7 +32,7 @@ async fn columns(talk: &Talk, relation: &str) -> String {
 #[tokio::test]
 async fn planning_views_have_the_expected_columns() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let legs = columns(&talk, "legs").await;
     for (view, expected) in [
         ("open_legs", legs.clone()),
@@ -57,7 +57,7 @@ async fn planning_views_have_the_expected_columns() {
 #[tokio::test]
 async fn rotations_with_the_same_first_departure_are_ordered_by_id() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run(
         "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZA', '5 hours')",
     )
@@ -87,7 +87,7 @@ async fn rotations_with_the_same_first_departure_are_ordered_by_id() {
 async fn planning_views_span_all_rotations_of_an_airplane() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let legs = "SELECT registration, flight_number, local_departure, local_arrival, ground_time_before FROM airplane_legs ORDER BY departure_time";
     let expected = [
         "D-AIZA|1|2026-11-02 09:00:00|2026-11-02 12:00:00|",
@@ -121,7 +121,7 @@ async fn planning_views_span_all_rotations_of_an_airplane() {
 async fn planning_views_support_time_travel() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let then = talk.one("SELECT clock_timestamp()").await;
     talk.run("DELETE FROM legs").await;
     for (view, rows) in VIEWS.into_iter().zip(["3", "1", "2", "2", "1"]) {
@@ -135,7 +135,7 @@ async fn planning_views_support_time_travel() {
 async fn select_on_legs_grants_access_to_planning_views() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run("CREATE ROLE planner; CREATE ROLE guest; GRANT SELECT ON legs TO planner").await;
     talk.run("SET ROLE planner").await;
     for view in VIEWS {
@@ -156,7 +156,7 @@ async fn select_on_legs_grants_access_to_planning_views() {
 async fn user_view_shadows_a_planning_view() {
     let server = Server::start();
     server.psql(SCHEDULE).expect_success();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run("CREATE VIEW open_legs AS SELECT 'mine' AS whose").await;
     talk.run("CREATE VIEW airplane_legs AS SELECT 7 AS seven").await;
     talk.run("CREATE VIEW used AS SELECT whose FROM open_legs").await;
@@ -183,7 +183,7 @@ async fn filters_on_planning_views_use_indexes() {
                 timestamptz '2026-11-01 08:00Z' + d * interval '1 day', timestamptz '2026-11-01 10:00Z' + d * interval '1 day', '744'
          FROM generate_series(1, 200) r, generate_series(1, 100) d;",
     ).expect_success();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     // Wait until the rows are visible, because the planner uses their count.
     assert_eq!(talk.one("SELECT count(*) FROM legs").await, "20000");
     let rotation = "rotation_id = '00000000-0000-4000-8000-000000000007'";

@@ -98,9 +98,9 @@ const CONVERSATIONS: &[&[&str]] = &[
     ],
 ];
 
-struct Talk(TcpStream);
+struct TestClient(TcpStream);
 
-impl Talk {
+impl TestClient {
     fn connect(port: u16) -> Self {
         let mut talk = Self(TcpStream::connect(("127.0.0.1", port)).unwrap());
         let mut startup = BytesMut::new();
@@ -170,7 +170,8 @@ fn put(message: &str, out: &mut BytesMut) {
 fn portals_and_cursors_share_one_namespace() {
     let (server, postgres) = (Server::start(), Postgres::start());
     postgres.psql(include_str!("../../slt/postgres/schema.sql")).expect_success();
-    let (mut ours, mut theirs) = (Talk::connect(server.port), Talk::connect(postgres.port));
+    let (mut ours, mut theirs) =
+        (TestClient::connect(server.port), TestClient::connect(postgres.port));
     for messages in CONVERSATIONS {
         assert_eq!(ours.say(messages), theirs.say(messages), "{messages:?}");
     }

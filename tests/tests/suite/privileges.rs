@@ -4,7 +4,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 /// The parts of Rotabase's schema that the scripts use.
 const POSTGRES_SCHEMA: &str = "
@@ -187,7 +187,7 @@ async fn a_locking_clause_needs_update_from_the_role_that_wrote_it() {
 #[tokio::test]
 async fn an_insert_returns_its_own_rows_without_select() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run(SETUP).await;
     talk.run("GRANT INSERT ON airports TO anna; SET ROLE anna").await;
     let insert =
@@ -212,7 +212,7 @@ async fn createrole_does_not_lead_to_a_superuser_or_to_the_log() {
 #[tokio::test]
 async fn procedure_arguments_and_past_reads_are_checked() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run(SETUP).await;
     talk.run("CREATE VIEW hubs AS SELECT code FROM airports WHERE code = 'FRA'").await;
     talk.run("GRANT SELECT ON hubs TO anna; SET ROLE anna").await;
@@ -237,7 +237,7 @@ async fn procedure_arguments_and_past_reads_are_checked() {
 #[tokio::test]
 async fn pipelined_inserts_run_as_the_role_that_set_config_has_set() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run(SETUP).await;
     let insert = talk.0.prepare("INSERT INTO rotations (name) VALUES ($1)").await.unwrap();
     talk.run("SELECT set_config('role', 'anna', false)").await;
@@ -266,7 +266,7 @@ async fn a_view_of_an_earlier_release_keeps_its_readers() {
     std::fs::write(&file, catalog.to_string()).unwrap();
 
     let server = Server::start_on(&data, &[]);
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     assert_eq!(talk.one("SET ROLE ben; SELECT * FROM hubs").await, "FRA");
     talk.refused("SET ROLE anna; SELECT * FROM hubs", "42501").await;
     talk.run("RESET ROLE; GRANT SELECT ON hubs TO anna").await;

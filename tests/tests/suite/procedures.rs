@@ -4,7 +4,7 @@ use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, postgres_program};
 use tokio_postgres::types::Type;
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 const NOBODYS: &str = "00000000-0000-4000-8000-00000000dead";
 
@@ -30,7 +30,7 @@ fn tools_show_procedures() {
 #[tokio::test]
 async fn procedures_are_called_by_both_protocols() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.refused(&format!("CALL undo('{NOBODYS}')"), "P0002").await;
     let call = talk.0.prepare("CALL undo($1, $2)").await.expect("parameters get their types");
     assert_eq!(call.params(), [Type::UUID, Type::UUID]);
@@ -46,7 +46,7 @@ async fn procedures_are_called_by_both_protocols() {
 #[tokio::test]
 async fn procedures_fail_in_read_only_transactions() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let call = format!("CALL undo('{NOBODYS}')");
     talk.run("BEGIN READ ONLY").await;
     talk.refused(&call, "25006").await;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
-use rotabase_tests::tool::Printed;
+use rotabase_tests::tool::ProgramOutput;
 
 const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
 
@@ -13,7 +13,7 @@ const SCHEMA: &str = include_str!("../../slt/postgres/schema.sql");
 const SETTINGS: &str = "SET timezone = 'UTC';\n\\set ON_ERROR_STOP off\n\\set VERBOSITY verbose\n\\pset tuples_only off\n";
 
 /// Returns the output and error lines, without PostgreSQL's source locations and Rotabase's hints that list relations.
-fn said(printed: &Printed) -> (Vec<&str>, Vec<&str>) {
+fn said(printed: &ProgramOutput) -> (Vec<&str>, Vec<&str>) {
     let is_both = |line: &&str| {
         !line.starts_with("LOCATION:") && !line.starts_with("HINT:  Available relations ")
     };

@@ -4,7 +4,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
 use super::privileges::connect;
-use super::transactions::{R1, Talk, leg, two};
+use super::transactions::{R1, TestClient, leg, two};
 
 /// Queries for the session of role `anna`. They return only values that are equal on both servers.
 const ACTIVITY: [&str; 5] = [
@@ -21,13 +21,13 @@ const ACTIVITY: [&str; 5] = [
 
 /// The results of [`ACTIVITY`] for an unrelated role, a member of `anna` and a superuser.
 async fn activity(conninfo: &str) -> Vec<Vec<String>> {
-    let talk = Talk(connect(conninfo).await);
+    let talk = TestClient(connect(conninfo).await);
     talk.run(
         "CREATE ROLE anna LOGIN; CREATE ROLE guest; CREATE ROLE deputy IN ROLE anna;
          CREATE VIEW activity AS SELECT usename, query FROM pg_stat_activity; GRANT SELECT ON activity TO PUBLIC",
     )
     .await;
-    let anna = Talk(connect(&conninfo.replace("user=rotabase", "user=anna")).await);
+    let anna = TestClient(connect(&conninfo.replace("user=rotabase", "user=anna")).await);
     anna.run("SELECT 'private'").await;
     while talk
         .one("SELECT wait_event FROM pg_stat_activity WHERE usename = 'anna'")
@@ -53,7 +53,7 @@ async fn the_activity_of_other_roles_is_hidden_as_in_postgresql() {
     assert_eq!(results, activity(&postgres.conninfo()).await);
     assert_eq!(results[1], ["|<insufficient privilege>"]);
 
-    let (owner, guest) = (Talk::to(&server).await, Talk::to(&server).await);
+    let (owner, guest) = (TestClient::to(&server).await, TestClient::to(&server).await);
     let pid = owner.one("SELECT pg_backend_pid()").await;
     let _copy = owner.0.copy_in::<_, bytes::Bytes>("COPY airports FROM STDIN").await.unwrap();
     guest.run("SET ROLE guest").await;
@@ -68,7 +68,7 @@ async fn the_activity_of_other_roles_is_hidden_as_in_postgresql() {
 async fn passwords_appear_in_no_view_and_no_log_line() {
     let defaults = "session_defaults={ log_statement = \"all\", log_min_duration_statement = 0 }";
     let server = Server::start_with(&["--set", defaults, "--log-level", "info,rotabase=debug"]);
-    let (one, other) = (Talk::to(&server).await, Talk::to(&server).await);
+    let (one, other) = (TestClient::to(&server).await, TestClient::to(&server).await);
     one.run("CREATE ROLE anna PASSWORD 'swordfish'").await;
     for view in ["pg_stat_activity", "rotabase.sessions"] {
         let query = format!("SELECT query FROM {view} WHERE query LIKE 'CREATE%'");

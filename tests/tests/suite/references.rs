@@ -8,7 +8,7 @@ use rotabase_tests::tool;
 use tempfile::TempDir;
 
 use super::lock_conflicts::{PAUSE, attempt, session, state};
-use super::transactions::{R1, Talk};
+use super::transactions::{R1, TestClient};
 
 const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
@@ -64,7 +64,7 @@ struct Schedule {
 }
 
 impl Schedule {
-    async fn reset(talk: &Talk) -> Self {
+    async fn reset(talk: &TestClient) -> Self {
         let leg = |rotation: &str, number: u32| {
             format!(
                 "INSERT INTO legs (rotation_id, {LEG_COLUMNS}) VALUES ({rotation}, 'LH', {number}, '2026-03-01', 'FRA',
@@ -85,7 +85,7 @@ impl Schedule {
     }
 
     /// Runs one of [`WRITERS`] or [`DELETERS`], and returns its SQLSTATE.
-    async fn run(&self, talk: &Talk, template: &str) -> String {
+    async fn run(&self, talk: &TestClient, template: &str) -> String {
         let text = template.replace("{R}", R1).replace("{CREATED}", &self.created);
         let text = text.replace("{UNASSIGNED}", &self.unassigned);
         match text.split_once('\n') {
@@ -96,7 +96,7 @@ impl Schedule {
 }
 
 /// Runs two statements in overlapping transactions, and commits them in this order.
-async fn overlap([one, other]: [&Talk; 2], statements: [&str; 2], level: &str) {
+async fn overlap([one, other]: [&TestClient; 2], statements: [&str; 2], level: &str) {
     let case = format!("{level}: {statements:?}");
     let schedule = Schedule::reset(one).await;
     for (talk, statement) in [one, other].into_iter().zip(statements) {
@@ -158,7 +158,7 @@ async fn references_hold_on_sixteen_shards() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn references_hold_on_a_cluster() {
-    let cluster = Cluster::start_of_shards(3, 3);
+    let cluster = Cluster::start_with_shards(3, 3);
     let servers = [cluster.node(1), cluster.node(2)];
     let writers = [WRITERS[0], WRITERS[1], WRITERS[10]];
     single_statements_keep_references(servers, &writers).await;

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::{Server, binary, make_sharded};
-use rotabase_tests::tool::{self, Printed};
+use rotabase_tests::tool::{self, ProgramOutput};
 
 /// Each restart flushes one file per column family. The projections are compacted at 16 files, the others at 4.
 const RESTARTS_MAX: usize = 60;
@@ -30,7 +30,7 @@ fn retry(server: &Server, script: &str) -> String {
     })
 }
 
-fn offline(command: &str, data: &Path) -> Printed {
+fn offline(command: &str, data: &Path) -> ProgramOutput {
     tool::run(Command::new(binary()).args([command, "--data"]).arg(data), "")
 }
 
@@ -146,7 +146,7 @@ fn a_single_node_keeps_writing_after_a_compaction_finds_its_log_corrupt() {
 
 #[test]
 fn a_member_repairs_its_log_after_a_compaction_finds_it_corrupt() {
-    let mut cluster = Cluster::start_of_shards(3, 4);
+    let mut cluster = Cluster::start_with_shards(3, 4);
     retry(cluster.node(1), &insert("loaded", 500).repeat(16));
     retry(cluster.node(3), LOADED);
     cluster.stop(3);
@@ -170,7 +170,7 @@ fn a_member_repairs_its_log_after_a_compaction_finds_it_corrupt() {
 
 #[test]
 fn a_member_stays_live_for_its_supervisor_during_a_repair() {
-    let mut cluster = Cluster::start_of_shards(3, 1);
+    let mut cluster = Cluster::start_with_shards(3, 1);
     retry(cluster.node(1), &insert("loaded", 1000).repeat(16));
     retry(cluster.node(3), LOADED);
     let data = cluster.data(3);
@@ -203,7 +203,7 @@ fn a_member_stays_live_for_its_supervisor_during_a_repair() {
 
 #[test]
 fn a_member_whose_log_cannot_catch_up_is_not_ready() {
-    let mut cluster = Cluster::start_of_shards(3, 1);
+    let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.stop(3);
     retry(cluster.node(1), &insert("missed", 10));
     let arguments = ["--peer", cluster.peer(3), "--set", "disk_reserve=4611686018427387904"];
@@ -213,7 +213,7 @@ fn a_member_whose_log_cannot_catch_up_is_not_ready() {
 
 #[test]
 fn verify_accepts_a_member_whose_projections_are_ahead_of_its_log() {
-    let mut cluster = Cluster::start_of_shards(3, 1);
+    let mut cluster = Cluster::start_with_shards(3, 1);
     let (log, earlier) = (cluster.data(3).join("log"), cluster.data(3).with_file_name("earlier"));
     cluster.stop(3);
     tool::run(Command::new("cp").arg("-r").arg(&log).arg(&earlier), "").expect_success();

@@ -31,7 +31,7 @@ fn reports_rollback(server: &Server) -> bool {
 
 #[test]
 fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
-    let mut cluster = Cluster::start_of_shards(3, 4);
+    let mut cluster = Cluster::start_with_shards(3, 4);
     let (data, snapshot) = (cluster.data(3), cluster.data(3).with_extension("snapshot"));
     cluster.stop(3);
     tool::run(Command::new("cp").arg("-a").arg(&data).arg(&snapshot), "").expect_success();

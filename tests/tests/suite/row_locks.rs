@@ -7,7 +7,7 @@ use rotabase_tests::cluster::Cluster;
 use rotabase_tests::server::Server;
 use tokio_postgres::Client;
 
-use super::transactions::{R1, R2, Talk, leg, two};
+use super::transactions::{R1, R2, TestClient, leg, two};
 
 /// The time that a lock is held to show that a statement waits.
 const A_WHILE: Duration = Duration::from_millis(300);
@@ -15,7 +15,7 @@ const A_WHILE: Duration = Duration::from_millis(300);
 const RAISE: &str = "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'";
 
 /// Asserts that `sql` on `other` blocks until `one` ends its transaction with `end`.
-async fn waits_for(one: &Talk, end: &str, other: &Talk, sql: &str) {
+async fn waits_for(one: &TestClient, end: &str, other: &TestClient, sql: &str) {
     let began = Instant::now();
     let (waited, ()) = tokio::join!(
         async {
@@ -69,7 +69,7 @@ async fn nowait_skip_locked_and_lock_timeout_avoid_waiting() {
     }
     // Disconnecting releases a client's locks.
     drop(one);
-    let third = Talk::to(&server).await;
+    let third = TestClient::to(&server).await;
     third.run("SET statement_timeout = '10s'").await;
     third.run(RAISE).await;
 }
@@ -80,7 +80,7 @@ async fn deadlock_aborts_exactly_one_transaction() {
     let lock = |code: &str| format!("SELECT * FROM airports WHERE code = '{code}' FOR UPDATE");
     one.run_all(&["BEGIN", &lock("FRA")]).await;
     other.run_all(&["BEGIN", &lock("MUC")]).await;
-    let second = async |talk: &Talk, code: &str| {
+    let second = async |talk: &TestClient, code: &str| {
         let locked = talk.0.batch_execute(&lock(code)).await;
         talk.run("ROLLBACK").await;
         locked.err().map(|error| error.code().map(|code| code.code().to_owned()))

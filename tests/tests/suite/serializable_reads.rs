@@ -3,7 +3,7 @@
 use futures::TryStreamExt as _;
 
 use super::lock_conflicts::attempt;
-use super::transactions::{R1, R2, Talk, leg, two};
+use super::transactions::{R1, R2, TestClient, leg, two};
 
 const BEGIN: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
 
@@ -38,7 +38,7 @@ async fn every_relation_and_function_over_the_schedule_counts_as_read() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_guard_on_changes_conflicts_only_with_changes_that_it_selects() {
     let (_server, one, other) = two().await;
-    let guarded = async |talk: &Talk, key: &str, name: &str| {
+    let guarded = async |talk: &TestClient, key: &str, name: &str| {
         let insert = format!(
             "INSERT INTO rotations (name) SELECT '{name}'
              WHERE NOT EXISTS (SELECT FROM changes WHERE correlation_id = '{key}')"

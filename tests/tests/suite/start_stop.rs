@@ -6,11 +6,11 @@ use std::path::Path;
 use std::process::Command;
 
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
-use rotabase_tests::tool::{self, Printed};
-use rotabase_tests::walk::{Walked, walk};
+use rotabase_tests::tool::{self, ProgramOutput};
+use rotabase_tests::walk::{WalkthroughOutput, walk};
 use rotabase_tests::{certificates, cluster::eventually};
 
-fn psql(conninfo: &str, script: &str) -> Printed {
+fn psql(conninfo: &str, script: &str) -> ProgramOutput {
     tool::run(Command::new("psql").args(["-XAt", conninfo]), script)
 }
 
@@ -216,7 +216,8 @@ async fn reloaded_defaults_apply_to_open_sessions() {
 /// Runs the walkthrough in `docs/operations/security.md`.
 #[test]
 fn security_walkthrough_works() {
-    let Walked { printed, logs } = walk("docs/operations/security.md", "Secure a server");
+    let WalkthroughOutput { printed, logs } =
+        walk("docs/operations/security.md", "Secure a server");
     assert!(printed.success, "{printed:?}\n{logs}");
     let looked = printed.out.trim_end().ends_with("count \n-------\n     0\n(1 row)");
     assert!(looked && logs.contains("opened the database"), "{printed:?}\n{logs}");

@@ -10,9 +10,9 @@ use tokio_postgres::error::DbError;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 /// A test client that uses the simple query protocol and returns results as text.
-pub(super) struct Talk(pub(super) Client);
+pub(super) struct TestClient(pub(super) Client);
 
-impl Talk {
+impl TestClient {
     pub(super) async fn to(server: &Server) -> Self {
         Self(server.connect().await)
     }
@@ -89,9 +89,9 @@ pub(super) fn leg(
 }
 
 /// Starts a sharded server with two airports, two rotations, an airplane and a leg, and connects two clients.
-pub(super) async fn two() -> (Server, Talk, Talk) {
+pub(super) async fn two() -> (Server, TestClient, TestClient) {
     let server = Server::start_sharded();
-    let (one, other) = (Talk::to(&server).await, Talk::to(&server).await);
+    let (one, other) = (TestClient::to(&server).await, TestClient::to(&server).await);
     one.run_all(&[
         "INSERT INTO airports (code) VALUES ('FRA'), ('MUC')",
         &format!("INSERT INTO rotations (id, name) VALUES ('{R1}', 'R1'), ('{R2}', 'R2')"),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_tests::server::Server;
 
-use super::transactions::{Talk, leg};
+use super::transactions::{TestClient, leg};
 
 const CLIENTS: u64 = 6;
 const ROUNDS: u64 = 40;
@@ -46,14 +46,14 @@ fn rotation(number: u64) -> String {
 
 /// An open transaction.
 struct Transaction<'a> {
-    talk: &'a Talk,
+    talk: &'a TestClient,
     touches: Touches,
     /// Whether two reads of one airport returned different versions. If so, it must not commit a write.
     torn: bool,
 }
 
 /// Runs a query and returns its rows or the SQLSTATE.
-async fn rows(talk: &Talk, sql: &str) -> Result<Vec<Vec<String>>, String> {
+async fn rows(talk: &TestClient, sql: &str) -> Result<Vec<Vec<String>>, String> {
     match talk.0.simple_query(sql).await {
         Ok(messages) => Ok(messages
             .into_iter()
@@ -177,7 +177,7 @@ impl Transaction<'_> {
 }
 
 /// Runs one client's transactions and returns the accesses of those that committed a write.
-async fn client(talk: Talk, own: u64) -> Vec<Touches> {
+async fn client(talk: TestClient, own: u64) -> Vec<Touches> {
     let mut random = Random(own * 7919 + 17);
     let mut committed = Vec::new();
     for round in 0..ROUNDS {
@@ -276,7 +276,7 @@ fn check(committed: &[Touches], first: &BTreeMap<String, i64>, last: &BTreeMap<S
     assert!(cycle.is_empty(), "no order explains these: {shown:#?}");
 }
 
-async fn versions(talk: &Talk) -> BTreeMap<String, i64> {
+async fn versions(talk: &TestClient) -> BTreeMap<String, i64> {
     let rows = rows(talk, "SELECT code, version FROM airports").await.unwrap();
     rows.into_iter().map(|row| (row[0].clone(), row[1].parse().unwrap())).collect()
 }
@@ -284,7 +284,7 @@ async fn versions(talk: &Talk) -> BTreeMap<String, i64> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn committed_transactions_are_serializable() {
     let server = Server::start_sharded();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run("SET rotabase.consistency = 'strong'").await;
     for code in AIRPORTS {
         talk.run(&format!("INSERT INTO airports (code) VALUES ('{code}')")).await;
@@ -299,7 +299,7 @@ async fn committed_transactions_are_serializable() {
     let first = versions(&talk).await;
     let mut clients = Vec::new();
     for own in 0..CLIENTS {
-        clients.push(tokio::spawn(client(Talk::to(&server).await, own)));
+        clients.push(tokio::spawn(client(TestClient::to(&server).await, own)));
     }
     let mut committed = Vec::new();
     for client in clients {

@@ -4,15 +4,15 @@ use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
 
-use super::transactions::{R1, R2, Talk, leg, two};
+use super::transactions::{R1, R2, TestClient, leg, two};
 
 /// Returns the id of the most recent change.
-async fn last(talk: &Talk) -> String {
+async fn last(talk: &TestClient) -> String {
     talk.one("SELECT id FROM changes ORDER BY changed_at DESC, id DESC LIMIT 1").await
 }
 
 /// Runs a statement and returns the id of its change.
-async fn change(talk: &Talk, sql: &str) -> String {
+async fn change(talk: &TestClient, sql: &str) -> String {
     talk.run(sql).await;
     last(talk).await
 }
@@ -23,7 +23,7 @@ fn undo(ids: &[&str]) -> String {
 }
 
 /// Dumps the schedule without versions and revisions.
-async fn shown(talk: &Talk) -> Vec<String> {
+async fn shown(talk: &TestClient) -> Vec<String> {
     let mut all = Vec::new();
     for query in [
         "SELECT code, minimum_ground_time FROM airports ORDER BY 1",
@@ -201,7 +201,7 @@ async fn an_undo_needs_the_rights_of_its_statements() {
         "GRANT SELECT, INSERT, DELETE ON legs TO planner",
     ])
     .await;
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run("SET ROLE planner").await;
     talk.refused(&undo(&[&id]), "42501").await;
     one.run("GRANT UPDATE ON legs TO planner").await;
@@ -228,7 +228,7 @@ fn load(server: &Server, departure: u32, (from, to): (&str, &str)) {
 #[tokio::test]
 async fn undoing_a_load_restores_the_earlier_filings() {
     let server = Server::start();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     talk.run("SET rotabase.consistency = 'strong'").await;
     load(&server, 600, ("02NOV26", "08NOV26"));
     let before = shown(&talk).await;
@@ -243,7 +243,7 @@ async fn undoing_a_load_restores_the_earlier_filings() {
 }
 
 /// Checks that concurrent sessions that each change and undo a rotation's legs leave them unchanged.
-async fn undo_at_once(talks: Vec<Talk>) {
+async fn undo_at_once(talks: Vec<TestClient>) {
     let before = shown(&talks[0]).await;
     let changing = talks.iter().enumerate().map(|(at, talk)| async move {
         let note = format!("SET rotabase.note = 'session {at}'");
@@ -269,7 +269,7 @@ async fn concurrent_undos_restore_the_schedule() {
     for hour in 0..6 {
         one.run(&leg(Some(R2), hour + 10, hour, "FRA", "MUC")).await;
     }
-    let third = Talk::to(&server).await;
+    let third = TestClient::to(&server).await;
     third.run("SET rotabase.consistency = 'strong'").await;
     undo_at_once(vec![one, other, third]).await;
 }
@@ -279,7 +279,7 @@ async fn concurrent_undos_restore_the_schedule_on_three_nodes() {
     let cluster = Cluster::start(3);
     let mut talks = Vec::new();
     for node in 1..=3 {
-        talks.push(Talk::to(cluster.node(node)).await);
+        talks.push(TestClient::to(cluster.node(node)).await);
         talks[node - 1].run("SET rotabase.consistency = 'strong'").await;
     }
     talks[0].run(&format!("INSERT INTO rotations (id, name) VALUES ('{R2}', 'R2')")).await;

@@ -10,7 +10,7 @@ use rotabase_tests::cluster::Cluster;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::{ssim, tool};
 
-use super::transactions::Talk;
+use super::transactions::TestClient;
 
 const COLUMNS: &str = "id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                        departure_time, arrival_time";
@@ -45,13 +45,13 @@ fn line(number: usize, flight: usize) -> String {
     format!("{id}\t\\N\tRB\t{flight}\t2026-11-02\tFRA\tMUC\t2026-11-02 06:00Z\t2026-11-02 07:00Z\n")
 }
 
-async fn create_rotations(talk: &Talk) {
+async fn create_rotations(talk: &TestClient) {
     let rows: Vec<String> = (0..ROTATIONS).map(|it| format!("('{}')", rotation_id(it))).collect();
     talk.run(&format!("INSERT INTO rotations (id) VALUES {}", rows.join(", "))).await;
 }
 
 /// The rows that a statement has changed, or its SQLSTATE.
-async fn outcome(talk: &Talk, sql: &str) -> Result<u64, String> {
+async fn outcome(talk: &TestClient, sql: &str) -> Result<u64, String> {
     talk.0.execute(sql, &[]).await.map_err(sqlstate)
 }
 
@@ -60,7 +60,7 @@ fn sqlstate(error: tokio_postgres::Error) -> String {
 }
 
 /// Asserts the number of legs, and that deleting them reveals no hidden leg.
-async fn assert_legs(talk: &Talk, count: usize) {
+async fn assert_legs(talk: &TestClient, count: usize) {
     talk.run("SET rotabase.consistency = 'strong'").await;
     assert_eq!(outcome(talk, "DELETE FROM legs").await, Ok(u64::try_from(count).unwrap()));
     assert_eq!(talk.one("SELECT count(*) FROM legs").await, "0", "hidden legs have appeared");
@@ -69,7 +69,7 @@ async fn assert_legs(talk: &Talk, count: usize) {
 #[tokio::test]
 async fn one_statement_cannot_repeat_an_id() {
     let server = Server::start_sharded();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     create_rotations(&talk).await;
     let twice = format!("{}, {}", insert(1, 0), row(1, 1));
     let in_parts = format!("WITH first AS ({}) {}", insert(1, 0), insert(1, 1));
@@ -99,7 +99,7 @@ async fn one_statement_cannot_repeat_an_id() {
 #[tokio::test]
 async fn a_deleted_id_can_be_inserted_again() {
     let server = Server::start_sharded();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     create_rotations(&talk).await;
     talk.run_all(&[&insert(1, 0), "BEGIN", "DELETE FROM legs", &insert(1, 1), "COMMIT"]).await;
     talk.run(&format!("WITH gone AS (DELETE FROM legs) {}", insert(1, 2))).await;
@@ -111,7 +111,7 @@ async fn a_deleted_id_can_be_inserted_again() {
 #[tokio::test]
 async fn the_second_transaction_to_commit_gets_a_unique_violation() {
     let server = Server::start_sharded();
-    let (first, second) = (Talk::to(&server).await, Talk::to(&server).await);
+    let (first, second) = (TestClient::to(&server).await, TestClient::to(&server).await);
     create_rotations(&first).await;
     let mut number = 0;
     for level in ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"] {
@@ -130,7 +130,7 @@ async fn the_second_transaction_to_commit_gets_a_unique_violation() {
 }
 
 /// Has each client insert the same ids into its own rotation, in every form of INSERT. Returns the number of legs.
-async fn race_inserts(talks: &[Talk], first: usize, rounds: usize) -> usize {
+async fn race_inserts(talks: &[TestClient], first: usize, rounds: usize) -> usize {
     let forms = [
         ("", Err("23505".to_owned())),
         ("RETURNING flight_number + 1", Err("23505".to_owned())),
@@ -154,7 +154,7 @@ async fn race_inserts(talks: &[Talk], first: usize, rounds: usize) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_inserts_store_an_id_once() {
     for server in [Server::start(), Server::start_sharded()] {
-        let talks = join_all((0..ROTATIONS).map(|_| Talk::to(&server))).await;
+        let talks = join_all((0..ROTATIONS).map(|_| TestClient::to(&server))).await;
         create_rotations(&talks[0]).await;
         let legs = race_inserts(&talks, 0, 10).await;
         let upserted = format!("SELECT count(*) FROM legs WHERE leg_sequence = {ROTATIONS}");
@@ -165,8 +165,8 @@ async fn concurrent_inserts_store_an_id_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_inserts_store_an_id_once_while_leaders_move() {
-    let cluster = Arc::new(Cluster::start_of_shards(3, 4));
-    let talks = join_all([1, 2, 3].map(|node| Talk::to(cluster.node(node)))).await;
+    let cluster = Arc::new(Cluster::start_with_shards(3, 4));
+    let talks = join_all([1, 2, 3].map(|node| TestClient::to(cluster.node(node)))).await;
     create_rotations(&talks[0]).await;
     let stop = Arc::new(AtomicBool::new(false));
     let (moving, stopped) = (Arc::clone(&cluster), Arc::clone(&stop));
@@ -188,7 +188,7 @@ async fn concurrent_inserts_store_an_id_once_while_leaders_move() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_copies_store_an_id_once() {
     let server = Server::start_sharded();
-    let talks = join_all((0..2).map(|_| Talk::to(&server))).await;
+    let talks = join_all((0..2).map(|_| TestClient::to(&server))).await;
     let forms = [("", Err("23505".to_owned())), ("(ON_CONFLICT ignore)", Ok(0))];
     for (option, lost) in forms.into_iter().cycle().take(6) {
         let sql = format!("COPY legs ({COLUMNS}) FROM STDIN {option}");
@@ -204,7 +204,7 @@ async fn concurrent_copies_store_an_id_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_undo_of_a_delete_races_with_an_insert() {
     let server = Server::start_sharded();
-    let (first, second) = (Talk::to(&server).await, Talk::to(&server).await);
+    let (first, second) = (TestClient::to(&server).await, TestClient::to(&server).await);
     create_rotations(&first).await;
     for number in 0..20 {
         first.run_all(&[&insert(number, 0), "DELETE FROM legs"]).await;
@@ -238,7 +238,7 @@ async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
     };
     let file = ssim::file("RB", "01NOV26", "30NOV26", &[record]);
     let server = Server::start_sharded();
-    let talk = Talk::to(&server).await;
+    let talk = TestClient::to(&server).await;
     let flights = "SELECT carrier || flight_number, count(*) FROM legs GROUP BY 1 ORDER BY 1";
     for (change, options, expected) in [
         (
@@ -261,7 +261,7 @@ async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
     }
 }
 
-fn verify(data: &Path) -> tool::Printed {
+fn verify(data: &Path) -> tool::ProgramOutput {
     tool::run(Command::new(binary()).args(["verify", "--data"]).arg(data), "")
 }
 
@@ -284,7 +284,7 @@ async fn an_upgrade_reveals_hidden_legs_under_new_ids() {
                 LEFT JOIN rotations ON rotations.id = rotation_id ORDER BY 1";
     for repaired in [3, 0] {
         let mut server = Server::start_on(&data, &[]);
-        let talk = Talk::to(&server).await;
+        let talk = TestClient::to(&server).await;
         assert_eq!(talk.rows(legs).await, ["1|A|f", "2||f", "3|B|t", "4||f", "5||t"]);
         let repair = talk.one("SELECT id FROM changes WHERE application LIKE '%repair'").await;
         talk.refused(&format!("CALL undo('{repair}')"), "55000").await;

@@ -19,7 +19,7 @@ type Key = (u32, u32);
 
 /// The values of a leg that an SSIM file specifies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Said {
+struct FiledValues {
     departure: u32,
     aircraft_type: &'static str,
 }
@@ -27,7 +27,7 @@ struct Said {
 /// A leg in the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Leg {
-    said: Said,
+    said: FiledValues,
     rotation: Option<u32>,
 }
 
@@ -39,9 +39,9 @@ impl Leg {
 }
 
 /// A deterministic pseudo-random number generator.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, limit: u32) -> u32 {
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -80,14 +80,14 @@ fn airports(flight: u32) -> (&'static str, &'static str) {
     if flight % 2 == 1 { ("FRA", "MUC") } else { ("MUC", "FRA") }
 }
 
-fn first_said(flight: u32) -> Said {
-    Said { departure: if flight % 2 == 1 { 480 } else { 600 }, aircraft_type: "320" }
+fn first_said(flight: u32) -> FiledValues {
+    FiledValues { departure: if flight % 2 == 1 { 480 } else { 600 }, aircraft_type: "320" }
 }
 
 /// Builds the SSIM file of a plan. Consecutive days with equal values form one record, and records are numbered in date
 /// order.
-fn file(plan: &BTreeMap<Key, Said>) -> String {
-    let mut runs: Vec<(u32, u32, u32, Said)> = Vec::new();
+fn file(plan: &BTreeMap<Key, FiledValues>) -> String {
+    let mut runs: Vec<(u32, u32, u32, FiledValues)> = Vec::new();
     for ((flight, day), said) in plan {
         match runs.last_mut() {
             Some((of, _, last, same)) if of == flight && *last + 1 == *day && same == said => {
@@ -128,7 +128,7 @@ fn days(first: u32, last: u32) -> String {
 }
 
 /// Applies the carrier's random changes to the plan for the next file.
-fn change(plan: &mut BTreeMap<Key, Said>, dice: &mut Dice) {
+fn change(plan: &mut BTreeMap<Key, FiledValues>, dice: &mut Rng) {
     for _ in 0..60 {
         let key = dice.leg();
         match (dice.below(5), plan.get_mut(&key)) {
@@ -151,7 +151,11 @@ fn change(plan: &mut BTreeMap<Key, Said>, dice: &mut Dice) {
 }
 
 /// Merges the file `next` into the model, given the previous file `last`.
-fn load(legs: &mut BTreeMap<Key, Leg>, last: &BTreeMap<Key, Said>, next: &BTreeMap<Key, Said>) {
+fn load(
+    legs: &mut BTreeMap<Key, Leg>,
+    last: &BTreeMap<Key, FiledValues>,
+    next: &BTreeMap<Key, FiledValues>,
+) {
     let mut retimed = BTreeSet::new();
     for (key, said) in next {
         let Some(before) = last.get(key) else {
@@ -200,7 +204,7 @@ fn partners(flight: u32) -> [u32; 2] {
 }
 
 /// Retimes, cancels and changes the type of random legs in the model, and returns the equivalent SQL.
-fn mend(legs: &mut BTreeMap<Key, Leg>, dice: &mut Dice) -> String {
+fn edit_randomly(legs: &mut BTreeMap<Key, Leg>, dice: &mut Rng) -> String {
     let mut script = String::new();
     for _ in 0..30 {
         let (flight, day) = dice.leg();
@@ -237,7 +241,7 @@ fn expected_legs(legs: &BTreeMap<Key, Leg>) -> String {
     let mut lines = String::new();
     for ((flight, day), leg) in legs {
         let rotation = leg.rotation.map(|it| format!("R{it}")).unwrap_or_default();
-        let Said { departure, aircraft_type } = leg.said;
+        let FiledValues { departure, aircraft_type } = leg.said;
         writeln!(lines, "{flight}|{}|{departure}|{aircraft_type}|{rotation}", iso(*day)).unwrap();
     }
     lines
@@ -291,7 +295,7 @@ fn fully_deleted_schedule_reloads_in_full() {
     let server = Server::start();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("week.ssim");
-    let plan: BTreeMap<Key, Said> = (0..20).map(|day| ((1, day), first_said(1))).collect();
+    let plan: BTreeMap<Key, FiledValues> = (0..20).map(|day| ((1, day), first_said(1))).collect();
     std::fs::write(&path, file(&plan)).unwrap();
     let copy = format!("\\copy ssim from '{}'\n", path.display());
     for rest in ["", "WHERE day_of_origin > '2026-11-10'"] {
@@ -320,8 +324,8 @@ fn weekly_reloads_with_manual_edits_match_the_model() {
     let server = Server::start();
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("week.ssim");
-    let mut dice = Dice(7);
-    let mut plan: BTreeMap<Key, Said> = (1..=FLIGHTS)
+    let mut dice = Rng(7);
+    let mut plan: BTreeMap<Key, FiledValues> = (1..=FLIGHTS)
         .flat_map(|flight| (0..DAYS).map(move |day| ((flight, day), first_said(flight))))
         .collect();
     let mut last = BTreeMap::new();
@@ -358,7 +362,7 @@ fn weekly_reloads_with_manual_edits_match_the_model() {
             &expected_violations(&legs),
             &format!("violations of week {week}"),
         );
-        server.psql(&mend(&mut legs, &mut dice)).expect_success();
+        server.psql(&edit_randomly(&mut legs, &mut dice)).expect_success();
         last = std::mem::take(&mut plan);
         plan.clone_from(&last);
         change(&mut plan, &mut dice);

@@ -11,12 +11,12 @@ use super::error::CliError;
 use super::serve::stop_signal;
 use super::{directory, logging, print, runtime};
 use crate::backup::{
-    BackupSummary, Copy, CopyError, FOLLOW_INTERVAL, Location, RestoreOptions, Saved, Source,
-    Until, Wanted,
+    Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
+    RestoreOptions, RestoreTarget, Source,
 };
 use crate::config::Config;
 use crate::env::{SystemClock, SystemRandom};
-use crate::moment::{self, count, size};
+use crate::units::{self, count, size};
 
 #[derive(Args, Debug)]
 pub(super) struct BackupArguments {
@@ -77,7 +77,7 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
     let place =
         if arguments.from.is_some() { open(&arguments.to) } else { open_existing(&arguments.to) }?;
     // Validate the arguments before starting work that can take hours.
-    let keep = arguments.keep.as_deref().map(moment::duration).transpose()?;
+    let keep = arguments.keep.as_deref().map(units::duration).transpose()?;
     let source = arguments.from.as_deref();
     let source =
         source.map(|from| Source::parse(from, |name| std::env::var(name).ok())).transpose()?;
@@ -101,7 +101,7 @@ async fn take(source: &Source, place: &Location, follows: bool) -> Result<(), Cl
         logging::start(&Config::default())?;
     }
     let asked = stop_signal()?;
-    let report = |saved: &Saved| {
+    let report = |saved: &BackupState| {
         // Standard output may have been closed.
         let _ = print(&format!("backup: {}", described(saved)));
     };
@@ -112,9 +112,9 @@ async fn take(source: &Source, place: &Location, follows: bool) -> Result<(), Cl
     }
 }
 
-fn described(saved: &Saved) -> String {
-    let Saved { events, at, new_bytes } = saved;
-    let at = at.map_or_else(|| "the beginning".to_owned(), moment::show);
+fn described(saved: &BackupState) -> String {
+    let BackupState { events, at, new_bytes } = saved;
+    let at = at.map_or_else(|| "the beginning".to_owned(), units::show);
     format!("{} events up to {at}, {} new, verified", count(*events), size(*new_bytes))
 }
 
@@ -122,7 +122,7 @@ fn described(saved: &Saved) -> String {
 async fn verify(place: &Location) -> Result<(), CliError> {
     let backups = place.backups().await?;
     if backups.is_empty() {
-        return Err(CopyError::Empty(place.name().to_owned()).into());
+        return Err(BackupError::Empty(place.name().to_owned()).into());
     }
     for backup in &backups {
         if backups.len() > 1 {
@@ -134,8 +134,8 @@ async fn verify(place: &Location) -> Result<(), CliError> {
 }
 
 async fn verify_database(place: &Location, database: &str) -> Result<(), CliError> {
-    let found = Copy::open(place.clone(), Some(database)).await?.verify().await?;
-    let at = found.at.map_or_else(|| "the beginning".to_owned(), moment::show);
+    let found = Backup::open(place.clone(), Some(database)).await?.verify().await?;
+    let at = found.at.map_or_else(|| "the beginning".to_owned(), units::show);
     let (events, rows) = (count(found.events), count(found.rows));
     let (files, bytes) = (found.files, size(found.bytes));
     print(&format!(
@@ -170,15 +170,15 @@ async fn delete_old(
 }
 
 fn summary(backup: &BackupSummary) -> String {
-    let at = backup.at.map_or_else(|| "the beginning".to_owned(), moment::show);
+    let at = backup.at.map_or_else(|| "the beginning".to_owned(), units::show);
     format!("{} ({} events up to {at})", backup.database, count(backup.events))
 }
 
 /// Opens the backup to restore. If `database` does not select exactly one, the error lists the candidates.
-async fn select_backup(place: &Location, database: Option<&str>) -> Result<Copy, CliError> {
-    let problem = match (Copy::open(place.clone(), database).await, database) {
-        (Err(error @ CopyError::Ambiguous(_)), _) => error.to_string(),
-        (Err(CopyError::Empty(name)), Some(database)) => {
+async fn select_backup(place: &Location, database: Option<&str>) -> Result<Backup, CliError> {
+    let problem = match (Backup::open(place.clone(), database).await, database) {
+        (Err(error @ BackupError::Ambiguous(_)), _) => error.to_string(),
+        (Err(BackupError::Empty(name)), Some(database)) => {
             format!("there is no backup of database {database} in \"{name}\"")
         }
         (opened, _) => return Ok(opened?),
@@ -191,11 +191,11 @@ async fn select_backup(place: &Location, database: Option<&str>) -> Result<Copy,
 
 /// Runs `rotabase restore`, which creates a data directory from a backup.
 pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
-    let latest_time = arguments.latest_time.as_deref().map(moment::instant).transpose()?;
+    let latest_time = arguments.latest_time.as_deref().map(units::instant).transpose()?;
     let until = arguments.until.as_deref().map(until).transpose()?.unwrap_or_default();
     let place = open_existing(&arguments.from)?;
     let options = RestoreOptions {
-        wanted: Wanted { until, latest_time },
+        wanted: RestoreTarget { until, latest_time },
         data: arguments.data.clone(),
         clock: Arc::new(SystemClock),
         random: Arc::new(SystemRandom::new()),
@@ -204,7 +204,7 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         let copy = select_backup(&place, arguments.database.as_deref()).await?;
         let done = crate::backup::restore(&copy, &options).await?;
         directory::prepare(&arguments.data, None)?;
-        let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), moment::show);
+        let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), units::show);
         let events = count(done.restored.events);
         print(&format!(
             "restored {events} events up to {at}; all checksums and aggregate versions verified"
@@ -213,7 +213,7 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     })
 }
 
-fn until(text: &str) -> Result<Until, CliError> {
+fn until(text: &str) -> Result<RecoveryTarget, CliError> {
     let is_position = text.split(',').all(|pair| {
         let numbers = pair.trim().split_once(':');
         let is_number =
@@ -222,8 +222,8 @@ fn until(text: &str) -> Result<Until, CliError> {
         numbers.is_some_and(|(shard, position)| is_number(shard) && is_number(position))
     });
     match text.parse() {
-        Ok(positions) if is_position => Ok(Until::Position(positions)),
-        _ => Ok(Until::Instant(moment::instant(text)?)),
+        Ok(positions) if is_position => Ok(RecoveryTarget::Position(positions)),
+        _ => Ok(RecoveryTarget::Instant(units::instant(text)?)),
     }
 }
 
@@ -236,8 +236,8 @@ mod tests {
 
     #[test]
     fn until_distinguishes_positions_from_timestamps() {
-        assert!(matches!(until("0:1048575,3:77").unwrap(), Until::Position(_)));
-        assert_eq!(until("2000-01-02 00:00Z").unwrap(), Until::Instant(86_400_000_000));
+        assert!(matches!(until("0:1048575,3:77").unwrap(), RecoveryTarget::Position(_)));
+        assert_eq!(until("2000-01-02 00:00Z").unwrap(), RecoveryTarget::Instant(86_400_000_000));
         assert!(until("yesterday evening").is_err());
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use rotabase_engine::position::ShardId;
-use rotabase_raft::cluster::{Admin, AdminAnswer, ClusterStatus, ask};
+use rotabase_raft::cluster::{AdminRequest, AdminResponse, ClusterStatus, ask};
 use rotabase_raft::net::Security;
 use rotabase_raft::type_config::MachineId;
 
@@ -89,7 +89,7 @@ enum ClusterCommand {
 }
 
 /// The interval at which the status is polled while shards move.
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long to wait for shards to move before returning an error.
 const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
@@ -104,16 +104,16 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     let security = config.node_security()?;
     let question = match arguments.command {
         ClusterCommand::Add => return print(&how_to_add(&peer)),
-        ClusterCommand::Status => Admin::Status,
-        ClusterCommand::Remove { node } => Admin::Remove(MachineId(node)),
+        ClusterCommand::Status => AdminRequest::Status,
+        ClusterCommand::Remove { node } => AdminRequest::Remove(MachineId(node)),
         ClusterCommand::TransferLeader { shard, node } => {
-            Admin::Transfer(ShardId(shard), MachineId(node))
+            AdminRequest::Transfer(ShardId(shard), MachineId(node))
         }
-        ClusterCommand::Voters { voters } => Admin::Voters(voters),
-        ClusterCommand::Drain { node, .. } => Admin::Drain(MachineId(node)),
-        ClusterCommand::Undrain { node, .. } => Admin::Restore(MachineId(node)),
+        ClusterCommand::Voters { voters } => AdminRequest::Voters(voters),
+        ClusterCommand::Drain { node, .. } => AdminRequest::Drain(MachineId(node)),
+        ClusterCommand::Undrain { node, .. } => AdminRequest::Restore(MachineId(node)),
         ClusterCommand::MoveShard { shard, from, to, .. } => {
-            Admin::Move { shard: ShardId(shard), from: MachineId(from), to: MachineId(to) }
+            AdminRequest::Move { shard: ShardId(shard), from: MachineId(from), to: MachineId(to) }
         }
     };
     let waits = match arguments.command {
@@ -130,19 +130,19 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         Ok::<_, CliError>(answer)
     })?;
     match answer {
-        AdminAnswer::Status(status) => describe(&status).iter().try_for_each(|line| print(line)),
-        AdminAnswer::Done
-        | AdminAnswer::Admitted(_)
-        | AdminAnswer::Condition(_)
-        | AdminAnswer::Rows(_) => print("done"),
+        AdminResponse::Status(status) => describe(&status).iter().try_for_each(|line| print(line)),
+        AdminResponse::Done
+        | AdminResponse::Admitted(_)
+        | AdminResponse::Condition(_)
+        | AdminResponse::Rows(_) => print("done"),
     }
 }
 
 async fn put(
     peer: &str,
     security: Arc<dyn Security>,
-    question: &Admin,
-) -> Result<AdminAnswer, CliError> {
+    question: &AdminRequest,
+) -> Result<AdminResponse, CliError> {
     ask(peer, &*security, question)
         .await
         .map_err(|error| CliError::io(format!("send a request to {peer}"), error))?
@@ -153,9 +153,9 @@ async fn put(
 async fn wait_until_settled(peer: &str, security: &Arc<dyn Security>) -> Result<(), CliError> {
     let settled = async {
         loop {
-            match put(peer, Arc::clone(security), &Admin::Status).await? {
-                AdminAnswer::Status(status) if status.is_settled() => return Ok(()),
-                _ => tokio::time::sleep(LOOK_INTERVAL).await,
+            match put(peer, Arc::clone(security), &AdminRequest::Status).await? {
+                AdminResponse::Status(status) if status.is_settled() => return Ok(()),
+                _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     };

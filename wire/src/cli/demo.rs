@@ -20,7 +20,7 @@ use super::serve::{Serving, hangups, stop_signal};
 use super::start::database_config;
 use super::{ServerArguments, demo_schedule, directory, logging, print, runtime};
 use crate::database::Database;
-use crate::descriptors::Share;
+use crate::descriptors::DescriptorBudget;
 use crate::env::SystemRandom;
 use crate::session::Session;
 
@@ -86,7 +86,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
     }
     logging::start(&config)?;
     directory::prepare(data, Some(&config))?;
-    Share::now().fit(&mut config);
+    DescriptorBudget::now().fit(&mut config);
     runtime::new()?.block_on(async {
         let (asked_to_stop, mut hangups) = (stop_signal()?, hangups()?);
         // Also stop when the terminal closes, so that the temporary data is removed.
@@ -100,7 +100,7 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
         // Role creation is logged at every log level. Suppress that noise for the demo's roles.
         load(&database, day).with_subscriber(NoSubscriber::new()).await?;
         let serving = Serving::start(database, &config, &source, random).await?;
-        print(&serving.invitation())?;
+        print(&serving.connection_instructions())?;
         print(SUGGESTIONS)?;
         serving.run(asked_to_stop, None).await
     })

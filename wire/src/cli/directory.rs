@@ -23,7 +23,7 @@ const OTHERS: u32 = 0o077;
 pub(crate) fn prepare(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
     refuse_other_files(data)?;
     make_directory(data)?;
-    keep_others_out(data, config)?;
+    restrict_permissions(data, config)?;
     let file = data.join(config::FILE_NAME);
     if file.exists() {
         return Ok(());
@@ -67,7 +67,7 @@ fn refuse_other_files(data: &Path) -> Result<(), CliError> {
 
 /// Removes access for group and others, because the directory contains password verifiers. Only warns if the Unix
 /// socket is inside it or another user owns it.
-fn keep_others_out(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
+fn restrict_permissions(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
     let failed =
         |error| CliError::io(format!("set permissions of directory \"{}\"", data.display()), error);
     let found = std::fs::metadata(data).map_err(failed)?;
@@ -105,7 +105,7 @@ fn is_within(path: &Path, directory: &Path) -> bool {
 }
 
 /// Logs a summary of the opened database, so that an operator notices a wrong directory immediately.
-pub(crate) fn tell_contents(data: &Path, was_there: bool, database: &Database) {
+pub(crate) fn log_contents(data: &Path, was_there: bool, database: &Database) {
     let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
     let data = data.display();
     let contents = database.contents();

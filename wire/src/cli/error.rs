@@ -3,7 +3,7 @@
 use rotabase_engine::db::StoreError;
 use rotabase_queries::error::SqlError;
 
-use crate::backup::{CopyError, LocationError};
+use crate::backup::{BackupError, LocationError};
 use crate::config::ConfigError;
 use crate::protocol::TlsError;
 
@@ -32,7 +32,7 @@ pub enum CliError {
     },
     /// A backup cannot be written or read.
     #[error(transparent)]
-    Backup(#[from] CopyError),
+    Backup(#[from] BackupError),
     /// The backup location is invalid or inaccessible.
     #[error(transparent)]
     Location(#[from] LocationError),

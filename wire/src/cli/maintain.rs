@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::log::{LogOptions, LogStore};
-use rotabase_engine::rebuild::{complete_index, delete_derived, noted_end};
+use rotabase_engine::rebuild::{complete_index, delete_derived, recorded_commit_index};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
 use rotabase_queries::error::SqlError;
@@ -48,7 +48,10 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     // A member's index can know of more committed entries than its log has recorded.
     let known_ends: Vec<_> = match LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())
     {
-        Ok(store) => store.shards().map(|shard| noted_end(&store, shard).ok().flatten()).collect(),
+        Ok(store) => store
+            .shards()
+            .map(|shard| recorded_commit_index(&store, shard).ok().flatten())
+            .collect(),
         Err(StoreError::Corrupted(_)) => Vec::new(),
         Err(error) => return Err(error.into()),
     };
@@ -69,7 +72,7 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
 pub(crate) fn verify(data: &Path) -> Result<(), CliError> {
     let data = existing(data)?;
     let store = open_log(data)?;
-    let replica = rotabase_raft::is_follower(&store)?.then(ReplicaOptions::alone);
+    let replica = rotabase_raft::is_read_replica(&store)?.then(ReplicaOptions::alone);
     let mut problems = verify_log::<Schedule>("log", &store)?;
     let has_uncommitted = store.shards().any(|shard| {
         store.index().applied(shard).map(|applied| applied.index) < store.marks(shard).last

@@ -14,11 +14,11 @@ mod maintain;
 mod manual;
 mod notify;
 mod password;
+mod promote;
 mod reload;
 mod runtime;
 mod serve;
 mod start;
-mod survive;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -71,11 +71,11 @@ enum Command {
     /// Convert a read replica into a writable database after its upstream is lost.
     ///
     /// The replica must not be running.
-    Promote(survive::PromoteArguments),
+    Promote(promote::PromoteArguments),
     /// Convert a surviving node into a single-node database after permanent quorum loss.
     ///
     /// The node must not be running.
-    Recover(survive::RecoverArguments),
+    Recover(promote::RecoverArguments),
     /// Show the status of a cluster or change its membership.
     Cluster(cluster::ClusterArguments),
     /// Print a shell completion script: `source <(rotabase completions bash)`.
@@ -241,8 +241,8 @@ pub fn run(arguments: Arguments) -> Result<(), CliError> {
         Command::Rebuild(arguments) => maintain::rebuild(&arguments.data),
         Command::Backup(arguments) => backup::backup(&arguments),
         Command::Restore(arguments) => backup::restore(&arguments),
-        Command::Promote(arguments) => survive::promote(&arguments),
-        Command::Recover(arguments) => survive::recover(&arguments),
+        Command::Promote(arguments) => promote::promote(&arguments),
+        Command::Recover(arguments) => promote::recover(&arguments),
         Command::Cluster(arguments) => cluster::run(&arguments),
         Command::Verify(arguments) => maintain::verify(&arguments.data),
         Command::Completions { shell } => manual::print_completions(shell),

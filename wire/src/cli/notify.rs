@@ -15,23 +15,23 @@ const CLOSING: Duration = Duration::from_secs(60);
 
 /// Reports that the server accepts connections.
 pub(super) fn ready() {
-    tell("READY=1\nSTATUS=accepting connections");
+    notify("READY=1\nSTATUS=accepting connections");
 }
 
 /// Reports that the server is stopping. Extends the manager's stop timeout to cover `grace`, so that the process is not
 /// killed while sessions finish.
 pub(super) fn stopping(grace: Duration) {
     let microseconds = grace.saturating_add(CLOSING).as_micros();
-    tell(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={microseconds}"));
+    notify(&format!("STOPPING=1\nEXTEND_TIMEOUT_USEC={microseconds}"));
 }
 
 /// The server closes its database to repair it, and then reports readiness again. It must not send `STOPPING`: systemd
 /// ignores a later `READY` and kills the process after its stop timeout.
 pub(super) fn repairing() {
-    tell("STATUS=repairing corrupt data");
+    notify("STATUS=repairing corrupt data");
 }
 
-fn tell(state: &str) {
+fn notify(state: &str) {
     let Some(socket) = std::env::var_os(VARIABLE).filter(|it| !it.is_empty()) else { return };
     if let Err(error) = send(&socket, state) {
         tracing::warn!(socket = %socket.display(), %error, "could not notify the service manager");

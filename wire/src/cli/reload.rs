@@ -14,7 +14,7 @@ use super::logging;
 use super::serve::{console_options, server_config};
 use crate::config::{Config, ConfigError};
 use crate::database::{Database, SessionDefaults};
-use crate::descriptors::Share;
+use crate::descriptors::DescriptorBudget;
 use crate::http::HttpTls;
 use crate::protocol::{ServerControl, Tls};
 use crate::setting_table;
@@ -70,7 +70,7 @@ impl Reloader {
 
     fn change(&self, running: &Config) -> Result<Config, CliError> {
         let mut read = self.source.load()?;
-        Share::now().fit(&mut read);
+        DescriptorBudget::now().fit(&mut read);
         let (next, kept) = running.changed_to(&read);
         // Load the certificates first, so that a failure changes nothing.
         let server = server_config(&next, self.random.as_ref())?;
@@ -94,14 +94,14 @@ impl Reloader {
             work_bytes: next.work_bytes,
             spill_bytes: next.spill_bytes,
         });
-        self.tell(&next);
+        self.publish_settings(&next);
         Ok(next)
     }
 
     /// Publishes the effective settings to `SHOW` and the system catalog.
-    pub(crate) fn tell(&self, config: &Config) {
-        self.database.tell_settings(shown_settings(config, &self.source.data, self.address));
-        self.database.tell_configuration(setting_table::rows(config));
+    pub(crate) fn publish_settings(&self, config: &Config) {
+        self.database.set_shown_settings(shown_settings(config, &self.source.data, self.address));
+        self.database.set_server_settings(setting_table::rows(config));
     }
 
     /// Returns whether the HTTP server uses TLS.

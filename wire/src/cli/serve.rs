@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rotabase_console::{Console, ConsoleOptions, Proof};
+use rotabase_console::{Console, ConsoleOptions, PasswordPolicy};
 use rotabase_engine::env::Random;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -101,10 +101,10 @@ impl Serving {
             console: console.clone(),
             tls: Arc::clone(&tls),
         });
-        reloader.tell(config);
+        reloader.publish_settings(config);
         // The database must not keep open itself.
         let weak = Arc::downgrade(&reloader);
-        database.reload_with(Box::new(move || weak.upgrade().is_some_and(|it| it.reload())));
+        database.set_reload_handler(Box::new(move || weak.upgrade().is_some_and(|it| it.reload())));
         let health: Arc<dyn Health> = Arc::<DatabaseHealth>::clone(&database_health);
         let pages = console.as_ref().map(Console::router).unwrap_or_default();
         let http = HttpServer::start(http_listener, metrics, health, pages, tls)
@@ -125,7 +125,7 @@ impl Serving {
 
     /// Returns the connection instructions to print: a psql command and, if the console is enabled, its URL. The URL's
     /// key allows a login without a password for the roles that psql could use without one.
-    pub(crate) fn invitation(&self) -> String {
+    pub(crate) fn connection_instructions(&self) -> String {
         let address = self.server.address();
         let (host, port) = (reachable(address.ip()), address.port());
         let http = SocketAddr::new(reachable(self.http.address().ip()), self.http.address().port());
@@ -246,9 +246,9 @@ pub(super) fn server_config(
 /// Builds the console's options from the server configuration.
 pub(super) fn console_options(config: &Config) -> ConsoleOptions {
     let proof = |method| match method {
-        AuthMethod::Trust => Proof::Nothing,
-        AuthMethod::PasswordIfSet => Proof::PasswordIfSet,
-        AuthMethod::Scram => Proof::Password,
+        AuthMethod::Trust => PasswordPolicy::Nothing,
+        AuthMethod::PasswordIfSet => PasswordPolicy::PasswordIfSet,
+        AuthMethod::Scram => PasswordPolicy::Password,
     };
     ConsoleOptions {
         hosts: config.console_hosts.clone(),

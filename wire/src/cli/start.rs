@@ -17,7 +17,7 @@ use crate::address;
 use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
 use crate::database::{Database, DatabaseConfig, needs_repair};
-use crate::descriptors::Share;
+use crate::descriptors::DescriptorBudget;
 use crate::env::{SystemClock, SystemRandom};
 
 /// Starts the server and serves until a signal or a fatal error stops it.
@@ -33,7 +33,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     logging::start(&config)?;
     let was_there = directory::is_database(data);
     directory::prepare(data, Some(&config))?;
-    Share::now().fit(&mut config);
+    DescriptorBudget::now().fit(&mut config);
     let mut addresses = None;
     let served = runtime::new()?.block_on(async {
         let (asked_to_stop, hangups) = (stop_signal()?, hangups()?);
@@ -65,11 +65,11 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             opened.close().await;
             return Ok(());
         }
-        directory::tell_contents(data, was_there, &opened);
+        directory::log_contents(data, was_there, &opened);
         probes.stop().await;
         let serving = Serving::start(opened, &config, &source, random).await?;
         addresses = Some(serving.addresses());
-        print(&serving.invitation())?;
+        print(&serving.connection_instructions())?;
         let served = serving.run(asked_to_stop.as_mut(), Some(hangups)).await;
         // A stop signal that arrived while the database closed cancels the restart. The next start repairs the data.
         if served.is_err() && tokio::time::timeout(Duration::ZERO, asked_to_stop).await.is_ok() {
@@ -79,7 +79,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     });
     match (served, addresses) {
         (Err(CliError::Stopped(_)), Some(addresses)) if needs_repair(data) => {
-            Err(start_again(addresses))
+            Err(reexec(addresses))
         }
         (served, _) => served,
     }
@@ -87,7 +87,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
 
 /// Re-executes the program in this process with the same addresses, so that reopening the database repairs the
 /// corruption. Returns only if the `exec` fails.
-fn start_again((clients, http): (SocketAddr, SocketAddr)) -> CliError {
+fn reexec((clients, http): (SocketAddr, SocketAddr)) -> CliError {
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     for (flag, address) in [("--listen", clients), ("--http", http)] {
         // Pass the bound address, so that port 0 does not select a different port.
@@ -136,7 +136,7 @@ pub(crate) fn database_config(
 ) -> DatabaseConfig {
     DatabaseConfig {
         storage_cache_bytes: config.storage_cache_bytes,
-        open_files_max: Share::now().storage_files(),
+        open_files_max: DescriptorBudget::now().storage_files(),
         aggregate_cache_bytes: config.aggregate_cache_bytes,
         work_bytes: config.work_bytes,
         spill_bytes: config.spill_bytes,

@@ -60,7 +60,7 @@ impl AuthPolicy {
 
 /// The facts about a client that is about to authenticate.
 #[derive(Debug)]
-pub(crate) struct Claim<'a> {
+pub(crate) struct AuthRequest<'a> {
     pub(crate) user: &'a str,
     pub(crate) login: Option<Login>,
     /// Whether the client connects through loopback or the Unix socket.
@@ -75,9 +75,9 @@ pub(crate) struct Claim<'a> {
 pub(crate) async fn authenticate(
     link: &mut Link,
     policy: &AuthPolicy,
-    claim: Claim<'_>,
+    claim: AuthRequest<'_>,
 ) -> Outcome<bool> {
-    let Claim { user, login, is_local, is_private, bound } = claim;
+    let AuthRequest { user, login, is_local, is_private, bound } = claim;
     if policy.tls_required && !is_private {
         let message = "this server accepts only encrypted connections";
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
@@ -133,7 +133,7 @@ async fn scram(
         SCRAM => false,
         SCRAM_PLUS if bound.is_some() => true,
         _ => {
-            return Err(Failure::out_of_step(
+            return Err(Failure::protocol_violation(
                 "client selected an invalid SASL authentication mechanism",
             ));
         }
@@ -181,7 +181,7 @@ async fn password_message(link: &mut Link) -> Outcome<Vec<u8>> {
     let frame = link.frame().await?;
     if frame.letter != b'p' {
         let message = format!("expected SASL response, got message type {}", frame.letter);
-        return Err(Failure::out_of_step(message));
+        return Err(Failure::protocol_violation(message));
     }
     Ok(link.input.slice(&frame.body).to_vec())
 }

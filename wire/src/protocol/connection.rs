@@ -181,7 +181,7 @@ impl<S: SessionApi> Connection<S> {
             // The client has not yet seen that its COPY failed. The protocol requires ignoring these messages.
             b'd' | b'c' | b'f' => {}
             letter => {
-                return Err(Failure::out_of_step(format!(
+                return Err(Failure::protocol_violation(format!(
                     "invalid frontend message type {letter}"
                 )));
             }

@@ -31,7 +31,7 @@ impl<S: SessionApi> Connection<S> {
             Ok(Ended::Done) => {
                 let options = options.unwrap_or_else(|| ExecuteOptions {
                     row_limit: 0,
-                    ends_transaction: self.link.input.peek_letter() == Some(b'S'),
+                    ends_transaction: self.link.input.peek_type() == Some(b'S'),
                 });
                 let tag = self.link.drive(pin!(self.session.copy_done(options))).await?;
                 let rows = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
@@ -85,7 +85,7 @@ impl<S: SessionApi> Connection<S> {
             letter => {
                 let message =
                     format!("unexpected message type 0x{letter:02X} during COPY from stdin");
-                Err(Failure::out_of_step(message))
+                Err(Failure::protocol_violation(message))
             }
         }
     }

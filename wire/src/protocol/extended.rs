@@ -10,7 +10,7 @@ use rotabase_queries::types::{Datum, PgType};
 use super::connection::{Connection, send_rows};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
-use super::statement_log::Run;
+use super::statement_log::ExecutionKind;
 use super::values::read_parameter;
 use crate::session::portals::{Taken, cannot_run, no_portal};
 use crate::session::{
@@ -200,16 +200,17 @@ impl<S: SessionApi> Connection<S> {
     ) -> Outcome<()> {
         match std::mem::replace(&mut portal.state, PortalState::Spent) {
             PortalState::Ready => {
-                let watched = self.watch(Run::Portal(name), &portal.prepared, &portal.parameters);
+                let watched =
+                    self.watch(ExecutionKind::Portal(name), &portal.prepared, &portal.parameters);
                 self.start(name, portal, limit).await?;
-                self.end_watching(watched);
+                self.log_end(watched);
                 Ok(())
             }
             PortalState::Rows(mut cursor) => {
                 cursor.rows.resume(self.session.statement_timeout());
-                let watched = self.watch(Run::Further(name), &portal.prepared, &[]);
+                let watched = self.watch(ExecutionKind::Further(name), &portal.prepared, &[]);
                 self.read_portal(portal, cursor, limit).await?;
-                self.end_watching(watched);
+                self.log_end(watched);
                 Ok(())
             }
             PortalState::Exhausted(tag) => {
@@ -225,7 +226,7 @@ impl<S: SessionApi> Connection<S> {
     fn options(&self, limit: u64) -> ExecuteOptions {
         ExecuteOptions {
             row_limit: usize::try_from(limit).unwrap_or(usize::MAX),
-            ends_transaction: self.link.input.peek_letter() == Some(b'S'),
+            ends_transaction: self.link.input.peek_type() == Some(b'S'),
         }
     }
 
@@ -239,10 +240,10 @@ impl<S: SessionApi> Connection<S> {
         let options = self.options(limit);
         let parameters = std::mem::take(&mut portal.parameters);
         if options.ends_transaction && name.is_empty() {
-            let further = self.further_runs(&portal.prepared);
+            let further = self.take_pipelined(&portal.prepared);
             if !further.is_empty() {
                 self.metrics.statement(portal.prepared.command);
-                return self.run_series(&portal.prepared, parameters, further).await;
+                return self.execute_pipelined(&portal.prepared, parameters, further).await;
             }
         }
         let execute = self.session.execute(&portal.prepared, parameters, options);

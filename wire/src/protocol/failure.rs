@@ -20,7 +20,7 @@ impl Failure {
     }
 
     /// Returns the fatal error for a protocol violation after which the message stream cannot be resynchronised.
-    pub(crate) fn out_of_step(message: impl Into<String>) -> Self {
+    pub(crate) fn protocol_violation(message: impl Into<String>) -> Self {
         Self::fatal(SqlError::new(SqlState::PROTOCOL_VIOLATION, message))
     }
 

@@ -165,7 +165,7 @@ impl Input {
     }
 
     /// Returns the type of the next message if the message is complete.
-    pub(crate) fn peek_letter(&self) -> Option<u8> {
+    pub(crate) fn peek_type(&self) -> Option<u8> {
         match self.header() {
             Ok(Some((letter, length))) if self.copy_left == 0 && self.len() > length => {
                 Some(letter)
@@ -329,7 +329,7 @@ mod tests {
         input.for_reading().extend_from_slice(b"\0S\0\0\0\x04");
         let frame = input.next_frame().unwrap().unwrap();
         assert_eq!((frame.letter, input.slice(&frame.body)), (b'Q', &b"a\0"[..]));
-        assert_eq!(input.peek_letter(), Some(b'S'));
+        assert_eq!(input.peek_type(), Some(b'S'));
         assert_eq!(input.next_frame().unwrap().unwrap().letter, b'S');
         assert_eq!(input.next_frame().unwrap(), None);
     }

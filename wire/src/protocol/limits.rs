@@ -22,7 +22,7 @@ pub(crate) const READ_BYTES: usize = 64 << 10;
 pub(crate) const READ_AHEAD_BYTES: usize = 256 << 10;
 
 /// The maximum number of pipelined executions of a statement that one session has in flight.
-pub(crate) const SERIES_MAX: usize = 256;
+pub(crate) const PIPELINE_DEPTH_MAX: usize = 256;
 
 /// A buffer with more capacity than this is freed once it is empty.
 pub(crate) const BUFFER_BYTES_KEPT: usize = 1 << 20;
@@ -39,13 +39,13 @@ pub(crate) const CONNECTIONS_WITHOUT_SESSION_MAX: usize =
     CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX;
 
 /// The time that a connection being rejected has to negotiate TLS and send its startup packet.
-pub(crate) const REFUSAL_PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The maximum number of cancel requests that wait for one idle connection to check for unread input.
 pub(crate) const CANCELS_WAITING_MAX: usize = 16;
 
 /// The maximum time that a cancel request waits for that check.
-pub(crate) const CANCEL_PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The length of a cancel key in protocol 3.2. Protocol 3.0 uses its first four bytes.
 pub(crate) const CANCEL_KEY_BYTES: usize = 32;

@@ -11,7 +11,7 @@ use rotabase_engine::env::Random;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio::sync::{Notify, oneshot};
 
-use super::limits::{CANCEL_KEY_BYTES, CANCEL_PATIENCE, CANCELS_WAITING_MAX};
+use super::limits::{CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX};
 use crate::session::{CancelHandle, Wakeup};
 
 /// All connections of a server.
@@ -46,7 +46,7 @@ impl Registry {
     }
 
     /// Changes the session limits. Existing sessions are not affected.
-    pub(crate) fn set_places(&self, connections_max: usize, connections_reserved: usize) {
+    pub(crate) fn set_limits(&self, connections_max: usize, connections_reserved: usize) {
         *self.places.write() = (connections_max, connections_reserved);
     }
 
@@ -105,7 +105,7 @@ impl Registry {
             && expected.len() == key.len()
             && differing == 0;
         if right {
-            slot.cancel_asked().await;
+            slot.handle_cancel_request().await;
         }
         right
     }
@@ -234,7 +234,7 @@ impl Slot {
 
     /// Cancels the running statement, or one that was sent before the cancel request but has not been read yet. Returns
     /// once the connection has checked for such a statement, so that later statements are not cancelled.
-    async fn cancel_asked(&self) {
+    async fn handle_cancel_request(&self) {
         let (looked, waiting) = oneshot::channel();
         {
             let mut cancels = self.cancels.lock();
@@ -248,7 +248,7 @@ impl Slot {
                 session.notify_one();
             }
             // The timeout covers a closing connection, which never checks.
-            let _ = tokio::time::timeout(CANCEL_PATIENCE, waiting).await;
+            let _ = tokio::time::timeout(CANCEL_TIMEOUT, waiting).await;
         } else {
             self.take_cancels();
         }

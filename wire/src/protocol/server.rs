@@ -16,16 +16,16 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tracing::Instrument;
 
-use super::auth::{AuthPolicy, Claim, authenticate};
+use super::auth::{AuthPolicy, AuthRequest, authenticate};
 use super::connection::Connection;
 use super::failure::{Failure, Outcome};
-use super::limits::{CONNECTIONS_REFUSED_MAX, CONNECTIONS_STARTING_MAX, REFUSAL_PATIENCE};
+use super::limits::{CONNECTIONS_REFUSED_MAX, CONNECTIONS_STARTING_MAX, REJECTION_TIMEOUT};
 use super::link::Link;
 use super::local::LocalListener;
 use super::metrics::ProtocolMetrics;
 use super::output::Output;
 use super::registry::{Registration, Registry};
-use super::startup::{Greeting, greet, put_negotiation};
+use super::startup::{StartedConnection, greet, put_negotiation};
 use super::stream::Stream;
 use super::tls::Tls;
 use crate::metrics::Metrics;
@@ -101,7 +101,7 @@ pub struct Server {
     listener: JoinHandle<()>,
 }
 
-struct Shared<B> {
+struct ServerState<B> {
     backend: Arc<B>,
     config: Arc<CurrentConfig>,
     registry: Arc<Registry>,
@@ -123,7 +123,7 @@ impl Server {
         metrics.gauge("rotabase_sessions", "Open sessions.", move || gauge(counted.sessions()));
         let counters = ProtocolMetrics::new(Arc::clone(metrics));
         let config = Arc::new(RwLock::new(Arc::new(config)));
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ServerState {
             backend,
             config: Arc::clone(&config),
             registry: Arc::clone(&registry),
@@ -168,7 +168,7 @@ pub struct ServerControl {
 impl ServerControl {
     /// Replaces the configuration for new connections. Existing connections are not affected.
     pub fn configure(&self, mut config: ServerConfig) {
-        self.registry.set_places(config.connections_max, config.connections_reserved);
+        self.registry.set_limits(config.connections_max, config.connections_reserved);
         let mut current = self.config.write();
         // Keep the secret, so that an unknown role's mock SCRAM salt stays the same and does not reveal that the role
         // is missing.
@@ -183,7 +183,7 @@ fn gauge(count: usize) -> f64 {
 
 async fn accept<B: Backend>(
     listeners: Listeners,
-    shared: Arc<Shared<B>>,
+    shared: Arc<ServerState<B>>,
     mut stopped: watch::Receiver<bool>,
 ) {
     loop {
@@ -215,7 +215,7 @@ async fn accept<B: Backend>(
 
 /// Runs one connection from startup to close.
 async fn connect<B: Backend>(
-    shared: Arc<Shared<B>>,
+    shared: Arc<ServerState<B>>,
     stream: Stream,
     peer: Option<SocketAddr>,
     registration: Registration,
@@ -227,7 +227,7 @@ async fn connect<B: Backend>(
         let _ = SockRef::from(socket).set_tcp_keepalive(&keepalive);
     }
     if shared.registry.is_full(CONNECTIONS_STARTING_MAX) {
-        return turn_away(&shared, &config, stream).await;
+        return reject_when_full(&shared, &config, stream).await;
     }
     let wakeup = Arc::clone(registration.slot());
     let begun = tokio::select! {
@@ -244,7 +244,7 @@ async fn connect<B: Backend>(
 }
 
 /// Rejects a connection because the server is full. A cancel request is still processed.
-async fn turn_away<B>(shared: &Shared<B>, config: &ServerConfig, stream: Stream) {
+async fn reject_when_full<B>(shared: &ServerState<B>, config: &ServerConfig, stream: Stream) {
     let full = SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already");
     if shared.registry.is_full(CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX) {
         return refuse(shared, stream, &full).await;
@@ -252,7 +252,7 @@ async fn turn_away<B>(shared: &Shared<B>, config: &ServerConfig, stream: Stream)
     let mut refused = None;
     let tls = (config.tls.as_ref(), config.nodes.as_ref());
     let greeting = greet(stream, tls, &shared.registry, &mut refused);
-    match tokio::time::timeout(REFUSAL_PATIENCE, greeting).await {
+    match tokio::time::timeout(REJECTION_TIMEOUT, greeting).await {
         Ok(Ok(Some(greeting))) => refuse(shared, greeting.stream, &full).await,
         Ok(Err(Failure::Fatal(error))) => {
             if let Some(stream) = refused {
@@ -266,7 +266,7 @@ async fn turn_away<B>(shared: &Shared<B>, config: &ServerConfig, stream: Stream)
 /// Runs startup and authentication and opens the session. Returns `None` for a cancel request, a disconnect or a
 /// rejection, which it has already sent.
 async fn begin<B: Backend>(
-    shared: &Shared<B>,
+    shared: &ServerState<B>,
     config: &ServerConfig,
     stream: Stream,
     peer: Option<SocketAddr>,
@@ -284,7 +284,7 @@ async fn begin<B: Backend>(
         }
         Err(_) => return None,
     };
-    let Greeting { stream, input, packet, is_node } = greeting;
+    let StartedConnection { stream, input, packet, is_node } = greeting;
     let encrypted = matches!(stream, Stream::Tls(_));
     // Channel binding works only with the certificate that is presented to clients, not with the node certificate.
     let bound = tls.0.filter(|_| encrypted && !is_node).and_then(|tls| tls.scram.as_ref());
@@ -327,7 +327,7 @@ async fn begin<B: Backend>(
 
 /// Authenticates a client and opens its session.
 async fn open<B: Backend>(
-    shared: &Shared<B>,
+    shared: &ServerState<B>,
     config: &ServerConfig,
     link: &mut Link,
     start: SessionStart,
@@ -337,14 +337,14 @@ async fn open<B: Backend>(
     let is_local = start.peer.is_none_or(|peer| peer.ip().to_canonical().is_loopback());
     // Traffic on the Unix socket never leaves the host.
     let is_private = start.tls || start.peer.is_none();
-    let claim = Claim { user: &start.user, login, is_local, is_private, bound };
+    let claim = AuthRequest { user: &start.user, login, is_local, is_private, bound };
     let superuser = authenticate(link, &config.auth, claim).await?;
     link.registration.admit(superuser).map_err(Failure::fatal)?;
     shared.backend.connect(start).await.map_err(Failure::fatal)
 }
 
 /// Sends a FATAL error and closes the connection.
-async fn refuse<B>(shared: &Shared<B>, mut stream: Stream, error: &SqlError) {
+async fn refuse<B>(shared: &ServerState<B>, mut stream: Stream, error: &SqlError) {
     shared.metrics.connections_refused.increment();
     shared.metrics.error(error.state);
     let mut output = Output::default();

@@ -12,7 +12,7 @@ use super::limits::{SMALL_MESSAGE_BYTES_MAX, STARTUP_BYTES_MAX};
 use super::output::{Output, put_text};
 use super::registry::Registry;
 use super::stream::Stream;
-use super::tls::{Tls, accept_at_once};
+use super::tls::{Tls, accept_direct};
 
 const CANCEL_REQUEST: u32 = 80_877_102;
 const SSL_REQUEST: u32 = 80_877_103;
@@ -41,7 +41,7 @@ pub(crate) struct StartupPacket {
 
 /// A connection that has sent its startup packet.
 #[derive(Debug)]
-pub(crate) struct Greeting {
+pub(crate) struct StartedConnection {
     pub(crate) stream: Stream,
     pub(crate) input: Input,
     pub(crate) packet: StartupPacket,
@@ -56,17 +56,17 @@ pub(crate) async fn greet(
     (tls, nodes): (Option<&Tls>, Option<&Arc<ServerConfig>>),
     registry: &Registry,
     refused: &mut Option<Stream>,
-) -> Outcome<Option<Greeting>> {
+) -> Outcome<Option<StartedConnection>> {
     let (mut stream, is_node) = match stream {
         Stream::Plain(socket) if begins_with_tls(&socket).await => {
-            let accepted = accept_at_once(socket, tls, nodes).await.map_err(not_negotiated)?;
+            let accepted = accept_direct(socket, tls, nodes).await.map_err(not_negotiated)?;
             (Stream::Tls(Box::new(accepted.0)), accepted.1)
         }
         stream => (stream, false),
     };
     let greeted = negotiate(&mut stream, tls, registry).await;
     match greeted {
-        Ok(Some((input, packet))) => Ok(Some(Greeting { stream, input, packet, is_node })),
+        Ok(Some((input, packet))) => Ok(Some(StartedConnection { stream, input, packet, is_node })),
         Ok(None) => {
             // A client that sent its cancel request over TLS waits for a clean shutdown.
             let _ = stream.shutdown().await;
@@ -102,7 +102,7 @@ async fn negotiate(
                 asked_ssl = true;
                 if input.len() > 0 {
                     // Buffered plaintext must not be treated as encrypted input (CVE-2021-23214).
-                    return Err(Failure::out_of_step(
+                    return Err(Failure::protocol_violation(
                         "received unencrypted data after SSL request",
                     ));
                 }
@@ -135,7 +135,7 @@ async fn packet_length(stream: &mut Stream, input: &mut Input) -> Outcome<usize>
         if let [a, b, c, d, ..] = *input.pending() {
             let length = usize::try_from(u32::from_be_bytes([a, b, c, d])).unwrap_or(usize::MAX);
             if !(8..=STARTUP_BYTES_MAX).contains(&length) {
-                return Err(Failure::out_of_step("invalid length of startup packet"));
+                return Err(Failure::protocol_violation("invalid length of startup packet"));
             }
             if input.len() >= length {
                 return Ok(length);

@@ -14,7 +14,7 @@ use crate::session::{Prepared, SessionApi, StatementLog};
 
 /// How the client runs a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Run<'a> {
+pub(super) enum ExecutionKind<'a> {
     /// Through the simple query protocol.
     Text,
     /// As the first Execute of the named portal.
@@ -24,7 +24,7 @@ pub(super) enum Run<'a> {
 }
 
 /// A running statement whose duration may be logged when it finishes.
-pub(super) struct Watched<S> {
+pub(super) struct LoggedStatement<S> {
     log: StatementLog,
     begun: Instant,
     prepared: Arc<Prepared<S>>,
@@ -39,10 +39,10 @@ impl<S: SessionApi> Connection<S> {
     /// Starts timing a statement and logs it if the settings require that. Returns `None` if statement logging is off.
     pub(super) fn watch(
         &mut self,
-        run: Run<'_>,
+        run: ExecutionKind<'_>,
         prepared: &Arc<Prepared<S::Statement>>,
         parameters: &[Datum],
-    ) -> Option<Box<Watched<S::Statement>>> {
+    ) -> Option<Box<LoggedStatement<S::Statement>>> {
         self.session.follow_server();
         let log = self.session.statement_log();
         if log.is_on() {
@@ -66,12 +66,12 @@ impl<S: SessionApi> Connection<S> {
     fn begin_watching(
         &mut self,
         log: StatementLog,
-        run: Run<'_>,
+        run: ExecutionKind<'_>,
         prepared: &Arc<Prepared<S::Statement>>,
         parameters: &[Datum],
-    ) -> Watched<S::Statement> {
+    ) -> LoggedStatement<S::Statement> {
         self.runs = 1;
-        let mut watched = Watched {
+        let mut watched = LoggedStatement {
             log,
             begun: Instant::now(),
             prepared: Arc::clone(prepared),
@@ -89,7 +89,7 @@ impl<S: SessionApi> Connection<S> {
     }
 
     /// Logs a statement's duration if the settings require that. Not called for failed statements.
-    pub(super) fn end_watching(&self, watched: Option<Box<Watched<S::Statement>>>) {
+    pub(super) fn log_end(&self, watched: Option<Box<LoggedStatement<S::Statement>>>) {
         let Some(watched) = watched else { return };
         // For pipelined executions that ran together, log the average duration.
         let took = watched.begun.elapsed() / self.runs.max(1);
@@ -106,11 +106,15 @@ impl<S: SessionApi> Connection<S> {
         self.session.log(&format!("{duration}  {}: {text}", watched.introduced), detail.as_deref());
     }
 
-    fn introduction(&mut self, run: Run<'_>, prepared: &Arc<Prepared<S::Statement>>) -> String {
+    fn introduction(
+        &mut self,
+        run: ExecutionKind<'_>,
+        prepared: &Arc<Prepared<S::Statement>>,
+    ) -> String {
         let (verb, portal) = match run {
-            Run::Text => return "statement".to_owned(),
-            Run::Portal(portal) => ("execute", portal),
-            Run::Further(portal) => ("execute fetch from", portal),
+            ExecutionKind::Text => return "statement".to_owned(),
+            ExecutionKind::Portal(portal) => ("execute", portal),
+            ExecutionKind::Further(portal) => ("execute fetch from", portal),
         };
         let mut named = self.session.statements().iter();
         let name = named.find(|(_, known)| Arc::ptr_eq(known, prepared));
@@ -121,7 +125,11 @@ impl<S: SessionApi> Connection<S> {
 
     /// Formats the parameters as `parameters: $1 = 'FRA', $2 = NULL`. Returns `None` if there are none or the
     /// statement's text is redacted.
-    fn parameters_shown(&self, watched: &Watched<S::Statement>, text: &str) -> Option<String> {
+    fn parameters_shown(
+        &self,
+        watched: &LoggedStatement<S::Statement>,
+        text: &str,
+    ) -> Option<String> {
         if watched.parameters.is_empty() || text.ends_with(crate::session::HIDDEN) {
             return None;
         }

@@ -72,7 +72,7 @@ impl Tls {
 
 /// Performs the handshake with a peer that starts TLS directly. A peer that offers the node protocol through ALPN must
 /// present a certificate that `nodes` accepts. Also returns whether the peer is a node.
-pub(crate) async fn accept_at_once(
+pub(crate) async fn accept_direct(
     socket: TcpStream,
     tls: Option<&Tls>,
     nodes: Option<&Arc<ServerConfig>>,

@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// The timeout for expected responses.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A client connection that does not enforce the protocol.
 pub(crate) struct Client {
@@ -63,7 +63,7 @@ impl Client {
                 }
             }
             let read = self.socket.read_buf(&mut self.received);
-            let read = tokio::time::timeout(PATIENCE, read).await.expect("the server answers");
+            let read = tokio::time::timeout(TIMEOUT, read).await.expect("the server answers");
             if !matches!(read, Ok(count) if count > 0) {
                 return None;
             }
@@ -96,7 +96,7 @@ impl Client {
     }
 
     /// Sends messages and returns the summary of the responses up to the last ReadyForQuery.
-    pub(crate) async fn say(&mut self, messages: &[Vec<u8>]) -> String {
+    pub(crate) async fn exchange(&mut self, messages: &[Vec<u8>]) -> String {
         self.send(&messages.concat()).await;
         let ends =
             messages.iter().filter(|message| matches!(message[0], b'S' | b'Q' | b'F')).count();

@@ -71,7 +71,7 @@ async fn failed_handshake_affects_only_its_connection() {
         client.socket.read_to_end(&mut heard).await.unwrap();
     }
     assert_eq!(
-        Client::connect(running.port()).await.say(&[query("rows 1")]).await,
+        Client::connect(running.port()).await.exchange(&[query("rows 1")]).await,
         "T D C:SELECT_1 Z:I"
     );
 }

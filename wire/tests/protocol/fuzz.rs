@@ -13,9 +13,9 @@ use super::fake::{Options, start};
 const CONNECTIONS: u64 = 400;
 
 /// A small random number generator (xorshift64*), so that a failure can be replayed from its seed.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
@@ -34,7 +34,7 @@ impl Dice {
 }
 
 /// Generates a sequence of valid messages and corrupts some of them.
-fn conversation(dice: &mut Dice) -> Vec<u8> {
+fn conversation(dice: &mut Rng) -> Vec<u8> {
     let sound = [
         query("rows 2; begin; fail"),
         query("copy_in"),
@@ -79,8 +79,8 @@ fn conversation(dice: &mut Dice) -> Vec<u8> {
     bytes
 }
 
-async fn torment(port: u16, seed: u64) {
-    let mut dice = Dice(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
+async fn fuzz_connection(port: u16, seed: u64) {
+    let mut dice = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
     let bytes = match dice.below(4) {
         0 => (0..dice.below(200)).map(|_| dice.byte()).collect(),
         1 => {
@@ -101,7 +101,7 @@ async fn torment(port: u16, seed: u64) {
     let _ = socket.write_all(&bytes).await;
     let _ = socket.shutdown().await;
     let mut heard = Vec::new();
-    let read = tokio::time::timeout(PATIENCE, socket.read_to_end(&mut heard)).await;
+    let read = tokio::time::timeout(TIMEOUT, socket.read_to_end(&mut heard)).await;
     assert!(read.is_ok(), "the server neither answers nor closes; seed {seed}");
 }
 
@@ -121,11 +121,11 @@ async fn server_survives_random_and_corrupt_input() {
     }));
     let running = start(Options::default()).await;
     for seed in 0..CONNECTIONS {
-        torment(running.port(), seed).await;
+        fuzz_connection(running.port(), seed).await;
     }
     let mut client = Client::connect(running.port()).await;
-    assert_eq!(client.say(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
+    assert_eq!(client.exchange(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
     assert_eq!(panics.load(Ordering::Relaxed), 0);
     drop(client);
-    assert!(running.server.shutdown(PATIENCE).await, "every connection has ended");
+    assert!(running.server.shutdown(TIMEOUT).await, "every connection has ended");
 }

@@ -14,16 +14,19 @@ fn bound(portal: &str, statement: &str) -> Vec<u8> {
 async fn simple_statements_are_answered_in_order() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
-    assert_eq!(client.say(&[query("")]).await, "I Z:I");
-    assert_eq!(client.say(&[query("rows 2; other")]).await, "T D D C:SELECT_2 C:OK Z:I");
-    assert_eq!(client.say(&[query("rows 1; fail; rows 1")]).await, "T D C:SELECT_1 E:22012 Z:I");
-    assert_eq!(client.say(&[query("begin; fail")]).await, "C:BEGIN E:22012 Z:E");
-    assert_eq!(client.say(&[query("rows 1")]).await, "E:25P02 Z:E");
-    assert_eq!(client.say(&[query("rollback")]).await, "C:ROLLBACK Z:I");
-    assert_eq!(client.say(&[query("notice")]).await, "N:00000 C:DO Z:I");
-    assert_eq!(client.say(&[query("set")]).await, "C:SET S Z:I");
-    assert_eq!(client.say(&[query("syntax")]).await, "E:42601 Z:I");
-    assert_eq!(client.say(&[query("stream 250")]).await.matches('D').count(), 250);
+    assert_eq!(client.exchange(&[query("")]).await, "I Z:I");
+    assert_eq!(client.exchange(&[query("rows 2; other")]).await, "T D D C:SELECT_2 C:OK Z:I");
+    assert_eq!(
+        client.exchange(&[query("rows 1; fail; rows 1")]).await,
+        "T D C:SELECT_1 E:22012 Z:I"
+    );
+    assert_eq!(client.exchange(&[query("begin; fail")]).await, "C:BEGIN E:22012 Z:E");
+    assert_eq!(client.exchange(&[query("rows 1")]).await, "E:25P02 Z:E");
+    assert_eq!(client.exchange(&[query("rollback")]).await, "C:ROLLBACK Z:I");
+    assert_eq!(client.exchange(&[query("notice")]).await, "N:00000 C:DO Z:I");
+    assert_eq!(client.exchange(&[query("set")]).await, "C:SET S Z:I");
+    assert_eq!(client.exchange(&[query("syntax")]).await, "E:42601 Z:I");
+    assert_eq!(client.exchange(&[query("stream 250")]).await.matches('D').count(), 250);
 }
 
 #[tokio::test]
@@ -31,16 +34,16 @@ async fn extended_statements_are_parsed_bound_described_and_executed() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     let all = [parse("", "rows 1"), bound("", ""), describe('P', ""), execute("", 0), sync()];
-    assert_eq!(client.say(&all).await, "1 2 T D C:SELECT_1 Z:I");
+    assert_eq!(client.exchange(&all).await, "1 2 T D C:SELECT_1 Z:I");
     let described = [parse("a", "rows $1"), describe('S', "a"), sync()];
-    assert_eq!(client.say(&described).await, "1 t T Z:I");
+    assert_eq!(client.exchange(&described).await, "1 t T Z:I");
     let two =
         [bind("", "a", &[0], &[Some(b"2")], &[0, 1]), execute("", 0), close('S', "a"), sync()];
-    assert_eq!(client.say(&two).await, "2 D D C:SELECT_2 3 Z:I");
-    assert_eq!(client.say(&[bound("", "a"), sync()]).await, "E:26000 Z:I");
+    assert_eq!(client.exchange(&two).await, "2 D D C:SELECT_2 3 Z:I");
+    assert_eq!(client.exchange(&[bound("", "a"), sync()]).await, "E:26000 Z:I");
     let empty =
         [parse("", ""), bound("", ""), describe('P', ""), execute("", 0), execute("", 0), sync()];
-    assert_eq!(client.say(&empty).await, "1 2 n I I Z:I");
+    assert_eq!(client.exchange(&empty).await, "1 2 n I I Z:I");
 }
 
 #[tokio::test]
@@ -67,7 +70,7 @@ async fn row_limits_suspend_a_portal_as_postgres_does() {
     for source in ["rows 5", "stream 5"] {
         let mut messages = vec![parse("", source), bound("", "")];
         messages.extend([execute("", 2), execute("", 2), execute("", 2), execute("", 0), sync()]);
-        assert_eq!(client.say(&messages).await, "1 2 D D s D D s D C:SELECT_1 C:SELECT_0 Z:I");
+        assert_eq!(client.exchange(&messages).await, "1 2 D D s D D s D C:SELECT_1 C:SELECT_0 Z:I");
     }
     // When the row count equals the limit, the portal is suspended without checking for more rows.
     let equal = [
@@ -78,26 +81,26 @@ async fn row_limits_suspend_a_portal_as_postgres_does() {
         execute("", 2),
         sync(),
     ];
-    assert_eq!(client.say(&equal).await, "1 2 D D s C:SELECT_0 C:SELECT_0 Z:I");
+    assert_eq!(client.exchange(&equal).await, "1 2 D D s C:SELECT_0 C:SELECT_0 Z:I");
     let twice = [parse("", "begin"), bound("", ""), execute("", 0), execute("", 0), sync()];
-    assert_eq!(client.say(&twice).await, "1 2 C:BEGIN E:55000 Z:E");
+    assert_eq!(client.exchange(&twice).await, "1 2 C:BEGIN E:55000 Z:E");
 }
 
 #[tokio::test]
 async fn portals_live_as_long_as_their_transaction() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
-    assert_eq!(client.say(&[parse("", "rows 1"), bound("a", ""), sync()]).await, "1 2 Z:I");
-    assert_eq!(client.say(&[execute("a", 0), sync()]).await, "E:34000 Z:I");
-    assert_eq!(client.say(&[query("begin")]).await, "C:BEGIN Z:T");
+    assert_eq!(client.exchange(&[parse("", "rows 1"), bound("a", ""), sync()]).await, "1 2 Z:I");
+    assert_eq!(client.exchange(&[execute("a", 0), sync()]).await, "E:34000 Z:I");
+    assert_eq!(client.exchange(&[query("begin")]).await, "C:BEGIN Z:T");
     assert_eq!(
-        client.say(&[parse("", "rows 2"), bound("a", ""), execute("a", 1), sync()]).await,
+        client.exchange(&[parse("", "rows 2"), bound("a", ""), execute("a", 1), sync()]).await,
         "1 2 D s Z:T"
     );
-    assert_eq!(client.say(&[execute("a", 0), sync()]).await, "D C:SELECT_1 Z:T");
+    assert_eq!(client.exchange(&[execute("a", 0), sync()]).await, "D C:SELECT_1 Z:T");
     let ended = [parse("", "rollback"), bound("", ""), execute("", 0), execute("a", 0), sync()];
-    assert_eq!(client.say(&ended).await, "1 2 C:ROLLBACK E:34000 Z:I");
-    assert_eq!(client.say(&[bound("a", ""), bound("a", ""), sync()]).await, "2 E:42P03 Z:I");
+    assert_eq!(client.exchange(&ended).await, "1 2 C:ROLLBACK E:34000 Z:I");
+    assert_eq!(client.exchange(&[bound("a", ""), bound("a", ""), sync()]).await, "2 E:42P03 Z:I");
 }
 
 #[tokio::test]
@@ -107,8 +110,8 @@ async fn error_discards_messages_until_sync() {
     let failing =
         [parse("", "fail"), bound("", ""), execute("", 0), parse("", "rows 1"), query("rows 1")]
             .concat();
-    assert_eq!(client.say(&[[failing, sync()].concat()]).await, "1 2 E:22012 Z:I");
-    assert_eq!(client.say(&[sync()]).await, "Z:I");
+    assert_eq!(client.exchange(&[[failing, sync()].concat()]).await, "1 2 E:22012 Z:I");
+    assert_eq!(client.exchange(&[sync()]).await, "Z:I");
 }
 
 #[tokio::test]
@@ -116,7 +119,7 @@ async fn invalid_messages_get_the_right_sqlstate() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     assert_eq!(
-        client.say(&[parse("p", "rows $1"), parse("p", "rows 1"), sync()]).await,
+        client.exchange(&[parse("p", "rows $1"), parse("p", "rows 1"), sync()]).await,
         "1 E:42P05 Z:I"
     );
     let one: &[Option<&[u8]>] = &[Some(b"1")];
@@ -135,23 +138,26 @@ async fn invalid_messages_get_the_right_sqlstate() {
         (message(b'P', b"\0rows 1\0\0\0xx"), "08P01"),
         (message(b'P', b"\0rows \xff\0\0\0"), "22021"),
     ] {
-        assert_eq!(client.say(&[message, sync()]).await, format!("E:{code} Z:I"));
+        assert_eq!(client.exchange(&[message, sync()]).await, format!("E:{code} Z:I"));
     }
-    assert_eq!(client.say(&[message(b'Q', b"rows \xff\0")]).await, "E:22021 Z:I");
-    assert_eq!(client.say(&[message(b'S', b"abc")]).await, "E:08P01 Z:I");
-    assert_eq!(client.say(&[message(b'F', b"\0\0\0\x01\0\0\0\0\0\0")]).await, "E:0A000 Z:I");
-    assert_eq!(client.say(&[bind("", "p", &[], &[None], &[]), sync()]).await, "2 Z:I");
+    assert_eq!(client.exchange(&[message(b'Q', b"rows \xff\0")]).await, "E:22021 Z:I");
+    assert_eq!(client.exchange(&[message(b'S', b"abc")]).await, "E:08P01 Z:I");
+    assert_eq!(client.exchange(&[message(b'F', b"\0\0\0\x01\0\0\0\0\0\0")]).await, "E:0A000 Z:I");
+    assert_eq!(client.exchange(&[bind("", "p", &[], &[None], &[]), sync()]).await, "2 Z:I");
 }
 
 #[tokio::test]
 async fn failed_transaction_binds_only_statements_that_end_it() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
-    client.say(&[parse("r", "rows 1"), parse("end", "rollback"), sync()]).await;
-    client.say(&[query("begin; fail")]).await;
-    assert_eq!(client.say(&[bound("", "r"), sync()]).await, "E:25P02 Z:E");
-    assert_eq!(client.say(&[describe('S', "r"), sync()]).await, "E:25P02 Z:E");
-    assert_eq!(client.say(&[bound("", "end"), execute("", 0), sync()]).await, "2 C:ROLLBACK Z:I");
+    client.exchange(&[parse("r", "rows 1"), parse("end", "rollback"), sync()]).await;
+    client.exchange(&[query("begin; fail")]).await;
+    assert_eq!(client.exchange(&[bound("", "r"), sync()]).await, "E:25P02 Z:E");
+    assert_eq!(client.exchange(&[describe('S', "r"), sync()]).await, "E:25P02 Z:E");
+    assert_eq!(
+        client.exchange(&[bound("", "end"), execute("", 0), sync()]).await,
+        "2 C:ROLLBACK Z:I"
+    );
 }
 
 #[tokio::test]
@@ -162,20 +168,20 @@ async fn copy_in_ends_on_done_fail_or_bad_data() {
     let done = message(b'c', b"");
     let fail = message(b'f', b"no more\0");
     assert_eq!(
-        client.say(&[query("copy_in"), data("1\ta\n"), data("2\tb\n"), done.clone()]).await,
+        client.exchange(&[query("copy_in"), data("1\ta\n"), data("2\tb\n"), done.clone()]).await,
         "G C:COPY_2 Z:I"
     );
     assert_eq!(running.observed.copied.load(Ordering::Relaxed), 8);
     assert_eq!(
-        client.say(&[query("copy_in"), data("1\ta\n"), fail.clone()]).await,
+        client.exchange(&[query("copy_in"), data("1\ta\n"), fail.clone()]).await,
         "G E:57014 Z:I"
     );
     assert_eq!(
-        client.say(&[query("copy_in; rows 1"), data("!"), data("2"), done.clone()]).await,
+        client.exchange(&[query("copy_in; rows 1"), data("!"), data("2"), done.clone()]).await,
         "G E:22P04 Z:I"
     );
     assert_eq!(
-        client.say(&[query("copy_in; rows 1"), done.clone()]).await,
+        client.exchange(&[query("copy_in; rows 1"), done.clone()]).await,
         "G C:COPY_2 T D C:SELECT_1 Z:I"
     );
     // Extended protocol clients send Sync after Execute before they learn that the statement is a COPY.
@@ -198,9 +204,9 @@ async fn copy_in_ends_on_done_fail_or_bad_data() {
 async fn copy_out_sends_a_message_for_each_row() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
-    assert_eq!(client.say(&[query("copy_out")]).await, "H d d d c C:COPY_3 Z:I");
+    assert_eq!(client.exchange(&[query("copy_out")]).await, "H d d d c C:COPY_3 Z:I");
     let extended = [parse("", "copy_out"), bound("", ""), execute("", 0), sync()];
-    assert_eq!(client.say(&extended).await, "1 2 H d d d c C:COPY_3 Z:I");
+    assert_eq!(client.exchange(&extended).await, "1 2 H d d d c C:COPY_3 Z:I");
 }
 
 #[tokio::test]
@@ -227,18 +233,18 @@ async fn a_panic_fails_only_its_statement() {
     let running = start(Options::default()).await;
     let mut bystander = Client::connect(running.port()).await;
     let mut client = Client::connect(running.port()).await;
-    assert_eq!(client.say(&[query("panic")]).await, "E:XX000 Z:I");
-    assert_eq!(client.say(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
-    assert_eq!(bystander.say(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
+    assert_eq!(client.exchange(&[query("panic")]).await, "E:XX000 Z:I");
+    assert_eq!(client.exchange(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
+    assert_eq!(bystander.exchange(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
     drop(bystander);
-    assert!(running.server.shutdown(PATIENCE).await);
+    assert!(running.server.shutdown(TIMEOUT).await);
 }
 
 #[tokio::test]
 async fn an_idle_client_is_notified() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
-    assert_eq!(client.say(&[query("listen")]).await, "C:LISTEN A Z:I");
+    assert_eq!(client.exchange(&[query("listen")]).await, "C:LISTEN A Z:I");
     client.send(&parse("", "listen")).await;
     client.send(&[bound("", ""), execute("", 0), message(b'H', b"")].concat()).await;
     for letter in *b"12C" {
@@ -254,15 +260,15 @@ async fn discarding_all_closes_portals() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     let messages = [query("begin"), parse("", "rows 1"), bound("a", ""), sync(), query("discard")];
-    client.say(&messages).await;
-    assert_eq!(client.say(&[execute("a", 0), sync()]).await, "E:34000 Z:E");
+    client.exchange(&messages).await;
+    assert_eq!(client.exchange(&[execute("a", 0), sync()]).await, "E:34000 Z:E");
 }
 
 #[tokio::test]
 async fn metrics_count_statements_errors_rows_and_sessions() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
-    client.say(&[query("rows 3"), query("fail")]).await;
+    client.exchange(&[query("rows 3"), query("fail")]).await;
     let page = running.metrics.render();
     for line in [
         "rotabase_statements_total{command=\"SELECT\"} 2",
@@ -280,7 +286,7 @@ async fn pipelined_executions_get_the_same_responses_as_sequential_ones() {
     let running = start(Options::default()).await;
     let mut client = Client::connect(running.port()).await;
     assert_eq!(
-        client.say(&[parse("s", "series $1"), parse("o", "other"), sync()]).await,
+        client.exchange(&[parse("s", "series $1"), parse("o", "other"), sync()]).await,
         "1 1 Z:I"
     );
     let bound_to = |number: &str| bind("", "s", &[0], &[Some(number.as_bytes())], &[]);

@@ -110,7 +110,7 @@ fn with_trap(setup: &str, test: impl AsyncFnOnce(&Trap, &mut Client)) {
         let mut client = Client::connect(server.address().port()).await;
         test(&trap, &mut client).await;
         drop(client);
-        assert!(server.shutdown(PATIENCE).await);
+        assert!(server.shutdown(TIMEOUT).await);
         database.close().await;
     });
 }
@@ -120,19 +120,27 @@ async fn panic_at_each_call(trap: &Trap, client: &mut Client, messages: &[Vec<u8
     let name = String::from_utf8_lossy(&messages[0]);
     for call in 1.. {
         trap.arm(SERVER_THREAD, call);
-        let responses = client.say(messages).await;
+        let responses = client.exchange(messages).await;
         if !trap.disarm() {
             assert!(call > 1 && !responses.contains("E:"), "{name}: {responses}");
             return;
         }
         assert!(!responses.contains("closed"), "{name}, call {call}: {responses}");
         assert!(responses.contains("E:XX000"), "{name}, call {call}: {responses}");
-        assert!(client.say(&[query("ROLLBACK")]).await.ends_with("Z:I"));
+        assert!(client.exchange(&[query("ROLLBACK")]).await.ends_with("Z:I"));
         // This write is visible only if the failed statement has left no open write and no snapshot behind.
         let write = "INSERT INTO airports (code) VALUES ('HAM')";
-        assert_eq!(client.say(&[query(write)]).await, "C:INSERT_0_1 Z:I", "{name}, call {call}");
+        assert_eq!(
+            client.exchange(&[query(write)]).await,
+            "C:INSERT_0_1 Z:I",
+            "{name}, call {call}"
+        );
         let delete = "DELETE FROM airports WHERE code = 'HAM'";
-        assert_eq!(client.say(&[query(delete)]).await, "C:DELETE_1 Z:I", "{name}, call {call}");
+        assert_eq!(
+            client.exchange(&[query(delete)]).await,
+            "C:DELETE_1 Z:I",
+            "{name}, call {call}"
+        );
     }
 }
 
@@ -163,7 +171,7 @@ fn a_panic_in_the_extended_protocol_or_in_copy_is_an_error() {
         panic_at_each_call(trap, client, &[&[select][..], &run].concat()).await;
 
         let insert = parse("s", "INSERT INTO rotations (name) VALUES ($1)");
-        assert_eq!(client.say(&[insert, sync()]).await, "1 Z:I");
+        assert_eq!(client.exchange(&[insert, sync()]).await, "1 Z:I");
         let run = [bind("", "s", &[], &[Some(b"one")], &[]), execute("", 0), sync()];
         panic_at_each_call(trap, client, &[&run[..], &run, &run].concat()).await;
 
@@ -187,10 +195,10 @@ fn a_panic_on_a_reader_thread_is_an_error() {
         let scan = [query("EXPLAIN ANALYZE SELECT sum(flight_number) FROM legs")];
         for _ in 0..100 {
             trap.arm("readers", 1);
-            let responses = client.say(&scan).await;
+            let responses = client.exchange(&scan).await;
             if trap.disarm() {
                 assert_eq!(responses, "E:XX000 Z:I");
-                assert!(client.say(&scan).await.ends_with("C:EXPLAIN Z:I"));
+                assert!(client.exchange(&scan).await.ends_with("C:EXPLAIN Z:I"));
                 return;
             }
             tokio::time::sleep(Duration::from_millis(200)).await;

@@ -145,7 +145,7 @@ async fn a_cancel_request_stops_the_statement_and_gets_no_answer() {
         assert_eq!(canceller.message().await, None);
         assert_eq!(client.until_ready().await, "E:57014 Z:I");
     }
-    assert_eq!(client.say(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
+    assert_eq!(client.exchange(&[query("rows 1")]).await, "T D C:SELECT_1 Z:I");
     assert_eq!(running.observed.dropped.load(Ordering::Relaxed), 0);
 }
 
@@ -158,7 +158,7 @@ async fn disconnect_cancels_the_running_statement() {
     drop(client);
     // The session closes only after its future has completed.
     let observed = std::sync::Arc::clone(&running.observed);
-    assert!(running.server.shutdown(PATIENCE).await);
+    assert!(running.server.shutdown(TIMEOUT).await);
     assert_eq!(observed.dropped.load(Ordering::Relaxed), 0);
     assert_eq!(observed.closed.load(Ordering::Relaxed), 1);
 }
@@ -173,7 +173,7 @@ async fn shutting_down_ends_idle_and_busy_sessions() {
     busy.send(&query("wait")).await;
     running.observed.waiting.notified().await;
     let observed = std::sync::Arc::clone(&running.observed);
-    assert!(running.server.shutdown(PATIENCE).await);
+    assert!(running.server.shutdown(TIMEOUT).await);
     assert_eq!(idle.until_ready().await, "E:57P01 closed");
     assert_eq!(busy.until_ready().await, "E:57P01 closed");
     assert_eq!(observed.closed.load(Ordering::Relaxed), 2);

@@ -1,7 +1,7 @@
 //! Validates setting values and converts them to the canonical form that `SHOW` prints.
 
 use rotabase_engine::position::Positions;
-use rotabase_queries::catalog::setting_unit::{SettingUnit, Unreadable, read_integer};
+use rotabase_queries::catalog::setting_unit::{ParseSettingError, SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::types::datetime::{DateStyle, zone};
@@ -110,7 +110,7 @@ fn integer(
     unit: Option<SettingUnit>,
     (least, most): (i64, i64),
 ) -> Result<String> {
-    let number = read_integer(value, unit).map_err(|unreadable: Unreadable| {
+    let number = read_integer(value, unit).map_err(|unreadable: ParseSettingError| {
         let error = bad_value(setting, value);
         match unreadable.hint() {
             Some(hint) => error.with_hint(hint),

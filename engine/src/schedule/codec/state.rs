@@ -6,7 +6,7 @@ use super::{
     write_ground_time, write_time_zone,
 };
 use crate::domain::{DecodeError, Domain};
-use crate::schedule::airplane::{Airplane, Registered, Rotations};
+use crate::schedule::airplane::{Airplane, RegisteredAirplane, Rotations};
 use crate::schedule::domain::AggregateState;
 use crate::schedule::flight::Flight;
 use crate::schedule::rotation::Rotation;
@@ -150,7 +150,7 @@ fn read_airplane(reader: &mut Reader<'_>) -> Result<Airplane, DecodeError> {
     if !rotations.is_sorted_by(|one, next| one < next) {
         return Err(reader.error("the rotations of an airplane are out of order"));
     }
-    let registered = Registered { aircraft_type, minimum_ground_time, rotations, revision };
+    let registered = RegisteredAirplane { aircraft_type, minimum_ground_time, rotations, revision };
     Ok(Airplane::restored(Some(registered)))
 }
 

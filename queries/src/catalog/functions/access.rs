@@ -274,7 +274,7 @@ fn member(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let role = role_name(context, &request.object[0])?;
     let state = system(context).state();
     let has = |privilege: &String| {
-        privileges::privileged_as(state, &request.user, privilege == "MEMBER").contains(&role)
+        privileges::effective_roles(state, &request.user, privilege == "MEMBER").contains(&role)
     };
     let superuser = privileges::is_superuser(state, &request.user);
     Ok(Datum::Bool(superuser || request.privileges.iter().any(has)))

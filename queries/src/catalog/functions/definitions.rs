@@ -1,7 +1,7 @@
 //! The functions that return SQL definitions of objects, such as `format_type` and `pg_get_indexdef`.
 
 use super::context::{objects, relation, system, text_or_null};
-use crate::catalog::objects::Found;
+use crate::catalog::objects::ClassOrIndex;
 use crate::catalog::{PUBLIC, all_functions, definitions, names};
 use crate::error::{Result, SqlError, SqlState};
 use crate::types::PgType::{self, *};
@@ -236,8 +236,8 @@ fn describe(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         PG_NAMESPACE => named(Regnamespace, "schema"),
         PG_CLASS => {
             let kind = match objects.found(oid) {
-                Some(Found::Index(..)) => "index",
-                Some(Found::Class(class)) if class.kind == b'v' => "view",
+                Some(ClassOrIndex::Index(..)) => "index",
+                Some(ClassOrIndex::Class(class)) if class.kind == b'v' => "view",
                 _ => "table",
             };
             let place = usize::try_from(a.int4(2)?).ok().and_then(|it| it.checked_sub(1));

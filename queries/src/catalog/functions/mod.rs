@@ -8,6 +8,7 @@ mod acl;
 mod comments;
 mod context;
 mod definitions;
+mod information_schema;
 mod locks;
 mod log;
 mod lookup;
@@ -15,7 +16,6 @@ mod properties;
 mod session;
 mod sets;
 pub(crate) mod sizes;
-mod standard;
 mod statistics;
 mod views;
 
@@ -38,7 +38,7 @@ static TABLES: &[&FunctionTable] = &[
     &session::TABLE,
     &sets::TABLE,
     &sizes::TABLE,
-    &standard::TABLE,
+    &information_schema::TABLE,
     &statistics::TABLE,
     &views::TABLE,
 ];

@@ -1,7 +1,7 @@
 //! The functions that report properties of indexes and access methods, such as `pg_index_column_has_property`.
 
 use super::context::objects;
-use crate::catalog::objects::Found;
+use crate::catalog::objects::ClassOrIndex;
 use crate::error::Result;
 use crate::types::Datum;
 use crate::types::PgType::*;
@@ -34,7 +34,9 @@ fn of_column(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     const HOLDS: &[&str] =
         &["asc", "nulls_last", "orderable", "returnable", "search_array", "search_nulls"];
     let objects = objects(context);
-    let Some(Found::Index(_, index)) = objects.found(a.oid(0)?) else { return Ok(Datum::Null) };
+    let Some(ClassOrIndex::Index(_, index)) = objects.found(a.oid(0)?) else {
+        return Ok(Datum::Null);
+    };
     let is_column =
         usize::try_from(a.int4(1)?).is_ok_and(|it| (1..=index.columns.len()).contains(&it));
     if !is_column {
@@ -46,7 +48,7 @@ fn of_column(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 fn of_index(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     const HOLDS: &[&str] = &["clusterable", "index_scan", "bitmap_scan", "backward_scan"];
     let objects = objects(context);
-    let is_index = matches!(objects.found(a.oid(0)?), Some(Found::Index(..)));
+    let is_index = matches!(objects.found(a.oid(0)?), Some(ClassOrIndex::Index(..)));
     Ok(if is_index { among(a.text(1)?, HOLDS, &[]) } else { Datum::Null })
 }
 

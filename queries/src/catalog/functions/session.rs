@@ -35,13 +35,13 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(810, "pg_client_encoding", &[], Name, |c, _| Ok(Datum::text(c.settings.encoding.name()))).stable(),
     f(1039, "getdatabaseencoding", &[], Name, |_, _| Ok(Datum::text("UTF8"))).stable(),
     f(1597, "pg_encoding_to_char", &[Int4], Name, |_, a| {
-        Ok(Datum::text(Encoding::of_number(a.int4(0)?).map_or("", Encoding::name)))
+        Ok(Datum::text(Encoding::from_number(a.int4(0)?).map_or("", Encoding::name)))
     }).stable(),
     f(1264, "pg_char_to_encoding", &[Name], Int4, |_, a| {
         Ok(Datum::Int4(Encoding::find(a.text(0)?).map_or(-1, Encoding::number)))
     }).stable(),
     f(2319, "pg_encoding_max_length", &[Int4], Int4, |_, a| {
-        let encoding = Encoding::of_number(a.int4(0)?);
+        let encoding = Encoding::from_number(a.int4(0)?);
         Ok(encoding.map_or(Datum::Null, |it| Datum::Int4(it.character_bytes_max())))
     }),
     f(3810, "pg_is_in_recovery", &[], Bool, |c, _| Ok(Datum::Bool(system(c).state().is_replica()))).volatile(),
@@ -165,7 +165,7 @@ fn stop(context: &EvalContext, pid: i32, how: Stop) -> Result<Datum> {
         return Ok(Datum::Bool(false));
     };
     let may = privileges::is_superuser(state, user)
-        || privileges::privileged_as(state, user, false).contains(&session.user);
+        || privileges::effective_roles(state, user, false).contains(&session.user);
     if !may {
         let what = if how == Stop::Statement {
             "query is being canceled"

@@ -5,7 +5,7 @@ use crate::catalog::{cell, names, role_oid};
 use crate::error::Result;
 use crate::types::Datum;
 use crate::types::PgType::*;
-use crate::types::functions::define::{Rows, rows};
+use crate::types::functions::define::{RowIterator, rows};
 use crate::types::functions::{Arguments, FunctionTable, SetFunction};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable {
@@ -34,12 +34,12 @@ static FUNCTIONS: &[SetFunction] = &[
 ];
 
 #[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
-fn none() -> Result<Rows> {
+fn none() -> Result<RowIterator> {
     Ok(Box::new(std::iter::empty()))
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
-fn keywords() -> Result<Rows> {
+fn keywords() -> Result<RowIterator> {
     Ok(Box::new(names::keywords().map(|keyword| {
         let description = match keyword.category {
             b'U' => "unreserved",
@@ -59,7 +59,7 @@ fn keywords() -> Result<Rows> {
 }
 
 /// Splits each `name=value` element of an array into a row.
-fn options(a: &[Datum]) -> Result<Rows> {
+fn options(a: &[Datum]) -> Result<RowIterator> {
     let mut found = Vec::new();
     for option in &a.array(0)?.elements {
         if let Datum::Text(option) = option {
@@ -74,7 +74,7 @@ fn options(a: &[Datum]) -> Result<Rows> {
 }
 
 /// Expands `grantee=letters/grantor` items into one row per privilege. A `*` after a letter marks the grant option.
-fn acl(a: &[Datum]) -> Result<Rows> {
+fn acl(a: &[Datum]) -> Result<RowIterator> {
     let mut found = Vec::new();
     for item in &a.array(0)?.elements {
         let Datum::Text(item) = item else { continue };

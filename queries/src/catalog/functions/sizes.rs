@@ -2,7 +2,7 @@
 
 use super::context::{objects, system};
 use crate::catalog::SystemState;
-use crate::catalog::objects::{Class, Found};
+use crate::catalog::objects::{Class, ClassOrIndex};
 use crate::error::{Result, SqlError, SqlState};
 use crate::types::PgType::*;
 use crate::types::context::EvalContext;
@@ -59,15 +59,15 @@ fn known(context: &EvalContext, oid: u32, bytes: fn((i64, i64)) -> i64) -> Resul
 
 /// Returns the sizes in bytes of a relation and of its indexes. A primary key has its table's size, and the secondary
 /// indexes share the index size equally.
-pub(crate) fn sizes(state: &dyn SystemState, found: &Found<'_>) -> (i64, i64) {
+pub(crate) fn sizes(state: &dyn SystemState, found: &ClassOrIndex<'_>) -> (i64, i64) {
     let of_class = |class: &Class| {
         let relation = Some(class).filter(|class| !class.is_system() && class.view().is_none());
         relation.and_then(|class| state.relation_bytes(&class.name)).unwrap_or((0, 0))
     };
     match found {
-        Found::Class(class) => of_class(class),
-        Found::Index(class, index) if index.primary => (of_class(class).0, 0),
-        Found::Index(class, _) => {
+        ClassOrIndex::Class(class) => of_class(class),
+        ClassOrIndex::Index(class, index) if index.primary => (of_class(class).0, 0),
+        ClassOrIndex::Index(class, _) => {
             let others = i64::try_from(class.indexes().len().saturating_sub(1)).unwrap_or(1);
             (of_class(class).1 / others.max(1), 0)
         }

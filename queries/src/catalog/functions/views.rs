@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::types::Datum;
 use crate::types::PgType::{self, *};
 use crate::types::context::EvalContext;
-use crate::types::functions::define::{Rows, rows};
+use crate::types::functions::define::{RowIterator, rows};
 use crate::types::functions::{FunctionTable, SetFunction};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable {
@@ -23,7 +23,7 @@ fn shown(
     a: &[Datum],
     view: &str,
     columns: &[(&str, PgType)],
-) -> Result<Rows> {
+) -> Result<RowIterator> {
     let mut found = rows_of(context, view, columns);
     let pid = columns.iter().position(|(name, _)| *name == "pid");
     if let (Some(Datum::Int4(wanted)), Some(pid)) = (a.first(), pid) {

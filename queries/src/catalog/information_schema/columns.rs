@@ -3,11 +3,11 @@
 use super::{database, visible};
 use crate::catalog::cell::{int4, text, text_or_null, yes_or_no};
 use crate::catalog::definitions;
-use crate::catalog::maker::{Maker, Scope};
-use crate::catalog::table::Rows;
+use crate::catalog::generator::{RowGenerator, Scope};
+use crate::catalog::table::TableBuilder;
 use crate::types::{Datum, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[Maker::live("columns", COLUMN, columns)];
+pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::live("columns", COLUMN, columns)];
 
 const COLUMN: &[&str] = &[
     "table_catalog",
@@ -35,7 +35,7 @@ const COLUMN: &[&str] = &[
     "is_updatable",
 ];
 
-fn columns(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope) {
         for (place, column) in scope.objects.attributes(class).iter().enumerate() {
             let [octets, precision, radix, scale, moments] = sizes(column.ty);

@@ -3,23 +3,23 @@
 use super::{database, visible};
 use crate::catalog::PUBLIC;
 use crate::catalog::cell::{int4, text, yes_or_no};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::objects::Class;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::relation::ForeignKey;
 use crate::types::Datum;
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("table_constraints", CONSTRAINT, table_constraints),
-    Maker::live(
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("table_constraints", CONSTRAINT, table_constraints),
+    RowGenerator::live(
         "check_constraints",
         &["constraint_catalog", "constraint_schema", "constraint_name", "check_clause"],
         check_constraints,
     ),
-    Maker::live("key_column_usage", KEY_COLUMN, key_columns),
-    Maker::live("constraint_column_usage", USED_COLUMN, used_columns),
-    Maker::live("constraint_table_usage", USED_TABLE, used_tables),
-    Maker::live("referential_constraints", REFERENCE, references),
+    RowGenerator::live("key_column_usage", KEY_COLUMN, key_columns),
+    RowGenerator::live("constraint_column_usage", USED_COLUMN, used_columns),
+    RowGenerator::live("constraint_table_usage", USED_TABLE, used_tables),
+    RowGenerator::live("referential_constraints", REFERENCE, references),
 ];
 
 /// Returns the visible relations that appear as tables.
@@ -53,7 +53,7 @@ const CONSTRAINT: &[&str] = &[
     "nulls_distinct",
 ];
 
-fn table_constraints(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn table_constraints(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
         let mut add = |name: &str, kind: &str, nulls_distinct: Datum| {
             rows.push([
@@ -80,7 +80,7 @@ fn table_constraints(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn check_constraints(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn check_constraints(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
         for (name, column) in not_null(scope, class) {
             let clause = text(format!("{column} IS NOT NULL"));
@@ -101,7 +101,7 @@ const KEY_COLUMN: &[&str] = &[
     "position_in_unique_constraint",
 ];
 
-fn key_columns(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn key_columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
         let attributes = scope.objects.attributes(class);
         let mut add = |name: &str, columns: &[usize], referenced: Option<&ForeignKey>| {
@@ -153,7 +153,7 @@ const USED_COLUMN: &[&str] = &[
     "constraint_name",
 ];
 
-fn used_columns(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn used_columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for (class, table, name, columns) in used(scope) {
         for column in columns {
             rows.push([
@@ -178,7 +178,7 @@ const USED_TABLE: &[&str] = &[
     "constraint_name",
 ];
 
-fn used_tables(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn used_tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for (class, table, name, _) in used(scope) {
         rows.push([
             database(scope),
@@ -203,7 +203,7 @@ const REFERENCE: &[&str] = &[
     "delete_rule",
 ];
 
-fn references(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn references(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
         for key in class.foreign_keys() {
             let referenced = scope.objects.public(key.table).and_then(Class::primary_key);

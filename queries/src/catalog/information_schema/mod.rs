@@ -9,14 +9,19 @@ mod routines;
 mod tables;
 
 use super::cell::text;
-use super::maker::{Maker, Scope};
+use super::generator::{RowGenerator, Scope};
 use super::objects::Class;
 use super::privileges::{self, TABLE_PRIVILEGES};
 use crate::types::Datum;
 
 /// The row generators. A relation without one is empty.
-pub(super) static MAKERS: &[&[Maker]] =
-    &[columns::MAKERS, constraints::MAKERS, roles::MAKERS, routines::MAKERS, tables::MAKERS];
+pub(super) static GENERATORS: &[&[RowGenerator]] = &[
+    columns::GENERATORS,
+    constraints::GENERATORS,
+    roles::GENERATORS,
+    routines::GENERATORS,
+    tables::GENERATORS,
+];
 
 /// Returns the database name, which the standard calls the catalog name.
 fn database(scope: &Scope<'_>) -> Datum {

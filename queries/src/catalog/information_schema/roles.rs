@@ -2,26 +2,26 @@
 
 use super::{database, visible};
 use crate::catalog::cell::{text, yes_or_no};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::objects::Class;
 use crate::catalog::privileges::{self, TABLE_PRIVILEGES};
 use crate::catalog::state::BOOTSTRAP_ROLE;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::Datum;
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("enabled_roles", &["role_name"], |scope, rows| {
-        for role in privileges::privileged_as(scope.state, &scope.settings.user, true) {
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("enabled_roles", &["role_name"], |scope, rows| {
+        for role in privileges::effective_roles(scope.state, &scope.settings.user, true) {
             rows.push([text(role)]);
         }
     }),
-    Maker::live("applicable_roles", APPLICABLE_ROLE, |scope, rows| {
+    RowGenerator::live("applicable_roles", APPLICABLE_ROLE, |scope, rows| {
         applicable_roles(scope, rows, false);
     }),
-    Maker::live("administrable_role_authorizations", APPLICABLE_ROLE, |scope, rows| {
+    RowGenerator::live("administrable_role_authorizations", APPLICABLE_ROLE, |scope, rows| {
         applicable_roles(scope, rows, true);
     }),
-    Maker::live("character_sets", CHARACTER_SET, |scope, rows| {
+    RowGenerator::live("character_sets", CHARACTER_SET, |scope, rows| {
         let database = || database(scope);
         rows.push([
             text("UTF8"),
@@ -32,22 +32,26 @@ pub(super) static MAKERS: &[Maker] = &[
             text("ucs_basic"),
         ]);
     }),
-    Maker::live("collations", COLLATION, |scope, rows| {
+    RowGenerator::live("collations", COLLATION, |scope, rows| {
         for name in COLLATIONS {
             rows.push([database(scope), text("pg_catalog"), text(name), text("NO PAD")]);
         }
     }),
-    Maker::live("collation_character_set_applicability", APPLICABILITY, |scope, rows| {
+    RowGenerator::live("collation_character_set_applicability", APPLICABILITY, |scope, rows| {
         for name in COLLATIONS {
             rows.push([database(scope), text("pg_catalog"), text(name), text("UTF8")]);
         }
     }),
-    Maker::live("table_privileges", TABLE_PRIVILEGE, |scope, rows| grants(scope, rows, true)),
-    Maker::live("role_table_grants", TABLE_PRIVILEGE, |scope, rows| grants(scope, rows, false)),
-    Maker::live("column_privileges", COLUMN_PRIVILEGE, |scope, rows| {
+    RowGenerator::live("table_privileges", TABLE_PRIVILEGE, |scope, rows| {
+        grants(scope, rows, true)
+    }),
+    RowGenerator::live("role_table_grants", TABLE_PRIVILEGE, |scope, rows| {
+        grants(scope, rows, false)
+    }),
+    RowGenerator::live("column_privileges", COLUMN_PRIVILEGE, |scope, rows| {
         column_grants(scope, rows, true);
     }),
-    Maker::live("role_column_grants", COLUMN_PRIVILEGE, |scope, rows| {
+    RowGenerator::live("role_column_grants", COLUMN_PRIVILEGE, |scope, rows| {
         column_grants(scope, rows, false);
     }),
 ];
@@ -55,8 +59,8 @@ pub(super) static MAKERS: &[Maker] = &[
 const APPLICABLE_ROLE: &[&str] = &["grantee", "role_name", "is_grantable"];
 
 /// Lists the current user's direct and indirect role memberships. `administrable` keeps those with the admin option.
-fn applicable_roles(scope: &Scope<'_>, rows: &mut Rows<'_>, administrable: bool) {
-    let held = privileges::privileged_as(scope.state, &scope.settings.user, true);
+fn applicable_roles(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, administrable: bool) {
+    let held = privileges::effective_roles(scope.state, &scope.settings.user, true);
     for role in scope.state.roles().iter().filter(|role| held.contains(&role.name)) {
         for (of, is_admin) in role.member_of.iter().filter(|it| it.1 || !administrable) {
             rows.push([text(&role.name), text(of), yes_or_no(*is_admin)]);
@@ -126,12 +130,12 @@ fn privileges_on(
     }
     let user = &scope.settings.user;
     let superuser = privileges::is_superuser(scope.state, user);
-    let held = privileges::privileged_as(scope.state, user, true);
+    let held = privileges::effective_roles(scope.state, user, true);
     found.retain(|(grantee, _, _)| superuser || held.contains(grantee) || grantee == "PUBLIC");
     found
 }
 
-fn grants(scope: &Scope<'_>, rows: &mut Rows<'_>, everyone: bool) {
+fn grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
     for class in visible(scope) {
         for (grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
             rows.push([
@@ -148,7 +152,7 @@ fn grants(scope: &Scope<'_>, rows: &mut Rows<'_>, everyone: bool) {
     }
 }
 
-fn column_grants(scope: &Scope<'_>, rows: &mut Rows<'_>, everyone: bool) {
+fn column_grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
     for class in visible(scope) {
         for (grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
             if privilege == "DELETE" {

@@ -4,14 +4,16 @@ use super::columns::data_type;
 use super::database;
 use crate::catalog::all_functions;
 use crate::catalog::cell::{int4, text, yes_or_no};
-use crate::catalog::maker::{Maker, Scope};
-use crate::catalog::table::Rows;
+use crate::catalog::generator::{RowGenerator, Scope};
+use crate::catalog::table::TableBuilder;
 use crate::types::Datum;
 use crate::types::functions::registry::Registered;
 use crate::types::functions::{Callee, Volatility};
 
-pub(super) static MAKERS: &[Maker] =
-    &[Maker::live("routines", ROUTINE, routines), Maker::live("parameters", PARAMETER, parameters)];
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("routines", ROUTINE, routines),
+    RowGenerator::live("parameters", PARAMETER, parameters),
+];
 
 const ROUTINE: &[&str] = &[
     "specific_catalog",
@@ -43,7 +45,7 @@ fn specific_name(callee: Callee) -> Datum {
     text(format!("{}_{}", callee.name(), callee.oid()))
 }
 
-fn routines(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn routines(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for registered in known() {
         let callee = registered.callee;
         let plain = matches!(callee, Callee::Scalar(_) | Callee::Set(_));
@@ -94,7 +96,7 @@ const PARAMETER: &[&str] = &[
     "dtd_identifier",
 ];
 
-fn parameters(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn parameters(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for registered in known() {
         for (place, ty) in registered.callee.arguments().iter().enumerate() {
             rows.push([

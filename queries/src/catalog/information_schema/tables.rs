@@ -3,16 +3,16 @@
 use super::{database, visible};
 use crate::catalog::cell::{text, yes_or_no};
 use crate::catalog::definitions;
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::state::BOOTSTRAP_ROLE;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("information_schema_catalog_name", &["catalog_name"], |scope, rows| {
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("information_schema_catalog_name", &["catalog_name"], |scope, rows| {
         rows.push([database(scope)]);
     }),
-    Maker::live("schemata", &["catalog_name", "schema_name", "schema_owner"], schemata),
-    Maker::live(
+    RowGenerator::live("schemata", &["catalog_name", "schema_name", "schema_owner"], schemata),
+    RowGenerator::live(
         "tables",
         &[
             "table_catalog",
@@ -24,16 +24,16 @@ pub(super) static MAKERS: &[Maker] = &[
         ],
         tables,
     ),
-    Maker::live("views", VIEW, views),
+    RowGenerator::live("views", VIEW, views),
 ];
 
-fn schemata(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn schemata(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for schema in &scope.objects.namespaces {
         rows.push([database(scope), text(&schema.name), text(BOOTSTRAP_ROLE.0)]);
     }
 }
 
-fn tables(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope) {
         rows.push([
             database(scope),
@@ -59,7 +59,7 @@ const VIEW: &[&str] = &[
     "is_trigger_insertable_into",
 ];
 
-fn views(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn views(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope).into_iter().filter(|class| class.kind == b'v') {
         let no = || yes_or_no(false);
         rows.push([

@@ -2,19 +2,19 @@
 
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{array, bool, inet, int4, int8, oid, text, text_or_null, time};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::privileges::{INSUFFICIENT_PRIVILEGE, VisibleSessions};
 use crate::catalog::setting_unit::{SettingUnit, read_integer};
 use crate::catalog::state::{SettingRow, role_oid};
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::datetime::zone;
 use crate::types::{Datum, Interval, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("pg_stat_activity", ACTIVITY, sessions),
-    Maker::live("pg_stat_progress_copy", COPY, copies),
-    Maker::live("pg_settings", SETTING, settings),
-    Maker::live("pg_timezone_names", &["name", "abbrev", "utc_offset", "is_dst"], zones),
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("pg_stat_activity", ACTIVITY, sessions),
+    RowGenerator::live("pg_stat_progress_copy", COPY, copies),
+    RowGenerator::live("pg_settings", SETTING, settings),
+    RowGenerator::live("pg_timezone_names", &["name", "abbrev", "utc_offset", "is_dst"], zones),
 ];
 
 const ACTIVITY: &[&str] = &[
@@ -37,7 +37,7 @@ const ACTIVITY: &[&str] = &[
     "backend_type",
 ];
 
-fn sessions(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn sessions(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let visible = VisibleSessions::of(scope.state, &scope.settings.user);
     for session in scope.state.sessions() {
         let is_visible = visible.contains(&session);
@@ -78,7 +78,7 @@ const COPY: &[&str] = &[
     "tuples_excluded",
 ];
 
-fn copies(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn copies(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let visible = VisibleSessions::of(scope.state, &scope.settings.user);
     let sessions = scope.state.sessions();
     for copy in scope.state.copies() {
@@ -116,7 +116,7 @@ const SETTING: &[&str] = &[
     "pending_restart",
 ];
 
-fn settings(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn settings(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in described_settings(scope) {
         let value = scope.settings.all.get(&row.name.to_lowercase()).unwrap_or(&row.default);
         let bound = |bound: i64| text(bound.to_string());
@@ -180,7 +180,7 @@ pub(in crate::catalog) fn described_settings(scope: &Scope<'_>) -> Vec<SettingRo
     settings
 }
 
-fn zones(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn zones(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in time_zones(scope.context.transaction_time) {
         rows.push(row);
     }

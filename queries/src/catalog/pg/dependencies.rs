@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use crate::catalog::PUBLIC;
 use crate::catalog::cell::{int4, letter, oid};
-use crate::catalog::maker::Maker;
+use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
 use crate::catalog::procedures::PROCEDURES;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 
-pub(super) static MAKERS: &[Maker] = &[Maker::of_names(
+pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::of_names(
     "pg_depend",
     &["classid", "objid", "objsubid", "refclassid", "refobjid", "refobjsubid", "deptype"],
     dependencies,
@@ -23,7 +23,7 @@ const PG_NAMESPACE: u32 = 2615;
 const PG_REWRITE: u32 = 2618;
 
 /// Generates all dependencies. As in PostgreSQL, a view's rule depends on the view and on the relations in its query.
-fn dependencies(objects: &Objects, rows: &mut Rows<'_>) {
+fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in objects.classes.iter().filter(|class| class.view().is_some()) {
         let mut push = |relation: u32, how: u8| {
             rows.push([
@@ -37,7 +37,7 @@ fn dependencies(objects: &Objects, rows: &mut Rows<'_>) {
             ]);
         };
         push(class.oid, b'i');
-        let named: BTreeSet<u32> = objects.needed_by(class).into_iter().collect();
+        let named: BTreeSet<u32> = objects.view_dependencies(class).into_iter().collect();
         for relation in named {
             push(relation, b'n');
         }
@@ -56,7 +56,7 @@ fn dependencies(objects: &Objects, rows: &mut Rows<'_>) {
 /// A catalog OID, an object OID and an optional 0-based column index.
 type Object = (u32, u32, Option<usize>);
 
-fn depend(rows: &mut Rows<'_>, object: Object, on: Object, how: u8) {
+fn depend(rows: &mut TableBuilder<'_>, object: Object, on: Object, how: u8) {
     let number = |place: Option<usize>| int4(place.map_or(0, |place| place + 1));
     rows.push([
         oid(object.0),
@@ -70,7 +70,7 @@ fn depend(rows: &mut Rows<'_>, object: Object, on: Object, how: u8) {
 }
 
 /// An index depends on its columns. For a primary key, the constraint depends on them and the index is internal to it.
-fn indexes(class: &Class, rows: &mut Rows<'_>) {
+fn indexes(class: &Class, rows: &mut TableBuilder<'_>) {
     for index in class.indexes() {
         let of = if index.primary { PG_CONSTRAINT } else { PG_CLASS };
         for column in &index.columns {
@@ -85,7 +85,7 @@ fn indexes(class: &Class, rows: &mut Rows<'_>) {
 
 /// A foreign key has an automatic dependency on its own columns, and a normal one on the referenced columns and their
 /// index.
-fn foreign_keys(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
+fn foreign_keys(objects: &Objects, class: &Class, rows: &mut TableBuilder<'_>) {
     for key in class.foreign_keys() {
         let Some(referenced) = objects.public(key.table) else { continue };
         let constraint = (PG_CONSTRAINT, key.oid, None);

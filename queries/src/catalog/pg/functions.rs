@@ -6,16 +6,16 @@ use super::PG_CATALOG_OID;
 use super::types::conversions;
 use crate::catalog::all_functions;
 use crate::catalog::cell::{array, bool, int2, letter, oid, oids, text};
-use crate::catalog::maker::Maker;
+use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::Objects;
 use crate::catalog::state::BOOTSTRAP_ROLE;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::functions::{Callee, SetFunction, Volatility, registry};
 use crate::types::{Datum, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::of_names("pg_proc", PROC, functions),
-    Maker::of_names(
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::of_names("pg_proc", PROC, functions),
+    RowGenerator::of_names(
         "pg_aggregate",
         &[
             "aggfnoid",
@@ -27,7 +27,7 @@ pub(super) static MAKERS: &[Maker] = &[
         ],
         aggregates,
     ),
-    Maker::of_names("pg_operator", OPERATOR, operators),
+    RowGenerator::of_names("pg_operator", OPERATOR, operators),
 ];
 
 const PROC: &[&str] = &[
@@ -56,7 +56,7 @@ const PROC: &[&str] = &[
 /// The OID of the language `internal`.
 const INTERNAL: u32 = 12;
 
-fn functions(objects: &Objects, rows: &mut Rows<'_>) {
+fn functions(objects: &Objects, rows: &mut TableBuilder<'_>) {
     let mut known = BTreeSet::new();
     for registered in all_functions().all() {
         let callee = registered.callee;
@@ -105,7 +105,7 @@ impl Default for Details {
     }
 }
 
-fn function(namespace: u32, callee: Callee, rows: &mut Rows<'_>) {
+fn function(namespace: u32, callee: Callee, rows: &mut TableBuilder<'_>) {
     let (kind, strict, volatility) = match callee {
         Callee::Scalar(it) => {
             let volatility = match it.volatility {
@@ -162,7 +162,7 @@ fn outputs(set: &SetFunction) -> [Datum; 3] {
 }
 
 fn row(
-    rows: &mut Rows<'_>,
+    rows: &mut TableBuilder<'_>,
     function: u32,
     namespace: u32,
     name: &str,
@@ -194,7 +194,7 @@ fn row(
     ]);
 }
 
-fn aggregates(_: &Objects, rows: &mut Rows<'_>) {
+fn aggregates(_: &Objects, rows: &mut TableBuilder<'_>) {
     for registered in all_functions().all() {
         let Callee::Aggregate(aggregate) = registered.callee else { continue };
         rows.push([
@@ -234,7 +234,7 @@ const OPERATOR: &[&str] = &[
     "oprcode",
 ];
 
-fn operators(_: &Objects, rows: &mut Rows<'_>) {
+fn operators(_: &Objects, rows: &mut TableBuilder<'_>) {
     for registered in registry::operators() {
         let operator = registered.operator;
         let equality = operator.name == "=";

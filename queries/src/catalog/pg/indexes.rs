@@ -6,16 +6,16 @@ use std::sync::LazyLock;
 use crate::catalog::cell::{
     array, bool, column_numbers, column_vector, int2, letter, oid, oids, text,
 };
-use crate::catalog::maker::Maker;
+use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
 use crate::catalog::static_rows;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::relation::Index;
 use crate::types::{ArrayValue, Datum, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::of_names("pg_index", INDEX, indexes),
-    Maker::of_names("pg_constraint", CONSTRAINT, constraints),
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::of_names("pg_index", INDEX, indexes),
+    RowGenerator::of_names("pg_constraint", CONSTRAINT, constraints),
 ];
 
 const INDEX: &[&str] = &[
@@ -35,7 +35,7 @@ const INDEX: &[&str] = &[
     "indoption",
 ];
 
-fn indexes(objects: &Objects, rows: &mut Rows<'_>) {
+fn indexes(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         let attributes = objects.attributes(class);
         for index in class.indexes() {
@@ -108,7 +108,7 @@ const CONSTRAINT: &[&str] = &[
     "conffeqop",
 ];
 
-fn constraints(objects: &Objects, rows: &mut Rows<'_>) {
+fn constraints(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         if let Some(index) = class.primary_key() {
             primary_key(objects, class, index, rows);
@@ -118,7 +118,7 @@ fn constraints(objects: &Objects, rows: &mut Rows<'_>) {
 }
 
 /// Adds a primary key constraint. It reuses its index's OID, which is still unique among constraints.
-fn primary_key(objects: &Objects, class: &Class, index: &Index, rows: &mut Rows<'_>) {
+fn primary_key(objects: &Objects, class: &Class, index: &Index, rows: &mut TableBuilder<'_>) {
     rows.push([
         oid(index.oid),
         text(index.name),
@@ -142,7 +142,7 @@ fn primary_key(objects: &Objects, class: &Class, index: &Index, rows: &mut Rows<
 }
 
 /// Adds a table's foreign keys. The delete action is CASCADE or SET NULL, matching the behaviour of the commands.
-fn foreign_keys(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
+fn foreign_keys(objects: &Objects, class: &Class, rows: &mut TableBuilder<'_>) {
     for key in class.foreign_keys() {
         let Some(referenced) = objects.public(key.table) else { continue };
         let attributes = objects.attributes(class);

@@ -16,21 +16,21 @@ pub(in crate::catalog) use activity::{described_settings, time_zones};
 pub(in crate::catalog) use roles::DATABASE_OID;
 pub(in crate::catalog) use types::{Conversion, conversions};
 
-use super::maker::Maker;
+use super::generator::RowGenerator;
 
 /// The row generators. A relation without one has only its static rows, if any.
-pub(super) static MAKERS: &[&[Maker]] = &[
-    activity::MAKERS,
-    dependencies::MAKERS,
-    functions::MAKERS,
-    indexes::MAKERS,
-    monitoring::MAKERS,
-    relations::MAKERS,
-    replication::MAKERS,
-    roles::MAKERS,
-    statistics::MAKERS,
-    types::MAKERS,
-    views::MAKERS,
+pub(super) static GENERATORS: &[&[RowGenerator]] = &[
+    activity::GENERATORS,
+    dependencies::GENERATORS,
+    functions::GENERATORS,
+    indexes::GENERATORS,
+    monitoring::GENERATORS,
+    relations::GENERATORS,
+    replication::GENERATORS,
+    roles::GENERATORS,
+    statistics::GENERATORS,
+    types::GENERATORS,
+    views::GENERATORS,
 ];
 
 /// The OID of schema `pg_catalog`.

@@ -3,26 +3,26 @@
 
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{array, bool, int4, oid, text};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::privileges::VisibleSessions;
 use crate::catalog::state::SessionRow;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::{Datum, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("pg_stat_bgwriter", RESET, since_start),
-    Maker::live("pg_stat_archiver", RESET, since_start),
-    Maker::live("pg_stat_wal", RESET, since_start),
-    Maker::live("pg_stat_recovery_prefetch", RESET, since_start),
-    Maker::live("pg_stat_database_conflicts", &["datid", "datname"], |scope, rows| {
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("pg_stat_bgwriter", RESET, since_start),
+    RowGenerator::live("pg_stat_archiver", RESET, since_start),
+    RowGenerator::live("pg_stat_wal", RESET, since_start),
+    RowGenerator::live("pg_stat_recovery_prefetch", RESET, since_start),
+    RowGenerator::live("pg_stat_database_conflicts", &["datid", "datname"], |scope, rows| {
         rows.push_counts(vec![oid(DATABASE_OID), text(&scope.settings.database)]);
     }),
-    Maker::live("pg_stat_ssl", &["pid", "ssl"], |scope, rows| {
+    RowGenerator::live("pg_stat_ssl", &["pid", "ssl"], |scope, rows| {
         for session in visible_sessions(scope) {
             rows.push([int4(session.pid), bool(session.tls)]);
         }
     }),
-    Maker::live("pg_prepared_statements", PREPARED, |scope, rows| {
+    RowGenerator::live("pg_prepared_statements", PREPARED, |scope, rows| {
         for it in scope.state.prepared_statements(scope.settings.backend_pid) {
             let types = it.parameters.iter().map(|ty| oid(ty.oid())).collect();
             rows.push_counts(vec![
@@ -34,7 +34,7 @@ pub(super) static MAKERS: &[Maker] = &[
             ]);
         }
     }),
-    Maker::live("pg_cursors", CURSOR, |scope, rows| {
+    RowGenerator::live("pg_cursors", CURSOR, |scope, rows| {
         for it in scope.state.cursors(scope.settings.backend_pid) {
             rows.push([
                 text(it.name),
@@ -46,11 +46,15 @@ pub(super) static MAKERS: &[Maker] = &[
             ]);
         }
     }),
-    Maker::live("pg_stat_gssapi", &["pid", "gss_authenticated", "encrypted"], |scope, rows| {
-        for session in visible_sessions(scope) {
-            rows.push([int4(session.pid), bool(false), bool(false)]);
-        }
-    }),
+    RowGenerator::live(
+        "pg_stat_gssapi",
+        &["pid", "gss_authenticated", "encrypted"],
+        |scope, rows| {
+            for session in visible_sessions(scope) {
+                rows.push([int4(session.pid), bool(false), bool(false)]);
+            }
+        },
+    ),
 ];
 
 const PREPARED: &[&str] = &["name", "statement", "prepare_time", "parameter_types", "from_sql"];
@@ -63,6 +67,6 @@ fn visible_sessions(scope: &Scope<'_>) -> impl Iterator<Item = SessionRow> {
     scope.state.sessions().into_iter().filter(move |session| visible.contains(session))
 }
 
-fn since_start(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn since_start(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     rows.push_counts(vec![Datum::TimestampTz(scope.state.started_at())]);
 }

@@ -2,32 +2,32 @@
 
 use crate::catalog::cell::{array, bool, int2, int4, letter, oid, text};
 use crate::catalog::functions::sizes::sizes;
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::objects::{Attribute, Class, Objects};
 use crate::catalog::procedures::PROCEDURES;
 use crate::catalog::state::{BOOTSTRAP_ROLE, GrantRow};
 use crate::catalog::system_columns::{SYSTEM_COLUMNS, SystemColumn};
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::{Datum, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::of_names("pg_namespace", &["oid", "nspname", "nspowner"], namespaces),
-    Maker::live("pg_class", CLASS, classes),
-    Maker::of_names("pg_attribute", ATTRIBUTE, attributes),
-    Maker::of_names("pg_attrdef", &["oid", "adrelid", "adnum", "adbin"], defaults),
-    Maker::of_names(
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::of_names("pg_namespace", &["oid", "nspname", "nspowner"], namespaces),
+    RowGenerator::live("pg_class", CLASS, classes),
+    RowGenerator::of_names("pg_attribute", ATTRIBUTE, attributes),
+    RowGenerator::of_names("pg_attrdef", &["oid", "adrelid", "adnum", "adbin"], defaults),
+    RowGenerator::of_names(
         "pg_description",
         &["objoid", "classoid", "objsubid", "description"],
         descriptions,
     ),
-    Maker::of_names(
+    RowGenerator::of_names(
         "pg_rewrite",
         &["oid", "rulename", "ev_class", "ev_type", "ev_enabled", "is_instead"],
         rules,
     ),
 ];
 
-fn namespaces(objects: &Objects, rows: &mut Rows<'_>) {
+fn namespaces(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for schema in &objects.namespaces {
         rows.push([oid(schema.oid), text(&schema.name), oid(BOOTSTRAP_ROLE.1)]);
     }
@@ -61,7 +61,7 @@ const BTREE: u32 = 403;
 /// The page size in bytes, for `pg_class.relpages`.
 const PAGE_BYTES: i64 = 8192;
 
-fn classes(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn classes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let objects = scope.objects;
     let pages = |oid: u32| {
         let bytes = objects.found(oid).map_or(0, |found| sizes(scope.state, &found).0);
@@ -189,7 +189,7 @@ const ATTRIBUTE: &[&str] = &[
     "attgenerated",
 ];
 
-fn attributes(objects: &Objects, rows: &mut Rows<'_>) {
+fn attributes(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         let attributes = objects.attributes(class);
         for (place, attribute) in attributes.iter().enumerate() {
@@ -211,7 +211,7 @@ fn attributes(objects: &Objects, rows: &mut Rows<'_>) {
 }
 
 fn push_attribute(
-    rows: &mut Rows<'_>,
+    rows: &mut TableBuilder<'_>,
     relation: u32,
     place: usize,
     attribute: &Attribute,
@@ -239,7 +239,7 @@ fn push_attribute(
     ]);
 }
 
-fn push_system_column(rows: &mut Rows<'_>, relation: u32, column: &SystemColumn) {
+fn push_system_column(rows: &mut TableBuilder<'_>, relation: u32, column: &SystemColumn) {
     let ty = column.ty.row();
     rows.push([
         oid(relation),
@@ -268,7 +268,7 @@ fn default_oid(class: &Class, place: usize) -> u32 {
     class.oid.wrapping_mul(64).wrapping_add(number)
 }
 
-fn defaults(objects: &Objects, rows: &mut Rows<'_>) {
+fn defaults(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         for (place, attribute) in objects.attributes(class).iter().enumerate() {
             let default = attribute.default.or(attribute.generated.as_deref());
@@ -288,7 +288,7 @@ const PG_PROC: u32 = 1255;
 const PG_CLASS: u32 = 1259;
 const PG_NAMESPACE: u32 = 2615;
 
-fn descriptions(objects: &Objects, rows: &mut Rows<'_>) {
+fn descriptions(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         if let Some(comment) = class.comment() {
             rows.push([oid(class.oid), oid(PG_CLASS), int4(0), text(comment)]);
@@ -313,7 +313,7 @@ fn descriptions(objects: &Objects, rows: &mut Rows<'_>) {
 }
 
 /// Lists one `_RETURN` rule per view, as in PostgreSQL.
-fn rules(objects: &Objects, rows: &mut Rows<'_>) {
+fn rules(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in objects.classes.iter().filter(|class| class.kind == b'v') {
         rows.push([
             oid(class.oid),

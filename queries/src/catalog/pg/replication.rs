@@ -1,13 +1,14 @@
 //! `pg_stat_replication`: the read replicas and backups that stream the log from this node.
 
 use crate::catalog::cell::{inet, int4, oid, text};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::privileges::VisibleSessions;
 use crate::catalog::state::role_oid;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::Datum;
 
-pub(super) static MAKERS: &[Maker] = &[Maker::live("pg_stat_replication", COLUMNS, streams)];
+pub(super) static GENERATORS: &[RowGenerator] =
+    &[RowGenerator::live("pg_stat_replication", COLUMNS, streams)];
 
 /// Replicas send no acknowledgements, so the columns for their write, flush and replay positions are NULL.
 const COLUMNS: &[&str] = &[
@@ -24,7 +25,7 @@ const COLUMNS: &[&str] = &[
     "sync_state",
 ];
 
-fn streams(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn streams(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let visible = VisibleSessions::of(scope.state, &scope.settings.user);
     let sessions = scope.state.sessions();
     for stream in scope.state.replication_streams() {

@@ -1,31 +1,33 @@
 //! Roles and the database.
 
 use crate::catalog::cell::{array, bool, int4, letter, oid, text, text_or_null, time};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::privileges;
 use crate::catalog::state::{BOOTSTRAP_ROLE, RoleRow, role_oid};
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::{Datum, PgType};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("pg_roles", ROLE_WITH_SETTINGS, |scope, rows| {
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("pg_roles", ROLE_WITH_SETTINGS, |scope, rows| {
         for role in scope.state.roles() {
             let mut row = cells(&role, text("********"));
             row.push(settings(&role.settings));
             rows.push_row(row);
         }
     }),
-    Maker::live("pg_authid", ROLE, |scope, rows| {
+    RowGenerator::live("pg_authid", ROLE, |scope, rows| {
         for role in scope.state.roles() {
             rows.push_row(cells(&role, verifier(scope, &role)));
         }
     }),
-    Maker::live("pg_user", USER, |scope, rows| users(scope, rows, |_| text("********"))),
-    Maker::live("pg_shadow", USER, |scope, rows| users(scope, rows, |it| verifier(scope, it))),
-    Maker::live("pg_group", &["groname", "grosysid", "grolist"], groups),
-    Maker::live("pg_auth_members", MEMBERSHIP, memberships),
-    Maker::live("pg_db_role_setting", &["setdatabase", "setrole", "setconfig"], defaults),
-    Maker::live("pg_database", DATABASE, databases),
+    RowGenerator::live("pg_user", USER, |scope, rows| users(scope, rows, |_| text("********"))),
+    RowGenerator::live("pg_shadow", USER, |scope, rows| {
+        users(scope, rows, |it| verifier(scope, it))
+    }),
+    RowGenerator::live("pg_group", &["groname", "grosysid", "grolist"], groups),
+    RowGenerator::live("pg_auth_members", MEMBERSHIP, memberships),
+    RowGenerator::live("pg_db_role_setting", &["setdatabase", "setrole", "setconfig"], defaults),
+    RowGenerator::live("pg_database", DATABASE, databases),
 ];
 
 /// The columns of `pg_authid`: those of `pg_roles` without `rolconfig`.
@@ -94,7 +96,7 @@ const USER: &[&str] = &[
     "useconfig",
 ];
 
-fn users(scope: &Scope<'_>, rows: &mut Rows<'_>, password: impl Fn(&RoleRow) -> Datum) {
+fn users(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, password: impl Fn(&RoleRow) -> Datum) {
     for role in scope.state.roles().into_iter().filter(|it| it.login) {
         rows.push([
             text(&role.name),
@@ -111,7 +113,7 @@ fn users(scope: &Scope<'_>, rows: &mut Rows<'_>, password: impl Fn(&RoleRow) -> 
 }
 
 /// Lists the roles that cannot log in, with their members.
-fn groups(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn groups(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let roles = scope.state.roles();
     for group in roles.iter().filter(|role| !role.login) {
         let is_member = |role: &&RoleRow| role.member_of.iter().any(|(of, _)| *of == group.name);
@@ -123,7 +125,7 @@ fn groups(scope: &Scope<'_>, rows: &mut Rows<'_>) {
 
 const MEMBERSHIP: &[&str] = &["roleid", "member", "grantor", "admin_option"];
 
-fn memberships(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn memberships(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for role in scope.state.roles() {
         for (of, is_admin) in &role.member_of {
             rows.push([
@@ -136,7 +138,7 @@ fn memberships(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn defaults(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn defaults(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let everybody = scope.state.session_defaults();
     if !everybody.is_empty() {
         rows.push([oid(0), oid(0), settings(&everybody)]);
@@ -163,7 +165,7 @@ const DATABASE: &[&str] = &[
 ];
 
 /// Lists the node's only database, under the name that the client connected to.
-fn databases(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn databases(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     rows.push([
         oid(DATABASE_OID),
         text(&scope.settings.database),

@@ -2,9 +2,9 @@
 
 use super::roles::DATABASE_OID;
 use crate::catalog::cell::{bool, int4, int8, nothing, oid, text};
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::objects::Class;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::{Datum, PgType};
 
 const TABLE: &[&str] = &[
@@ -97,32 +97,50 @@ const LOCK: &[&str] = &[
     "fastpath",
 ];
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live("pg_stat_all_tables", TABLE, |scope, rows| tables(scope, rows, |_| true)),
-    Maker::live("pg_stat_user_tables", TABLE, |scope, rows| tables(scope, rows, is_user)),
-    Maker::live("pg_stat_sys_tables", TABLE, |scope, rows| tables(scope, rows, |it| !is_user(it))),
-    Maker::live("pg_statio_all_tables", TABLE_IO, |scope, rows| tables_io(scope, rows, |_| true)),
-    Maker::live("pg_statio_user_tables", TABLE_IO, |scope, rows| tables_io(scope, rows, is_user)),
-    Maker::live("pg_stat_user_indexes", INDEX, |scope, rows| indexes(scope, rows, is_user, 3)),
-    Maker::live("pg_stat_all_indexes", INDEX, |scope, rows| indexes(scope, rows, |_| true, 3)),
-    Maker::live("pg_statio_user_indexes", INDEX_IO, |scope, rows| indexes(scope, rows, is_user, 2)),
-    Maker::live("pg_statio_all_indexes", INDEX_IO, |scope, rows| indexes(scope, rows, |_| true, 2)),
-    Maker::live("pg_stat_sys_indexes", INDEX, |scope, rows| {
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live("pg_stat_all_tables", TABLE, |scope, rows| tables(scope, rows, |_| true)),
+    RowGenerator::live("pg_stat_user_tables", TABLE, |scope, rows| tables(scope, rows, is_user)),
+    RowGenerator::live("pg_stat_sys_tables", TABLE, |scope, rows| {
+        tables(scope, rows, |it| !is_user(it))
+    }),
+    RowGenerator::live("pg_statio_all_tables", TABLE_IO, |scope, rows| {
+        tables_io(scope, rows, |_| true)
+    }),
+    RowGenerator::live("pg_statio_user_tables", TABLE_IO, |scope, rows| {
+        tables_io(scope, rows, is_user)
+    }),
+    RowGenerator::live("pg_stat_user_indexes", INDEX, |scope, rows| {
+        indexes(scope, rows, is_user, 3)
+    }),
+    RowGenerator::live("pg_stat_all_indexes", INDEX, |scope, rows| {
+        indexes(scope, rows, |_| true, 3)
+    }),
+    RowGenerator::live("pg_statio_user_indexes", INDEX_IO, |scope, rows| {
+        indexes(scope, rows, is_user, 2)
+    }),
+    RowGenerator::live("pg_statio_all_indexes", INDEX_IO, |scope, rows| {
+        indexes(scope, rows, |_| true, 2)
+    }),
+    RowGenerator::live("pg_stat_sys_indexes", INDEX, |scope, rows| {
         indexes(scope, rows, |it| !is_user(it), 3);
     }),
-    Maker::live("pg_statio_sys_indexes", INDEX_IO, |scope, rows| {
+    RowGenerator::live("pg_statio_sys_indexes", INDEX_IO, |scope, rows| {
         indexes(scope, rows, |it| !is_user(it), 2);
     }),
-    Maker::live("pg_statio_sys_tables", TABLE_IO, |scope, rows| {
+    RowGenerator::live("pg_statio_sys_tables", TABLE_IO, |scope, rows| {
         tables_io(scope, rows, |it| !is_user(it));
     }),
-    Maker::live("pg_stat_xact_all_tables", NAMES, |scope, rows| names(scope, rows, |_| true)),
-    Maker::live("pg_stat_xact_user_tables", NAMES, |scope, rows| names(scope, rows, is_user)),
-    Maker::live("pg_stat_xact_sys_tables", NAMES, |scope, rows| {
+    RowGenerator::live("pg_stat_xact_all_tables", NAMES, |scope, rows| {
+        names(scope, rows, |_| true)
+    }),
+    RowGenerator::live("pg_stat_xact_user_tables", NAMES, |scope, rows| {
+        names(scope, rows, is_user)
+    }),
+    RowGenerator::live("pg_stat_xact_sys_tables", NAMES, |scope, rows| {
         names(scope, rows, |it| !is_user(it));
     }),
-    Maker::live("pg_stat_database", DATABASE, databases),
-    Maker::live("pg_locks", LOCK, locks),
+    RowGenerator::live("pg_stat_database", DATABASE, databases),
+    RowGenerator::live("pg_locks", LOCK, locks),
 ];
 
 fn is_user(class: &Class) -> bool {
@@ -133,7 +151,7 @@ fn kept<'a>(scope: &Scope<'a>, keep: fn(&Class) -> bool) -> impl Iterator<Item =
     scope.objects.classes.iter().filter(move |class| class.kind == b'r' && keep(class))
 }
 
-fn tables(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
+fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, keep: fn(&Class) -> bool) {
     for class in kept(scope, keep) {
         let mut row = vec![
             oid(class.oid),
@@ -147,13 +165,13 @@ fn tables(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
 }
 
 /// Lists tables for the `pg_stat_xact_*` views, with all counters zero.
-fn names(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
+fn names(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, keep: fn(&Class) -> bool) {
     for class in kept(scope, keep) {
         rows.push_counts(vec![oid(class.oid), text(&class.schema), text(&class.name)]);
     }
 }
 
-fn tables_io(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
+fn tables_io(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, keep: fn(&Class) -> bool) {
     for class in kept(scope, keep) {
         let mut row = vec![oid(class.oid), text(&class.schema), text(&class.name)];
         row.resize(TABLE_IO.len(), int8(0));
@@ -161,7 +179,12 @@ fn tables_io(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool) {
     }
 }
 
-fn indexes(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool, counts: usize) {
+fn indexes(
+    scope: &Scope<'_>,
+    rows: &mut TableBuilder<'_>,
+    keep: fn(&Class) -> bool,
+    counts: usize,
+) {
     for class in scope.objects.classes.iter().filter(|class| keep(class)) {
         for index in class.indexes() {
             let mut row = vec![
@@ -177,7 +200,7 @@ fn indexes(scope: &Scope<'_>, rows: &mut Rows<'_>, keep: fn(&Class) -> bool, cou
     }
 }
 
-fn databases(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn databases(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let activity = scope.state.activity();
     let mut row = vec![
         oid(DATABASE_OID),
@@ -196,7 +219,7 @@ fn databases(scope: &Scope<'_>, rows: &mut Rows<'_>) {
 }
 
 /// Lists the advisory locks, which are the only locks that `pg_locks` shows.
-fn locks(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn locks(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for lock in scope.state.advisory_locks() {
         rows.push([
             text("advisory"),

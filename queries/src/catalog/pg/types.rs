@@ -5,18 +5,18 @@ use std::sync::LazyLock;
 
 use super::PG_CATALOG_OID;
 use crate::catalog::cell::{bool, int2, int4, letter, oid, text};
-use crate::catalog::maker::Maker;
+use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
 use crate::catalog::state::BOOTSTRAP_ROLE;
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::functions::registry;
 use crate::types::functions::tables::casts::{Context, Method};
 use crate::types::text::clip_name;
 use crate::types::{PgType, type_table};
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::of_names("pg_type", TYPE, types),
-    Maker::of_names(
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::of_names("pg_type", TYPE, types),
+    RowGenerator::of_names(
         "pg_cast",
         &["oid", "castsource", "casttarget", "castfunc", "castcontext", "castmethod"],
         casts,
@@ -52,7 +52,7 @@ const TYPE: &[&str] = &[
     "typrelid",
 ];
 
-fn types(objects: &Objects, rows: &mut Rows<'_>) {
+fn types(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for row in type_table::ROWS {
         let [input, output, receive, send, modin, modout, analyze, subscript] =
             row.functions.map(|(function, _)| oid(function));
@@ -91,7 +91,7 @@ fn types(objects: &Objects, rows: &mut Rows<'_>) {
 }
 
 /// Adds a relation's row type and its array type.
-fn row_type(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
+fn row_type(objects: &Objects, class: &Class, rows: &mut TableBuilder<'_>) {
     let (record, records) = (PgType::Record.row(), PgType::RecordArray.row());
     let namespace = objects.namespace_oid(&class.schema);
     for (is_array, like) in [(false, record), (true, records)] {
@@ -130,7 +130,7 @@ fn row_type(objects: &Objects, class: &Class, rows: &mut Rows<'_>) {
     }
 }
 
-fn casts(_: &Objects, rows: &mut Rows<'_>) {
+fn casts(_: &Objects, rows: &mut TableBuilder<'_>) {
     for registered in registry::casts() {
         let cast = registered.cast;
         let context = match cast.context {

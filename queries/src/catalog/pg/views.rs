@@ -2,13 +2,13 @@
 
 use crate::catalog::cell::{bool, text, text_or_null};
 use crate::catalog::definitions;
-use crate::catalog::maker::{Maker, Scope};
+use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::state::{BOOTSTRAP_ROLE, role_oid};
-use crate::catalog::table::Rows;
+use crate::catalog::table::TableBuilder;
 use crate::types::Datum;
 
-pub(super) static MAKERS: &[Maker] = &[
-    Maker::live(
+pub(super) static GENERATORS: &[RowGenerator] = &[
+    RowGenerator::live(
         "pg_tables",
         &[
             "schemaname",
@@ -21,8 +21,8 @@ pub(super) static MAKERS: &[Maker] = &[
         ],
         tables,
     ),
-    Maker::live("pg_views", &["schemaname", "viewname", "viewowner", "definition"], views),
-    Maker::of_names(
+    RowGenerator::live("pg_views", &["schemaname", "viewname", "viewowner", "definition"], views),
+    RowGenerator::of_names(
         "pg_indexes",
         &["schemaname", "tablename", "indexname", "tablespace", "indexdef"],
         |objects, rows| {
@@ -50,7 +50,7 @@ fn owner(scope: &Scope<'_>, owner: u32) -> Datum {
     text_or_null(roles.find(|role| role_oid(&role.name) == owner).map(|role| role.name))
 }
 
-fn tables(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in scope.objects.classes.iter().filter(|class| class.kind == b'r') {
         rows.push([
             text(&class.schema),
@@ -64,7 +64,7 @@ fn tables(scope: &Scope<'_>, rows: &mut Rows<'_>) {
     }
 }
 
-fn views(scope: &Scope<'_>, rows: &mut Rows<'_>) {
+fn views(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in scope.objects.classes.iter().filter(|class| class.kind == b'v') {
         rows.push([
             text(&class.schema),

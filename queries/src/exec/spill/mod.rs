@@ -137,5 +137,5 @@ fn temporary_file(env: &Env<'_>) -> Result<File> {
 
 /// Converts an I/O error on a temporary file, such as a full disk, to a SQL error.
 fn failed(error: &std::io::Error) -> SqlError {
-    SqlError::of_file("could not use a temporary file", error)
+    SqlError::from_file_error("could not use a temporary file", error)
 }

@@ -23,7 +23,7 @@ const LOCATION_BATCH: usize = 1024;
 
 /// A committed transaction: its id, timestamp and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct HistoryChange {
     /// The transaction id, which all of its events carry.
     pub id: Uuid,
     /// The timestamp of all of its events.
@@ -32,7 +32,7 @@ pub struct Change {
     pub metadata: Metadata,
 }
 
-impl Change {
+impl HistoryChange {
     /// The approximate size of the change in memory.
     pub(crate) fn bytes(&self) -> usize {
         let Metadata { user, application, correlation, note, undoes, .. } = &self.metadata;
@@ -78,7 +78,7 @@ pub(crate) fn between(from: Timestamp, to: Option<Timestamp>) -> Range {
 
 impl Snapshot {
     /// Returns the change with this id, if it exists in this snapshot.
-    pub fn change(&self, id: Uuid) -> Result<Option<Change>> {
+    pub fn change(&self, id: Uuid) -> Result<Option<HistoryChange>> {
         let found = match TransactionRow::read(self, id)? {
             Some(TransactionRow { timestamp, large: Some((_, metadata)) }) => {
                 Some((timestamp, metadata))
@@ -95,16 +95,20 @@ impl Snapshot {
         };
         let shown = |timestamp| self.as_of().is_none_or(|as_of| timestamp <= as_of);
         let found = found.filter(|(timestamp, _)| shown(*timestamp));
-        Ok(found.map(|(timestamp, metadata)| Change { id, timestamp, metadata }))
+        Ok(found.map(|(timestamp, metadata)| HistoryChange { id, timestamp, metadata }))
     }
 
     /// Returns the change with this id, given its timestamp.
-    pub(crate) fn change_at(&self, id: Uuid, timestamp: Timestamp) -> Result<Option<Change>> {
+    pub(crate) fn change_at(
+        &self,
+        id: Uuid,
+        timestamp: Timestamp,
+    ) -> Result<Option<HistoryChange>> {
         let found = match TransactionRow::read(self, id)?.and_then(|row| row.large) {
             Some((_, metadata)) => Some((timestamp, metadata)),
             None => self.find_change(id, between(timestamp, Some(Timestamp(timestamp.0 + 1))))?,
         };
-        Ok(found.map(|(timestamp, metadata)| Change { id, timestamp, metadata }))
+        Ok(found.map(|(timestamp, metadata)| HistoryChange { id, timestamp, metadata }))
     }
 
     fn find_change(&self, id: Uuid, range: Range) -> Result<Option<(Timestamp, Metadata)>> {
@@ -128,7 +132,7 @@ impl Snapshot {
     /// events of other changes.
     pub fn visit_change(
         &self,
-        change: &Change,
+        change: &HistoryChange,
         visit: &mut dyn FnMut(&CommittedEntry) -> Result<()>,
     ) -> Result<()> {
         self.try_visit_change(change, visit)
@@ -137,7 +141,7 @@ impl Snapshot {
     /// Like [`Snapshot::visit_change`], for a visitor with its own error type.
     pub(crate) fn try_visit_change<E: From<StoreError>>(
         &self,
-        change: &Change,
+        change: &HistoryChange,
         visit: &mut dyn FnMut(&CommittedEntry) -> Result<(), E>,
     ) -> Result<(), E> {
         let Some(feed) = self.feed() else { return Ok(()) };
@@ -160,7 +164,7 @@ impl Snapshot {
         &self,
         left: &mut Range,
         direction: Direction,
-    ) -> Result<Vec<(Change, Touched)>> {
+    ) -> Result<Vec<(HistoryChange, Touched)>> {
         let mut places: Vec<EntryLocation> = Vec::new();
         self.visit(left, direction, &mut |key, value| {
             let place = EntryLocation::decode(key, value)?;
@@ -192,7 +196,7 @@ impl Snapshot {
             let row = TransactionRow::read(self, id)?.and_then(|row| row.large);
             let counted = || countings.get_mut(&id).map(|it| (it.touched(), it.metadata().clone()));
             let Some((touched, metadata)) = row.or_else(counted) else { continue };
-            changes.push((Change { id, timestamp, metadata }, touched));
+            changes.push((HistoryChange { id, timestamp, metadata }, touched));
         }
         if direction == Direction::Backward {
             changes.reverse();

@@ -11,7 +11,7 @@
 //!   key order is event order.
 //! - Leg events of a rotation are also indexed under the rotation, with one row per run of consecutive events in an
 //!   entry.
-//! - The *changes* table indexes every log entry by timestamp. It finds the events of a transaction ([`Change`]), and
+//! - The *changes* table indexes every log entry by timestamp. It finds the events of a transaction ([`HistoryChange`]), and
 //!   the entries that time travel must revert within the [`Retention`] period.
 //!
 //! [`HistoryWriter`] writes these rows in the same batch as the projection rows. The events themselves are stored only in
@@ -26,7 +26,7 @@ mod transactions;
 mod verify;
 mod write;
 
-pub use change::Change;
+pub use change::HistoryChange;
 pub(crate) use change::between;
 pub(crate) use read::Record;
 pub(crate) use row::{EventPlace, Row, of_legs};

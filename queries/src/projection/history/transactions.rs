@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::domain::Domain as _;
-use rotabase_engine::entry::{CommittedEntry, EntryBuilder, EntryReader, Metadata, Step};
+use rotabase_engine::entry::{CommitStep, CommittedEntry, EntryBuilder, EntryReader, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
 use uuid::Uuid;
@@ -243,7 +243,7 @@ impl Transactions {
             }
         }
         let is_large = entry.events.len() >= LARGE_EVENTS;
-        if !is_large && entry.step == Step::Events {
+        if !is_large && entry.step == CommitStep::Events {
             return Ok(None);
         }
         count(committed, &mut self.countings)?;

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use rotabase_engine::db::{DbOptions, Reserve, StoreError};
+use rotabase_engine::db::{DbOptions, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 
@@ -80,7 +80,7 @@ pub enum PastError {
 pub(crate) struct Past {
     directory: PathBuf,
     bytes_max: u64,
-    reserve: Option<Arc<Reserve>>,
+    reserve: Option<Arc<DiskReserve>>,
     feed: Arc<dyn Feed>,
     slots: Mutex<Slots>,
     freed: Condvar,
@@ -114,7 +114,7 @@ impl Past {
 
     /// Sets the disk reserve that replays must leave free.
     #[must_use]
-    pub(crate) fn with_reserve(self, reserve: Option<Arc<Reserve>>) -> Self {
+    pub(crate) fn with_reserve(self, reserve: Option<Arc<DiskReserve>>) -> Self {
         Self { reserve, ..self }
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{LegId, Registration};
 
 use super::super::finding::Finding;
-use super::super::history::Change;
+use super::super::history::HistoryChange;
 use super::super::row::RotationLeg;
 use super::super::snapshot::Snapshot;
 use super::super::violation::{check_continuity, check_ground_time};
@@ -28,7 +28,7 @@ const VIOLATION_BYTES: usize = 4096;
 /// The causes of a batch of violations.
 #[derive(Debug)]
 pub(crate) struct Causes {
-    changes: BTreeMap<Identity, Arc<Change>>,
+    changes: BTreeMap<Identity, Arc<HistoryChange>>,
     _memory: Reservation,
 }
 
@@ -42,7 +42,7 @@ impl Causes {
     pub(crate) fn of(snapshot: &Snapshot, findings: &[Finding], limits: &Limits) -> Result<Self> {
         let histories = Histories::complete(snapshot, limits);
         let mut memory = limits.reservation();
-        let bytes = size_of::<Finding>() + 3 * map_entry_bytes::<Identity, Arc<Change>>();
+        let bytes = size_of::<Finding>() + 3 * map_entry_bytes::<Identity, Arc<HistoryChange>>();
         memory.grow(findings.len() * bytes)?;
         let violations: BTreeSet<Identity> = findings.iter().map(Identity::of).collect();
         let inputs = Inputs::load(&histories, &violations)?;
@@ -64,7 +64,7 @@ impl Causes {
     }
 
     /// The cause of a violation of the batch; `None` if the open transaction has introduced it.
-    pub(crate) fn get(&self, finding: &Finding) -> Option<&Change> {
+    pub(crate) fn get(&self, finding: &Finding) -> Option<&HistoryChange> {
         self.changes.get(&Identity::of(finding)).map(Arc::as_ref)
     }
 }

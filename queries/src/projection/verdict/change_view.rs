@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{
 };
 
 use super::super::assignment::Ends;
-use super::super::history::{Change, Subject};
+use super::super::history::{HistoryChange, Subject};
 use super::super::key::Key;
 use super::super::row::{RotationLeg, undecoded};
 use super::super::rows::{Direction, Range, ReadRows};
@@ -55,7 +55,7 @@ impl TouchedSubjects {
     fn add(
         &mut self,
         committed: &CommittedEntry,
-        change: &Change,
+        change: &HistoryChange,
         memory: &mut Reservation,
     ) -> Result<()> {
         let entry = &committed.entry;
@@ -103,7 +103,7 @@ pub(super) struct ChangeView {
 
 impl ChangeView {
     /// Reads the events of a change and the legs that they refer to.
-    pub(super) fn of(snapshot: &Snapshot, change: &Change, limits: &Limits) -> Result<Self> {
+    pub(super) fn of(snapshot: &Snapshot, change: &HistoryChange, limits: &Limits) -> Result<Self> {
         let histories = Histories::around(snapshot, limits, change.timestamp);
         let (mut touched, mut memory) = (TouchedSubjects::default(), limits.reservation());
         histories.snapshot.try_visit_change(change, &mut |committed| {

@@ -3,7 +3,7 @@
 use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationId};
 
 use super::super::finding::{Finding, FindingContext, SharedDesignator};
-use super::super::history::Change;
+use super::super::history::HistoryChange;
 use super::super::row::corrupted;
 use super::super::rows;
 use super::super::snapshot::Snapshot;
@@ -57,7 +57,7 @@ pub(crate) struct Effects {
 
 impl Effects {
     /// Computes the effects of a change. Fails with 54000 if the change has too many events.
-    pub(crate) fn of(snapshot: &Snapshot, change: &Change, limits: &Limits) -> Result<Self> {
+    pub(crate) fn of(snapshot: &Snapshot, change: &HistoryChange, limits: &Limits) -> Result<Self> {
         let change_view = ChangeView::of(snapshot, change, limits)?;
         let (mut fleet, mut memory) = (Fleet::new(limits), limits.reservation());
         let turns = turns::differences(&change_view, &mut fleet, &mut memory)?;

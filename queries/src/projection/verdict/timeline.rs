@@ -2,13 +2,13 @@
 
 use std::ops::Bound;
 
-use rotabase_engine::entry::{CommittedEntry, Step};
+use rotabase_engine::entry::{CommitStep, CommittedEntry};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, ShardId};
 use smallvec::SmallVec;
 use uuid::Uuid;
 
-use super::super::history::Change;
+use super::super::history::HistoryChange;
 use super::super::rows;
 use super::super::snapshot::Snapshot;
 use crate::error::Result;
@@ -38,7 +38,7 @@ impl Moment {
     pub(super) fn of(committed: &CommittedEntry, metadata: u16) -> Self {
         let entry = &committed.entry;
         let id = entry.metadata.get(usize::from(metadata)).and_then(|it| it.transaction);
-        let origin = match id.filter(|_| entry.step != Step::Events) {
+        let origin = match id.filter(|_| entry.step != CommitStep::Events) {
             Some(id) => Origin::Transaction(id),
             None => Origin::Entry { shard: committed.shard, index: committed.index, metadata },
         };
@@ -46,7 +46,7 @@ impl Moment {
     }
 
     /// Reads the change at this moment. Events without a transaction id belong to no change.
-    pub(super) fn change(self, snapshot: &Snapshot) -> rows::Result<Option<Change>> {
+    pub(super) fn change(self, snapshot: &Snapshot) -> rows::Result<Option<HistoryChange>> {
         let Self { timestamp, origin } = self;
         match (origin, snapshot.feed()) {
             (Origin::Transaction(id), _) => snapshot.change_at(id, timestamp),
@@ -54,7 +54,7 @@ impl Moment {
                 let committed = feed.entry(shard, index)?;
                 Ok(committed.and_then(|committed| {
                     let metadata = committed.entry.metadata.get(usize::from(metadata))?.clone();
-                    Some(Change { id: metadata.transaction?, timestamp, metadata })
+                    Some(HistoryChange { id: metadata.transaction?, timestamp, metadata })
                 }))
             }
             (Origin::Start | Origin::Entry { .. }, _) => Ok(None),

@@ -9,7 +9,7 @@ pub mod recode;
 
 use std::sync::Arc;
 
-use super::text::{bytes, place};
+use super::text::{bytes, tid_lsn};
 use super::{Datum, Interval, PgType, json, jsonpath, network};
 use crate::error::{Result, SqlError, SqlState};
 use reader::Reader;
@@ -100,7 +100,7 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
         PgType::Tid => {
             let block = reader.u32()?;
             let offset = reader.i16()?.cast_unsigned();
-            Datum::Int8(place::tid(block, offset))
+            Datum::Int8(tid_lsn::tid(block, offset))
         }
         _ => {
             let message = format!("no binary input function available for type {ty}");
@@ -150,7 +150,7 @@ pub fn write(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
         Datum::Int2(it) => out.extend_from_slice(&it.to_be_bytes()),
         Datum::Int4(it) | Datum::Date(it) => out.extend_from_slice(&it.to_be_bytes()),
         Datum::Int8(it) if ty == PgType::Tid => {
-            let (block, offset) = place::tid_parts(*it);
+            let (block, offset) = tid_lsn::tid_parts(*it);
             out.extend_from_slice(&block.to_be_bytes());
             out.extend_from_slice(&offset.to_be_bytes());
         }

@@ -13,11 +13,11 @@ use crate::Interval;
 use crate::error::{Result, SqlError, SqlState};
 use crate::typmod::IntervalFields;
 
-type Step<T = ()> = std::result::Result<T, ParseError>;
+type ParseResult<T = ()> = std::result::Result<T, ParseError>;
 
 /// An overflow-checked accumulator for the parts of an interval.
 #[derive(Clone, Copy, Debug, Default)]
-struct Sum {
+struct IntervalBuilder {
     months: i32,
     days: i32,
     microseconds: i64,
@@ -49,15 +49,15 @@ fn is_signed_once(parts: &[DateField]) -> bool {
     first.text.starts_with('-') && !rest.iter().any(|part| part.text.starts_with(['-', '+']))
 }
 
-impl Sum {
-    fn microseconds(&mut self, value: i64, fraction: f64, scale: i64) -> Step {
+impl IntervalBuilder {
+    fn microseconds(&mut self, value: i64, fraction: f64, scale: i64) -> ParseResult {
         let whole = value.checked_mul(scale).ok_or(ParseError::Field)?;
         self.microseconds = self.microseconds.checked_add(whole).ok_or(ParseError::Field)?;
         self.fraction(fraction, scale)
     }
 
     /// Adds a fraction of a unit that is `scale` microseconds long.
-    fn fraction(&mut self, fraction: f64, scale: i64) -> Step {
+    fn fraction(&mut self, fraction: f64, scale: i64) -> ParseResult {
         if fraction == 0.0 {
             return Ok(());
         }
@@ -73,14 +73,14 @@ impl Sum {
         Ok(())
     }
 
-    fn days(&mut self, value: i64, scale: i64) -> Step {
+    fn days(&mut self, value: i64, scale: i64) -> ParseResult {
         let days = value.checked_mul(scale).and_then(|it| i32::try_from(it).ok());
         self.days = days.and_then(|it| self.days.checked_add(it)).ok_or(ParseError::Field)?;
         Ok(())
     }
 
     /// Adds a fraction of a unit that is `scale` days long.
-    fn day_fraction(&mut self, fraction: f64, scale: i64) -> Step {
+    fn day_fraction(&mut self, fraction: f64, scale: i64) -> ParseResult {
         if fraction == 0.0 {
             return Ok(());
         }
@@ -90,13 +90,13 @@ impl Sum {
         self.fraction(scaled - to_f64(whole), DAY)
     }
 
-    fn months(&mut self, value: i64) -> Step {
+    fn months(&mut self, value: i64) -> ParseResult {
         let months = i32::try_from(value).ok().and_then(|it| self.months.checked_add(it));
         self.months = months.ok_or(ParseError::Field)?;
         Ok(())
     }
 
-    fn years(&mut self, value: i64, fraction: f64, scale: i64) -> Step {
+    fn years(&mut self, value: i64, fraction: f64, scale: i64) -> ParseResult {
         let years = value
             .checked_mul(scale)
             .and_then(|it| i32::try_from(it).ok())
@@ -105,7 +105,7 @@ impl Sum {
         self.months(to_i64((fraction * to_f64(scale) * 12.0).round_ties_even()))
     }
 
-    fn add(&mut self, unit: Unit, value: i64, fraction: f64) -> Step {
+    fn add(&mut self, unit: Unit, value: i64, fraction: f64) -> ParseResult {
         match unit {
             Unit::Microsecond => self.microseconds(value, fraction, 1),
             Unit::Millisecond => self.microseconds(value, fraction, 1000),
@@ -164,8 +164,12 @@ fn bits(unit: Unit, fraction: f64) -> u32 {
 
 /// Decodes the fields from right to left, so that a unit is known before its number. With `all_negative`, the
 /// sign of the first field applies to every field.
-fn decode(parts: &[DateField], fields: IntervalFields, all_negative: bool) -> Step<Sum> {
-    let mut sum = Sum::default();
+fn decode(
+    parts: &[DateField],
+    fields: IntervalFields,
+    all_negative: bool,
+) -> ParseResult<IntervalBuilder> {
+    let mut sum = IntervalBuilder::default();
     let mut given = 0;
     let mut ago = false;
     let mut pending: Option<Unit> = None;
@@ -222,7 +226,7 @@ fn decode(parts: &[DateField], fields: IntervalFields, all_negative: bool) -> St
 }
 
 /// Parses a number into its unit, integer part and fraction. The `years-months` form changes the unit to months.
-fn number(text: &str, unit: Unit) -> Step<(Unit, i64, f64)> {
+fn number(text: &str, unit: Unit) -> ParseResult<(Unit, i64, f64)> {
     let sign = usize::from(text.starts_with(['+', '-']));
     let negative = text.starts_with('-');
     let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
@@ -252,7 +256,7 @@ fn number(text: &str, unit: Unit) -> Step<(Unit, i64, f64)> {
 }
 
 /// Parses `hh:mm`, `hh:mm:ss.fff` or `mm:ss.fff` into microseconds. The hours may exceed 24.
-fn clock(text: &str, fields: IntervalFields) -> Step<i64> {
+fn clock(text: &str, fields: IntervalFields) -> ParseResult<i64> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (hours, rest) = text.split_at(digits);
     let mut hours: i64 = hours.parse().map_err(|_| ParseError::Field)?;
@@ -283,7 +287,7 @@ fn clock(text: &str, fields: IntervalFields) -> Step<i64> {
 }
 
 /// Parses a number in an ISO 8601 interval. Returns its integer part, its fraction and the remaining input.
-fn iso_number(text: &str) -> Step<(i64, f64, &str)> {
+fn iso_number(text: &str) -> ParseResult<(i64, f64, &str)> {
     let sign = usize::from(text.starts_with(['-', '+']));
     let length = sign
         + text[sign..].bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count();
@@ -299,8 +303,8 @@ fn iso_number(text: &str) -> Step<(i64, f64, &str)> {
 }
 
 /// Parses an ISO 8601 interval: `P1Y2M3DT4H5M6S`, `P0001-02-03T04:05:06` or `P00010203T040506`.
-fn decode_iso(text: &str) -> Step<Sum> {
-    let mut sum = Sum::default();
+fn decode_iso(text: &str) -> ParseResult<IntervalBuilder> {
+    let mut sum = IntervalBuilder::default();
     let mut rest =
         text.strip_prefix('P').filter(|rest| !rest.is_empty()).ok_or(ParseError::Format)?;
     let mut in_date = true;
@@ -339,7 +343,11 @@ fn decode_iso(text: &str) -> Step<Sum> {
 }
 
 /// Parses the date part of ISO 8601's alternative format. Returns the remainder, which is empty or starts with `T`.
-fn alternative_date<'a>(sum: &mut Sum, width: usize, text: &'a str) -> Step<&'a str> {
+fn alternative_date<'a>(
+    sum: &mut IntervalBuilder,
+    width: usize,
+    text: &'a str,
+) -> ParseResult<&'a str> {
     let (value, fraction, rest) = iso_number(text)?;
     if width == 8 && !rest.starts_with('-') {
         sum.years(value / 10_000, 0.0, 1)?;
@@ -360,7 +368,7 @@ fn alternative_date<'a>(sum: &mut Sum, width: usize, text: &'a str) -> Step<&'a 
 }
 
 /// Parses the time part of ISO 8601's alternative format, which must end the input.
-fn alternative_time(sum: &mut Sum, width: usize, text: &str) -> Step {
+fn alternative_time(sum: &mut IntervalBuilder, width: usize, text: &str) -> ParseResult {
     let (value, fraction, rest) = iso_number(text)?;
     if width == 6 && rest.is_empty() {
         sum.add(Unit::Hour, value / 10_000, 0.0)?;

@@ -36,7 +36,7 @@ pub(crate) enum Unit {
 
 /// A special input value, such as `now` or `infinity`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Named {
+pub(super) enum SpecialValue {
     Now,
     Yesterday,
     Today,
@@ -50,7 +50,7 @@ pub(super) enum Named {
 /// The meaning of a keyword in date or time input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
-    Named(Named),
+    Named(SpecialValue),
     Month(i64),
     Weekday,
     Afternoon(bool),
@@ -88,14 +88,14 @@ pub(super) fn find(word: &str) -> Option<Token> {
         }
     }
     Some(match word {
-        "infinity" | "+infinity" => Token::Named(Named::Infinity),
-        "-infinity" => Token::Named(Named::MinusInfinity),
-        "allballs" => Token::Named(Named::Midnight),
-        "epoch" => Token::Named(Named::Epoch),
-        "now" => Token::Named(Named::Now),
-        "today" => Token::Named(Named::Today),
-        "tomorrow" => Token::Named(Named::Tomorrow),
-        "yesterday" => Token::Named(Named::Yesterday),
+        "infinity" | "+infinity" => Token::Named(SpecialValue::Infinity),
+        "-infinity" => Token::Named(SpecialValue::MinusInfinity),
+        "allballs" => Token::Named(SpecialValue::Midnight),
+        "epoch" => Token::Named(SpecialValue::Epoch),
+        "now" => Token::Named(SpecialValue::Now),
+        "today" => Token::Named(SpecialValue::Today),
+        "tomorrow" => Token::Named(SpecialValue::Tomorrow),
+        "yesterday" => Token::Named(SpecialValue::Yesterday),
         "ad" => Token::BeforeChrist(false),
         "bc" => Token::BeforeChrist(true),
         "am" => Token::Afternoon(false),
@@ -154,7 +154,7 @@ pub(crate) fn field(word: &str) -> Option<Unit> {
             | Unit::IsoYear
             | Unit::Julian),
         )) => Some(it),
-        Some(Token::Named(Named::Epoch)) => Some(Unit::Epoch),
+        Some(Token::Named(SpecialValue::Epoch)) => Some(Unit::Epoch),
         _ => None,
     }
 }

@@ -9,7 +9,7 @@ use crate::{Datum, PgType};
 pub type Implementation = fn(&EvalContext, &[Datum]) -> Result<Datum>;
 
 /// The rows of a set-returning function.
-pub type Rows = Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>;
+pub type RowIterator = Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>;
 
 /// Defines a strict, immutable scalar function.
 pub const fn f(
@@ -75,7 +75,7 @@ pub const fn rows(
     name: &'static str,
     arguments: &'static [PgType],
     columns: &'static [(&'static str, PgType)],
-    call: fn(&EvalContext, &[Datum]) -> Result<Rows>,
+    call: fn(&EvalContext, &[Datum]) -> Result<RowIterator>,
 ) -> SetFunction {
     SetFunction { oid, name, arguments, variadic: false, columns, strict: true, call }
 }

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use super::define::f;
-use super::limit::{is_within, too_long};
+use super::limit::{is_within_size_limit, too_long};
 use super::resolve::{CoercionContext, length_coercion, resolve_cast};
 use super::{Arguments, ScalarFunction};
 use crate::context::EvalContext;
@@ -145,14 +145,18 @@ fn array_length(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
 }
 
 /// Applies one step of a coercion to a value, and checks the size of the result.
-pub(crate) fn apply(context: &EvalContext, step: &super::Step, value: Datum) -> Result<Datum> {
+pub(crate) fn apply(
+    context: &EvalContext,
+    step: &super::CoercionStep,
+    value: Datum,
+) -> Result<Datum> {
     if value.is_null() && step.function.strict {
         return Ok(Datum::Null);
     }
     let extra = step.extra.iter().map(|(literal, _)| literal.clone());
     let arguments: SmallVec<[Datum; 4]> = std::iter::once(value).chain(extra).collect();
     let value = (step.function.call)(context, &arguments)?;
-    if is_within(&value) { Ok(value) } else { Err(too_long()) }
+    if is_within_size_limit(&value) { Ok(value) } else { Err(too_long()) }
 }
 
 #[cfg(test)]

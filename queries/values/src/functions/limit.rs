@@ -46,6 +46,6 @@ pub(crate) fn join(texts: impl Iterator<Item = String>, separator: &str) -> Resu
 
 /// Whether a value is within the size limit. This runs for every row, so the common case is fast.
 #[inline]
-pub fn is_within(value: &Datum) -> bool {
+pub fn is_within_size_limit(value: &Datum) -> bool {
     heap_bytes(value) <= VALUE_BYTES_MAX
 }

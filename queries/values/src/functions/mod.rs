@@ -22,7 +22,7 @@ mod io;
 mod json;
 mod like;
 pub mod limit;
-mod log_place;
+mod lsn;
 mod network;
 mod numerics;
 mod regexp;
@@ -49,7 +49,7 @@ pub(crate) use io::apply;
 pub use io::is_conversion;
 pub use registry::Functions;
 pub use resolve::{
-    Callee, Coercion, CoercionContext, ResolvedFunction, ResolvedOperator, Step, common_type,
-    length_coercion, resolve_cast, resolve_function, resolve_operator,
+    Callee, Coercion, CoercionContext, CoercionStep, ResolvedFunction, ResolvedOperator,
+    common_type, length_coercion, resolve_cast, resolve_function, resolve_operator,
 };
 pub use string_any::{quote_ident, quote_literal};

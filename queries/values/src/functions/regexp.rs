@@ -1,7 +1,7 @@
 //! Functions and operators over regular expressions.
 
 use super::arrays::flat;
-use super::define::{Rows, f, rows};
+use super::define::{RowIterator, f, rows};
 use super::limit::{VALUE_BYTES_MAX, too_long};
 use super::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::Datum;
@@ -67,7 +67,7 @@ fn first_match(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
 /// The maximum number of rows that `regexp_matches` returns.
 const MATCHES_MAX: usize = 1 << 22;
 
-fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<Rows> {
+fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let options = options(a, 2)?;
     let pattern = compile(a.text(1)?, options)?;
     let text = a.text(0)?;
@@ -346,7 +346,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2074, "substring", &[Text, Text, Text], Text, substring_similar),
 ];
 
-fn split_rows(c: &EvalContext, a: &[Datum]) -> Result<Rows> {
+fn split_rows(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     Ok(Box::new(split(c, a, "regexp_split_to_table")?.into_iter().map(|part| Ok(vec![part]))))
 }
 

@@ -38,7 +38,7 @@ pub static TABLES: &[&FunctionTable] = &[
     &super::arrays::strings::TABLE,
     &super::json::access::TABLE,
     &super::json::build::TABLE,
-    &super::json::change::TABLE,
+    &super::json::modify::TABLE,
     &super::json::contain::TABLE,
     &super::json::expand::TABLE,
     &super::json::path::TABLE,
@@ -47,14 +47,14 @@ pub static TABLES: &[&FunctionTable] = &[
     &super::sets::elements::TABLE,
     &super::sets::series::TABLE,
     &super::aggregates::SUMS,
-    &super::aggregates::EXTREMES,
+    &super::aggregates::MIN_MAX,
     &super::aggregates::LOGIC,
     &super::aggregates::COLLECTIONS,
-    &super::aggregates::SPREADS,
+    &super::aggregates::VARIANCES,
     &super::aggregates::REGRESSIONS,
     &super::aggregates::ORDERED,
     &super::network::TABLE,
-    &super::log_place::TABLE,
+    &super::lsn::TABLE,
     &super::system::TABLE,
     &super::unistr::TABLE,
     &super::windows::TABLE,
@@ -152,14 +152,14 @@ impl Functions {
 }
 
 /// An index of operators by name and of casts by source and target type. This crate defines all their functions.
-struct Conventions {
+struct OperatorsAndCasts {
     operators: FxHashMap<&'static str, Vec<RegisteredOperator>>,
     casts: FxHashMap<(PgType, PgType), RegisteredCast>,
 }
 
-static CONVENTIONS: LazyLock<Conventions> = LazyLock::new(|| {
+static CONVENTIONS: LazyLock<OperatorsAndCasts> = LazyLock::new(|| {
     let functions = Functions::of(TABLES.iter().copied());
-    Conventions { operators: operators_with(&functions), casts: casts_with(&functions) }
+    OperatorsAndCasts { operators: operators_with(&functions), casts: casts_with(&functions) }
 });
 
 fn operators_with(functions: &Functions) -> FxHashMap<&'static str, Vec<RegisteredOperator>> {

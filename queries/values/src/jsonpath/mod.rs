@@ -41,7 +41,7 @@ enum Node {
     Number(Numeric),
     Text(String),
     Variable(String),
-    Steps(Box<Node>, Vec<Step>),
+    Steps(Box<Node>, Vec<Accessor>),
     Binary(Binary, Box<Node>, Box<Node>),
     Sign { negative: bool, inner: Box<Node> },
     Not(Box<Node>),
@@ -53,7 +53,7 @@ enum Node {
 
 /// An accessor, filter or method that maps an item to further items.
 #[derive(Debug)]
-enum Step {
+enum Accessor {
     Key(String),
     AnyKey,
     AnyElement,

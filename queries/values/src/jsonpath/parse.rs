@@ -1,7 +1,7 @@
 //! The `jsonpath` parser, which follows the grammar in `jsonpath_gram.y`.
 
 use super::lex::{Token, syntax, tokens};
-use super::{Binary, Method, Node, Path, Step};
+use super::{Accessor, Binary, Method, Node, Path};
 use crate::error::{Result, SqlError};
 use crate::regex::{self, Options};
 use crate::text::invalid_syntax;
@@ -293,7 +293,7 @@ impl Parser<'_> {
                     return Err(self.unexpected());
                 }
                 self.expect(")")?;
-                Step::Filter(Box::new(condition))
+                Accessor::Filter(Box::new(condition))
             } else {
                 break;
             };
@@ -305,22 +305,22 @@ impl Parser<'_> {
         Ok(if steps.is_empty() { first } else { Node::Steps(Box::new(first), steps) })
     }
 
-    fn member(&mut self) -> Result<Step> {
+    fn member(&mut self) -> Result<Accessor> {
         if self.take("**") {
             return self.any_level();
         }
         if self.take("*") {
-            return Ok(Step::AnyKey);
+            return Ok(Accessor::AnyKey);
         }
         match self.peek().cloned() {
             Some(Token::Text(key)) => {
                 self.at += 1;
-                Ok(Step::Key(key))
+                Ok(Accessor::Key(key))
             }
             Some(Token::Word(word)) => {
                 self.at += 1;
                 if !self.take("(") {
-                    return Ok(Step::Key(word));
+                    return Ok(Accessor::Key(word));
                 }
                 let Some(method) = Method::named(&word) else {
                     if word.eq_ignore_ascii_case("datetime") {
@@ -332,21 +332,21 @@ impl Parser<'_> {
                     return Err(self.unexpected());
                 };
                 self.expect(")")?;
-                Ok(Step::Method(method))
+                Ok(Accessor::Method(method))
             }
             _ => Err(self.unexpected()),
         }
     }
 
     /// Parses the optional depth range after `**`, such as `{2}` or `{2 to last}`.
-    fn any_level(&mut self) -> Result<Step> {
+    fn any_level(&mut self) -> Result<Accessor> {
         if !self.take("{") {
-            return Ok(Step::AnyLevel { first: Some(0), last: None });
+            return Ok(Accessor::AnyLevel { first: Some(0), last: None });
         }
         let first = self.level()?;
         let last = if self.take_word("to") { self.level()? } else { first };
         self.expect("}")?;
-        Ok(Step::AnyLevel { first, last })
+        Ok(Accessor::AnyLevel { first, last })
     }
 
     /// Parses a depth. Returns `None` for `last`.
@@ -364,10 +364,10 @@ impl Parser<'_> {
         }
     }
 
-    fn subscript(&mut self) -> Result<Step> {
+    fn subscript(&mut self) -> Result<Accessor> {
         if self.take("*") {
             self.expect("]")?;
-            return Ok(Step::AnyElement);
+            return Ok(Accessor::AnyElement);
         }
         let mut ranges = Vec::new();
         self.subscripts += 1;
@@ -381,7 +381,7 @@ impl Parser<'_> {
         }
         self.subscripts -= 1;
         self.expect("]")?;
-        Ok(Step::Subscript(ranges))
+        Ok(Accessor::Subscript(ranges))
     }
 
     fn value(&mut self) -> Result<Node> {

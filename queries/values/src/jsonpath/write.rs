@@ -1,6 +1,6 @@
 //! Formats a path in PostgreSQL's canonical form (`printJsonPathItem`).
 
-use super::{Binary, Node, Path, Step};
+use super::{Accessor, Binary, Node, Path};
 use crate::json::write_string;
 
 /// Returns the canonical text of a path.
@@ -101,15 +101,15 @@ fn node(it: &Node, brackets: bool, out: &mut String) {
     }
 }
 
-fn step(it: &Step, out: &mut String) {
+fn step(it: &Accessor, out: &mut String) {
     match it {
-        Step::Key(key) => {
+        Accessor::Key(key) => {
             out.push('.');
             quoted(key, out);
         }
-        Step::AnyKey => out.push_str(".*"),
-        Step::AnyElement => out.push_str("[*]"),
-        Step::Subscript(ranges) => {
+        Accessor::AnyKey => out.push_str(".*"),
+        Accessor::AnyElement => out.push_str("[*]"),
+        Accessor::Subscript(ranges) => {
             out.push('[');
             for (place, (from, to)) in ranges.iter().enumerate() {
                 if place > 0 {
@@ -123,7 +123,7 @@ fn step(it: &Step, out: &mut String) {
             }
             out.push(']');
         }
-        Step::AnyLevel { first, last } => {
+        Accessor::AnyLevel { first, last } => {
             let level = |level: &Option<u32>| {
                 level.map_or_else(|| "last".to_owned(), |level| level.to_string())
             };
@@ -135,12 +135,12 @@ fn step(it: &Step, out: &mut String) {
             let range = if first == last { first } else { format!("{first} to {last}") };
             out.extend(["{", range.as_str(), "}"]);
         }
-        Step::Filter(condition) => {
+        Accessor::Filter(condition) => {
             out.push_str("?(");
             node(condition, false, out);
             out.push(')');
         }
-        Step::Method(method) => {
+        Accessor::Method(method) => {
             out.push('.');
             out.push_str(method.name());
             out.push_str("()");

@@ -9,8 +9,8 @@
 //! each match. Libraries with these features do not fit, because they backtrack like Perl and take the first matching
 //! alternative, whereas PostgreSQL takes the longest match.
 
+mod captures;
 mod class;
-mod divide;
 mod parse;
 mod program;
 mod translate;
@@ -23,9 +23,9 @@ use regex::{Regex, RegexBuilder};
 
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState};
-use divide::{Division, Groups};
+use captures::{Division, Groups};
 use parse::{Ast, invalid};
-use program::{Search, Size};
+use program::{Search, StateBudget};
 use tree::{Kind, Node, Planner, note_groups};
 
 /// The maximum number of compiled patterns cached per thread.
@@ -183,7 +183,7 @@ fn build(pattern: &str, options: Options) -> Result<Pattern> {
         .map_err(|_| too_complex())?;
     let mut groups = vec![None; parsed.groups + 1];
     note_groups(&parsed.ast, &mut groups);
-    let mut size = Size::default();
+    let mut size = StateBudget::default();
     let root = Planner { groups, size: &mut size }.plan(&parsed.ast)?;
     Ok(Pattern {
         finder,

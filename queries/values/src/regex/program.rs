@@ -16,7 +16,7 @@ const STEPS_UNCHECKED: usize = 1 << 16;
 
 /// An NFA state. The indexes are those of its successor states.
 #[derive(Clone, Debug)]
-enum Step {
+enum NfaState {
     /// Consumes one character from the set.
     Set(Set, usize),
     /// Continues at both states without consuming input.
@@ -34,7 +34,7 @@ enum Step {
 /// An NFA.
 #[derive(Debug)]
 pub(super) struct Program {
-    states: Vec<Step>,
+    states: Vec<NfaState>,
     start: usize,
     /// Whether the NFA reads the text backward.
     reverse: bool,
@@ -44,9 +44,9 @@ pub(super) struct Program {
 
 /// Counts the states of all NFAs of a pattern, to enforce `STATES_MAX`.
 #[derive(Debug, Default)]
-pub(super) struct Size(usize);
+pub(super) struct StateBudget(usize);
 
-impl Size {
+impl StateBudget {
     fn add(&mut self) -> Result<()> {
         self.0 += 1;
         if self.0 > STATES_MAX {
@@ -58,10 +58,10 @@ impl Size {
 
 /// Builds an NFA backward from its accepting state.
 struct Builder<'a> {
-    states: Vec<Step>,
+    states: Vec<NfaState>,
     looks: Vec<Program>,
     reverse: bool,
-    size: &'a mut Size,
+    size: &'a mut StateBudget,
     /// The expression of each capture group. A back reference is approximated by its group's expression.
     groups: &'a [Option<Ast>],
 }
@@ -72,17 +72,17 @@ impl Program {
         ast: &Ast,
         reverse: bool,
         groups: &[Option<Ast>],
-        size: &mut Size,
+        size: &mut StateBudget,
     ) -> Result<Self> {
         let mut builder = Builder { states: vec![], looks: vec![], reverse, size, groups };
-        let accept = builder.push(Step::Accept)?;
+        let accept = builder.push(NfaState::Accept)?;
         let start = builder.build(ast, accept)?;
         Ok(Self { states: builder.states, start, reverse, looks: builder.looks })
     }
 }
 
 impl Builder<'_> {
-    fn push(&mut self, state: Step) -> Result<usize> {
+    fn push(&mut self, state: NfaState) -> Result<usize> {
         self.size.add()?;
         self.states.push(state);
         Ok(self.states.len() - 1)
@@ -91,13 +91,13 @@ impl Builder<'_> {
     /// Adds the states for `ast`, leading to state `next`, and returns the entry state.
     fn build(&mut self, ast: &Ast, next: usize) -> Result<usize> {
         match ast {
-            Ast::Set(set) => self.push(Step::Set(set.clone(), next)),
-            Ast::Assert(assertion) => self.push(Step::Assert(*assertion, next)),
+            Ast::Set(set) => self.push(NfaState::Set(set.clone(), next)),
+            Ast::Assert(assertion) => self.push(NfaState::Assert(*assertion, next)),
             Ast::Look { ahead, negated, inner } => {
                 let machine = Program::new(inner, !ahead, self.groups, self.size)?;
                 self.looks.push(machine);
                 let machine = self.looks.len() - 1;
-                self.push(Step::Look { machine, ahead: *ahead, negated: *negated, next })
+                self.push(NfaState::Look { machine, ahead: *ahead, negated: *negated, next })
             }
             Ast::Back(number) => match self.groups.get(*number).and_then(Option::as_ref) {
                 Some(group) => self.build(&group.clone(), next),
@@ -115,7 +115,7 @@ impl Builder<'_> {
                 for branch in branches {
                     let branch = self.build(branch, next)?;
                     start = Some(match start {
-                        Some(other) => self.push(Step::Both(other, branch))?,
+                        Some(other) => self.push(NfaState::Both(other, branch))?,
                         None => branch,
                     });
                 }
@@ -133,13 +133,13 @@ impl Builder<'_> {
             Some(max) => {
                 for _ in min..max {
                     let once = self.build(inner, start)?;
-                    start = self.push(Step::Both(once, next))?;
+                    start = self.push(NfaState::Both(once, next))?;
                 }
             }
             None => {
-                let again = self.push(Step::Jump(next))?;
+                let again = self.push(NfaState::Jump(next))?;
                 let once = self.build(inner, again)?;
-                self.states[again] = Step::Both(once, next);
+                self.states[again] = NfaState::Both(once, next);
                 start = again;
             }
         }
@@ -236,7 +236,7 @@ impl Program {
             active.round += 1;
             active.list.clear();
             for state in sets.drain(..) {
-                if let Step::Set(set, next) = &self.states[state]
+                if let NfaState::Set(set, next) = &self.states[state]
                     && set.contains(character)
                 {
                     active.list.push(*next);
@@ -263,22 +263,22 @@ impl Program {
             }
             search.step(1)?;
             match &self.states[state] {
-                Step::Set(..) => sets.push(state),
-                Step::Both(one, other) => active.list.extend([*one, *other]),
-                Step::Jump(next) => active.list.push(*next),
-                Step::Assert(assertion, next) => {
+                NfaState::Set(..) => sets.push(state),
+                NfaState::Both(one, other) => active.list.extend([*one, *other]),
+                NfaState::Jump(next) => active.list.push(*next),
+                NfaState::Assert(assertion, next) => {
                     if search.holds(*assertion, at) {
                         active.list.push(*next);
                     }
                 }
-                Step::Look { machine, ahead, negated, next } => {
+                NfaState::Look { machine, ahead, negated, next } => {
                     let limit = if *ahead { search.text.len() } else { 0 };
                     let found = self.looks[*machine].ends(search, at, limit, true)?;
                     if found.is_empty() == *negated {
                         active.list.push(*next);
                     }
                 }
-                Step::Accept => accepted = true,
+                NfaState::Accept => accepted = true,
             }
         }
         Ok(accepted)

@@ -6,7 +6,7 @@
 //! division is not observable.
 
 use super::parse::{Ast, Quantifier};
-use super::program::{Program, Size};
+use super::program::{Program, StateBudget};
 use crate::error::Result;
 
 /// A subexpression of a pattern.
@@ -81,7 +81,7 @@ impl Traits {
     }
 
     /// Whether the division of the match is observable, so that the expression must be split.
-    fn is_messy(self) -> bool {
+    fn needs_division(self) -> bool {
         self.mixed || self.groups || self.references
     }
 
@@ -117,7 +117,7 @@ fn traits(ast: &Ast) -> Traits {
 pub(super) struct Planner<'a> {
     /// The expression of each capture group.
     pub(super) groups: Vec<Option<Ast>>,
-    pub(super) size: &'a mut Size,
+    pub(super) size: &'a mut StateBudget,
 }
 
 /// Records the expression of each capture group in `groups`.
@@ -149,7 +149,7 @@ impl Planner<'_> {
     /// Builds the subexpression tree for `ast`.
     pub(super) fn plan(&mut self, ast: &Ast) -> Result<Node> {
         let all = traits(ast);
-        if !all.is_messy() {
+        if !all.needs_division() {
             return self.node(ast, Kind::Plain, all.shorter);
         }
         match ast {
@@ -208,10 +208,10 @@ impl Planner<'_> {
         let mut prefix = Traits::default();
         let messy = parts.iter().position(|part| {
             let with = prefix.with(traits(part));
-            if !with.is_messy() {
+            if !with.needs_division() {
                 prefix = with;
             }
-            with.is_messy()
+            with.needs_division()
         });
         let whole = Ast::Concat(parts.to_vec());
         let all = traits(&whole);

@@ -8,11 +8,11 @@ mod array;
 pub(crate) mod bytes;
 pub(crate) mod case;
 pub(crate) mod number;
-pub(crate) mod place;
 mod record;
 mod reg;
 mod simple;
 mod syntax;
+pub(crate) mod tid_lsn;
 
 use crate::context::Settings;
 use crate::error::{Result, SqlError, SqlState};
@@ -39,8 +39,8 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         PgType::Numeric => Datum::from(numeric::read(text)?),
         PgType::Oid | PgType::Xid | PgType::Cid => Datum::Oid(number::read_oid(text, ty)?),
         PgType::Xid8 => Datum::Int8(number::read_xid8(text)),
-        PgType::Tid => Datum::Int8(place::read_tid(text)?),
-        PgType::PgLsn => Datum::Int8(place::read_lsn(text)?),
+        PgType::Tid => Datum::Int8(tid_lsn::read_tid(text)?),
+        PgType::PgLsn => Datum::Int8(tid_lsn::read_lsn(text)?),
         PgType::Inet | PgType::Cidr => network::read(ty, text)?,
         PgType::Char => Datum::Char(read_char(text)),
         PgType::Name => Datum::text(simple::clip_name(text)),
@@ -85,8 +85,8 @@ pub fn write(value: &Datum, ty: PgType, settings: &Settings, out: &mut Vec<u8>) 
         Datum::Int2(it) => number::write_int(i64::from(*it), out),
         Datum::Int4(it) => number::write_int(i64::from(*it), out),
         Datum::Int8(it) if ty == PgType::Xid8 => number::write_u64(it.cast_unsigned(), out),
-        Datum::Int8(it) if ty == PgType::Tid => place::write_tid(*it, out),
-        Datum::Int8(it) if ty == PgType::PgLsn => place::write_lsn(*it, out),
+        Datum::Int8(it) if ty == PgType::Tid => tid_lsn::write_tid(*it, out),
+        Datum::Int8(it) if ty == PgType::PgLsn => tid_lsn::write_lsn(*it, out),
         Datum::Int8(it) => number::write_int(*it, out),
         Datum::Float4(it) => number::write_float4(*it, settings.extra_float_digits, out),
         Datum::Float8(it) => number::write_float8(*it, settings.extra_float_digits, out),

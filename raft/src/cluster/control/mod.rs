@@ -14,7 +14,7 @@ use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 
-use super::placing::{Placement, Voters, Wanted, voters_of};
+use super::voter_placement::{Placement, PlacementConstraints, Voters, voters_of};
 use crate::replica::type_config::MachineId;
 
 /// The domain of the system shard.
@@ -91,7 +91,8 @@ impl ClusterState {
     /// Returns the placement adjusted to the current members and settings.
     fn adapted(&self) -> Placement {
         let eligible = self.eligible();
-        let wanted = Wanted { eligible: &eligible, voters: self.voters, shards: self.shards };
+        let wanted =
+            PlacementConstraints { eligible: &eligible, voters: self.voters, shards: self.shards };
         self.placement.adapted(&wanted)
     }
 }

@@ -8,7 +8,7 @@ use rotabase_engine::position::Version;
 use rustc_hash::FxHashMap;
 
 use super::entries::EntrySink;
-use super::{Ahead, Speculation, Undecided, advanced, emitted, push_events};
+use super::{DecideError, Speculation, SpeculativeState, advanced, emitted, push_events};
 use crate::request::{Decided, Request};
 use crate::storage::aggregate_source::AggregateSource;
 
@@ -91,12 +91,12 @@ impl<D: Domain> Speculation<D> {
         requests: &[Request<D>],
         metadata: &Metadata,
         entry: &mut dyn EntrySink,
-    ) -> Result<Decided, Undecided<D>> {
+    ) -> Result<Decided, DecideError<D>> {
         let mut decided = Decided::default();
         let mut mismatches = Vec::new();
         let mut refused = None;
         for (number, request) in requests.iter().enumerate() {
-            if !self.expectation_holds(draft, request).map_err(Undecided::Store)? {
+            if !self.expectation_holds(draft, request).map_err(DecideError::Store)? {
                 mismatches.push(number);
             }
             // After a failure, only check the expected versions of the remaining requests.
@@ -108,15 +108,15 @@ impl<D: Domain> Speculation<D> {
                     decided.versions.push(version);
                     decided.emitted.push(emitted);
                 }
-                Err(Undecided::Refused(_, refusal)) => refused = Some((number, refusal)),
+                Err(DecideError::Refused(_, refusal)) => refused = Some((number, refusal)),
                 Err(error) => return Err(error),
             }
         }
         if !mismatches.is_empty() {
-            return Err(Undecided::Mismatch(mismatches));
+            return Err(DecideError::Mismatch(mismatches));
         }
         match refused {
-            Some((number, refusal)) => Err(Undecided::Refused(number, refusal)),
+            Some((number, refusal)) => Err(DecideError::Refused(number, refusal)),
             None => Ok(decided),
         }
     }
@@ -140,7 +140,7 @@ impl<D: Domain> Speculation<D> {
         request: &Request<D>,
         metadata: &Metadata,
         entry: &mut dyn EntrySink,
-    ) -> Result<(Version, u32), Undecided<D>> {
+    ) -> Result<(Version, u32), DecideError<D>> {
         let id = &request.id;
         if let Some(drafted) = draft.states.get_mut(id) {
             let answer = decide_drafted(drafted, request, metadata, entry, &mut self.encoded)?;
@@ -151,7 +151,7 @@ impl<D: Domain> Speculation<D> {
         let (state, version) = current(&self.ahead, &mut **source, id)?;
         let Some(command) = &request.command else { return Ok((version, 0)) };
         let events =
-            D::decide(id, state, command).map_err(|refusal| Undecided::Refused(0, refusal))?;
+            D::decide(id, state, command).map_err(|refusal| DecideError::Refused(0, refusal))?;
         if events.is_empty() {
             return Ok((version, 0));
         }
@@ -212,7 +212,7 @@ impl<D: Domain> Speculation<D> {
             let Drafted { state, version, base, .. } =
                 states.remove(&id).expect("every id in the order list has a state");
             assert!(version > base, "a drafted aggregate has changed");
-            let ahead = Ahead { state, version, sequence };
+            let ahead = SpeculativeState { state, version, sequence };
             let before = self.ahead.insert(id.clone(), ahead);
             assert!(
                 before.as_ref().is_none_or(|before| before.version == base),
@@ -232,10 +232,10 @@ pub(super) fn decide_drafted<D: Domain>(
     metadata: &Metadata,
     entry: &mut dyn EntrySink,
     encoded: &mut Vec<u8>,
-) -> Result<(Version, u32), Undecided<D>> {
+) -> Result<(Version, u32), DecideError<D>> {
     let Some(command) = &request.command else { return Ok((drafted.version, 0)) };
     let events = D::decide(&request.id, &drafted.state, command)
-        .map_err(|refusal| Undecided::Refused(0, refusal))?;
+        .map_err(|refusal| DecideError::Refused(0, refusal))?;
     if !events.is_empty() {
         push_all::<D>(&request.id, drafted.version, &events, metadata, entry, encoded)?;
     }
@@ -258,7 +258,7 @@ fn push_all<D: Domain>(
 
 /// Returns an aggregate's speculative state if it has one, and otherwise its committed state.
 fn current<'s, D: Domain>(
-    ahead: &'s FxHashMap<D::Id, Ahead<D::State>>,
+    ahead: &'s FxHashMap<D::Id, SpeculativeState<D::State>>,
     source: &'s mut dyn AggregateSource<D>,
     id: &D::Id,
 ) -> Result<(&'s D::State, Version), StoreError> {

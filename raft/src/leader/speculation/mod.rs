@@ -35,7 +35,7 @@ use crate::storage::aggregate_source::AggregateSource;
 pub(crate) struct Speculation<D: Domain> {
     /// `None` while a blocking task uses the source to load aggregates.
     source: Option<Box<dyn AggregateSource<D>>>,
-    ahead: FxHashMap<D::Id, Ahead<D::State>>,
+    ahead: FxHashMap<D::Id, SpeculativeState<D::State>>,
     /// The changed aggregates with their entries' sequence numbers, oldest first.
     changed: VecDeque<(u64, D::Id)>,
     /// The sequence number of the entry being built.
@@ -46,7 +46,7 @@ pub(crate) struct Speculation<D: Domain> {
 
 /// An aggregate state produced by an entry that is not yet applied.
 #[derive(Debug)]
-struct Ahead<S> {
+struct SpeculativeState<S> {
     state: S,
     version: Version,
     /// The sequence number of the newest entry that changed the aggregate.
@@ -55,7 +55,7 @@ struct Ahead<S> {
 
 /// The reason why a statement could not be decided. The speculative state is unchanged.
 #[derive(Debug)]
-pub(crate) enum Undecided<D: Domain> {
+pub(crate) enum DecideError<D: Domain> {
     /// A domain rule refused the request at this index.
     Refused(usize, D::Refusal),
     /// The requests at these indexes expected a different aggregate version.
@@ -68,7 +68,7 @@ pub(crate) enum Undecided<D: Domain> {
     Store(StoreError),
 }
 
-impl<D: Domain> From<EntryError> for Undecided<D> {
+impl<D: Domain> From<EntryError> for DecideError<D> {
     fn from(error: EntryError) -> Self {
         match error {
             EntryError::Full => Self::Full,
@@ -168,7 +168,7 @@ impl<D: Domain> Speculation<D> {
         request: &Request<D>,
         metadata: &Metadata,
         entry: &mut EntryBuilder,
-    ) -> Result<(Version, u32), Undecided<D>> {
+    ) -> Result<(Version, u32), DecideError<D>> {
         let source = self.source.as_mut().expect("the aggregate cache is present between loads");
         let known = self.ahead.entry(request.id.clone());
         let (state, version) = match &known {
@@ -178,11 +178,11 @@ impl<D: Domain> Speculation<D> {
         if request.expected_version.is_some_and(|expected| expected != version)
             && !planted::has(Bug::StaleTaken)
         {
-            return Err(Undecided::Mismatch(vec![0]));
+            return Err(DecideError::Mismatch(vec![0]));
         }
         let Some(command) = &request.command else { return Ok((version, 0)) };
         let events = D::decide(&request.id, state, command)
-            .map_err(|refusal| Undecided::Refused(0, refusal))?;
+            .map_err(|refusal| DecideError::Refused(0, refusal))?;
         if events.is_empty() {
             return Ok((version, 0));
         }
@@ -201,7 +201,7 @@ impl<D: Domain> Speculation<D> {
                 let lent = source.lend(&request.id);
                 let state = lent.inspect_err(|_| entry.rollback(mark))?;
                 // The placeholder sequence number makes the code below record the change.
-                place.insert(Ahead { state, version, sequence: u64::MAX })
+                place.insert(SpeculativeState { state, version, sequence: u64::MAX })
             }
         };
         for event in &events {
@@ -215,7 +215,7 @@ impl<D: Domain> Speculation<D> {
     }
 }
 
-impl<D: Domain> From<StoreError> for Undecided<D> {
+impl<D: Domain> From<StoreError> for DecideError<D> {
     fn from(error: StoreError) -> Self {
         Self::Store(error)
     }

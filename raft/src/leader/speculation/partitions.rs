@@ -15,7 +15,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::drafts::{Draft, Drafted, decide_drafted};
 use super::entries::Entries;
-use super::{Speculation, Undecided};
+use super::{DecideError, Speculation};
 use crate::request::{Decided, Request};
 
 /// The number of partitions, which limits the parallelism of one statement in one shard.
@@ -75,7 +75,7 @@ struct Partition<'e, D: Domain> {
 }
 
 /// The results of a partition's requests.
-struct Ran<D: Domain> {
+struct PartitionResult<D: Domain> {
     answers: Vec<(Version, u32)>,
     mismatches: Vec<usize>,
     refused: Option<(usize, D::Refusal)>,
@@ -90,7 +90,7 @@ impl<D: Domain> Speculation<D> {
         metadata: &Metadata,
         entries: &mut PartitionedEntries,
         parallelism: Parallelism,
-    ) -> Result<Decided, Undecided<D>> {
+    ) -> Result<Decided, DecideError<D>> {
         if !entries.take_apart(requests.len()) {
             return self.decide_all(draft, requests, metadata, &mut entries.partitions[0]);
         }
@@ -118,10 +118,10 @@ impl<D: Domain> Speculation<D> {
         }
         if !mismatches.is_empty() {
             mismatches.sort_unstable();
-            return Err(Undecided::Mismatch(mismatches));
+            return Err(DecideError::Mismatch(mismatches));
         }
         if let Some((number, refusal)) = refused {
-            return Err(Undecided::Refused(number, refusal));
+            return Err(DecideError::Refused(number, refusal));
         }
         for partition in partitions {
             self.take_back(draft, partition);
@@ -194,8 +194,8 @@ impl<D: Domain> Partition<'_, D> {
         &mut self,
         requests: &[Request<D>],
         metadata: &Metadata,
-    ) -> Result<Ran<D>, Undecided<D>> {
-        let mut ran = Ran {
+    ) -> Result<PartitionResult<D>, DecideError<D>> {
+        let mut ran = PartitionResult {
             answers: Vec::with_capacity(self.numbers.len()),
             mismatches: Vec::new(),
             refused: None,
@@ -214,7 +214,7 @@ impl<D: Domain> Partition<'_, D> {
             }
             match decide_drafted(drafted, request, metadata, self.entries, &mut encoded) {
                 Ok(answer) => ran.answers.push(answer),
-                Err(Undecided::Refused(_, refusal)) => ran.refused = Some((*number, refusal)),
+                Err(DecideError::Refused(_, refusal)) => ran.refused = Some((*number, refusal)),
                 Err(error) => return Err(error),
             }
         }
@@ -267,7 +267,7 @@ mod tests {
             &mut Speculation<Schedule>,
             &mut Draft<Schedule>,
             &[Request<Schedule>],
-        ) -> Result<Decided, Undecided<Schedule>>,
+        ) -> Result<Decided, DecideError<Schedule>>,
         entries: impl FnOnce() -> Vec<EntryBuilder>,
     ) -> Outcome {
         let store = MemoryStore::new(MemoryLog::new(1));

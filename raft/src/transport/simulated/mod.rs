@@ -27,8 +27,8 @@ use rotabase_engine::position::ShardId;
 use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
-use crate::cluster::{Admin, AdminAnswer, ClusterNetwork};
-use crate::net::{Claim, Guests, Members, Traffic};
+use crate::cluster::{AdminRequest, AdminResponse, ClusterNetwork};
+use crate::net::{AdminHandler, Claim, Members, Traffic};
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::{MachineId, ReplicaId, TypeConfig};
 use crate::transport::{
@@ -36,7 +36,7 @@ use crate::transport::{
 };
 
 /// The time without a response after which a connection breaks.
-const PATIENCE: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The simulation's control over message delivery and the tasks that handle messages.
 pub trait NetworkConditions: Debug + Send + Sync + 'static {
@@ -80,7 +80,7 @@ struct Attached {
     /// The cluster ID and the number of data shards.
     identity: (Uuid, u16),
     services: BTreeMap<u8, Arc<dyn Service>>,
-    guests: Option<Arc<dyn Guests>>,
+    guests: Option<Arc<dyn AdminHandler>>,
     members: Members,
     /// The highest assigned node id that this node knows of.
     last: MachineId,
@@ -138,12 +138,12 @@ impl SimulatedNetwork {
     pub async fn ask_as_guest(
         &self,
         machine: MachineId,
-        question: &Admin,
-    ) -> Result<AdminAnswer, String> {
+        question: &AdminRequest,
+    ) -> Result<AdminResponse, String> {
         let guests = self.with(machine, |attached| attached.guests.clone()).flatten();
         let guests = guests.ok_or_else(|| "no response".to_owned())?;
         let answer = guests.answer(pack(question)).await;
-        unpack::<Result<AdminAnswer, String>>(&answer).map_err(|error| error.to_string())?
+        unpack::<Result<AdminResponse, String>>(&answer).map_err(|error| error.to_string())?
     }
 
     fn with<R>(&self, machine: MachineId, work: impl FnOnce(&mut Attached) -> R) -> Option<R> {
@@ -336,7 +336,7 @@ impl ClusterNetwork for Attachment {
         Arc::default()
     }
 
-    fn welcome_guests(&self, guests: Arc<dyn Guests>) {
+    fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>) {
         self.network.with(self.machine, |attached| attached.guests = Some(guests));
     }
 
@@ -422,7 +422,7 @@ impl Transport for Attachment {
             self.network.conditions.start(
                 from,
                 Box::pin(async move {
-                    tokio::time::sleep(PATIENCE / 4).await;
+                    tokio::time::sleep(RESPONSE_TIMEOUT / 4).await;
                     there.network.break_connection(from, machine);
                 }),
             );

@@ -8,7 +8,7 @@ use openraft::base::BoxStream;
 use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Attachment, PATIENCE};
+use super::{Attachment, RESPONSE_TIMEOUT};
 use crate::replica::type_config::TypeConfig;
 use crate::runtime;
 use crate::transport::{AppendAnswers, CallError, Route, unreachable};
@@ -154,7 +154,7 @@ impl Answers {
             let answer = tokio::select! { biased;
                 answer = self.arriving.recv() => answer,
                 _ = self.receiver.changed() => None,
-                () = tokio::time::sleep(PATIENCE) => {
+                () = tokio::time::sleep(RESPONSE_TIMEOUT) => {
                     if !waits {
                         continue;
                     }

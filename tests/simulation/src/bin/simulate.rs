@@ -67,7 +67,7 @@ fn main() -> ExitCode {
     if planted.is_empty() {
         for seed in seeds {
             let options = Options { seed, steps, planted: None, contention, notes };
-            let what = if options.is_lone() { "a single node" } else { "a cluster" };
+            let what = if options.is_single_node() { "a single node" } else { "a cluster" };
             let report = run(options);
             println!("seed {seed}, {what}: {report}");
             if !report.wrong.is_empty() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use rotabase_engine::schedule::{Carrier, Command, FlightNumber, Leg, LegId};
 use rotabase_queries::projection::{LegIdChanges, Snapshot, key_lock_aggregate};
-use rotabase_raft::remote::Moves;
+use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{KeyLocks, Outcome, Request};
 use uuid::Uuid;
 
@@ -46,7 +46,7 @@ async fn insert(process: Process, transaction: Uuid, leg: Leg, pause: Duration) 
     let mut changes = LegIdChanges::default();
     changes.note_command(&command);
     let ids = changes.into_new_ids().map_err(refused)?;
-    let (until, mut moves) = (tokio::time::Instant::now() + DEADLINE, Moves::default());
+    let (until, mut moves) = (tokio::time::Instant::now() + DEADLINE, RetryBudget::default());
     loop {
         let mut write = process.node.begin(metadata(transaction));
         let request = Request::new(leg.flight(), command.clone());

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::faulty_s3::{FaultyS3, LOCATION};
 use rotabase_tests::server::Server;
-use rotabase_tests::tool::{self, Printed};
+use rotabase_tests::tool::{self, ProgramOutput};
 use tempfile::TempDir;
 
 /// The arguments that make [`LOCATION`] a server's archive.
@@ -35,11 +35,11 @@ impl Site {
         self.directory.path().join(name)
     }
 
-    fn run(&self, arguments: &[&str]) -> Printed {
+    fn run(&self, arguments: &[&str]) -> ProgramOutput {
         self.run_with(arguments, &[])
     }
 
-    fn run_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Printed {
+    fn run_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
         let mut program = self.s3.rotabase();
         program.current_dir(&self.directory).envs(environment.iter().copied());
         tool::run(program.args(arguments), "")
@@ -84,7 +84,7 @@ impl Site {
         self.run(&["backup", "--from", &server.conninfo(), "--to", LOCATION]).expect_success();
     }
 
-    fn keep(&self, more: &[&str]) -> Printed {
+    fn keep(&self, more: &[&str]) -> ProgramOutput {
         self.run(&[&["backup", "--to", LOCATION, "--keep", "0 days"], more].concat())
     }
 
@@ -171,7 +171,7 @@ fn rotations(server: &Server) -> u64 {
 }
 
 #[track_caller]
-fn assert_fails(printed: &Printed, message: &str) {
+fn assert_fails(printed: &ProgramOutput, message: &str) {
     assert!(!printed.success && printed.err.contains(message), "{printed:?}");
 }
 

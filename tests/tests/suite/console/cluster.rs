@@ -3,7 +3,7 @@
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 
-use super::{BOARD, DAY, asked, bar, enter, enter_as, jobs, look, minute, pages, said};
+use super::{BOARD, DAY, asked, bar, enter, enter_as, look, minute, pages, planner_tasks, said};
 
 /// An airplane that flies to Munich and back each morning.
 const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '45 minutes'), ('MUC', '45 minutes');
@@ -74,7 +74,7 @@ fn two_planners_do_their_jobs_while_a_leader_is_killed() {
     }
     let anna = enter_as(cluster.node(hers), "anna", "");
     let ben = enter_as(cluster.node(his), "ben", "");
-    jobs::undo_from_history(cluster.node(hers), &anna);
+    planner_tasks::undo_from_history(cluster.node(hers), &anna);
     // Restore the violation, because the next task fixes it in another way.
     let undo = asked(cluster.node(hers), "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1");
     asked(cluster.node(hers), &format!("CALL undo('{undo}')"));
@@ -82,12 +82,12 @@ fn two_planners_do_their_jobs_while_a_leader_is_killed() {
     let (hers, his) = (cluster.node(hers), cluster.node(his));
     std::thread::scope(|scope| {
         scope.spawn(|| pages::print_week(his, &ben));
-        jobs::mend_short_turn(hers, &anna);
+        planner_tasks::mend_short_turn(hers, &anna);
     });
     std::thread::scope(|scope| {
         scope.spawn(|| pages::load_schedule(his, &ben));
-        jobs::follow_slot(hers, &anna);
-        jobs::swap_airplanes(hers, &anna);
-        jobs::place_open_legs(hers, &anna);
+        planner_tasks::follow_slot(hers, &anna);
+        planner_tasks::swap_airplanes(hers, &anna);
+        planner_tasks::place_open_legs(hers, &anna);
     });
 }

@@ -1,13 +1,13 @@
 //! Tests of the console in a real browser, with mouse and keyboard input. psql then checks what was stored.
 
+mod authentication;
 mod cluster;
-mod doors;
-mod jobs;
+mod concurrent_users;
 mod live;
 mod modules;
-mod others;
 mod pages;
 mod picture;
+mod planner_tasks;
 mod proxy;
 mod resending;
 mod views;

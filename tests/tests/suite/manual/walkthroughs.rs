@@ -1,10 +1,10 @@
 //! Runs shell walkthroughs of the manual. `backups.rs`, `cluster.rs` and `start_stop.rs` run the others.
 
-use rotabase_tests::walk::{Walked, walk};
+use rotabase_tests::walk::{WalkthroughOutput, walk};
 
 /// Runs a walkthrough and returns its standard output.
 fn run(page: &str, section: &str) -> String {
-    let Walked { printed, logs } = walk(page, section);
+    let WalkthroughOutput { printed, logs } = walk(page, section);
     assert!(printed.success, "{page}: {}\n{}\n{logs}", printed.out, printed.err);
     printed.out
 }

@@ -2,7 +2,7 @@
 
 use super::network::airport_ground;
 use super::plan::Schedule;
-use super::{CARRIER, Step, date, leg_id, rotation_id, run};
+use super::{CARRIER, DemoStep, date, leg_id, rotation_id, run};
 
 /// The SQL that creates the demo's roles: two planners and a read-only guest.
 pub(super) const ROLES: &str = "\
@@ -14,7 +14,7 @@ pub(super) const ROLES: &str = "\
     GRANT SELECT ON ALL TABLES IN SCHEMA public TO guest";
 
 /// Returns the planners' edits in execution order.
-pub(super) fn steps(schedule: &Schedule) -> Vec<Step> {
+pub(super) fn steps(schedule: &Schedule) -> Vec<DemoStep> {
     let mut steps = Vec::new();
     let mut change = |role, note: &str, sql: String| {
         steps.push(run(role, format!("SET rotabase.note = '{note}'")));
@@ -30,10 +30,10 @@ pub(super) fn steps(schedule: &Schedule) -> Vec<Step> {
     change("anna", "later slots at JFK", moved(&legs(schedule, "JFK", 2..5, "359"), 10));
     // These edits violate the airport's minimum ground time at LHR, and the airplane's at NAP.
     let slots = legs(schedule, "LHR", 2..5, "320");
-    let by = standing(schedule, &slots, airport_ground("LHR") - 15);
+    let by = shift_for_ground_time(schedule, &slots, airport_ground("LHR") - 15);
     change("ben", "earlier slots at LHR", moved(&slots, by));
     let connections = legs(schedule, "NAP", 1..3, "321");
-    let by = standing(schedule, &connections, 40);
+    let by = shift_for_ground_time(schedule, &connections, 40);
     change("anna", "connections to Asia", moved(&connections, by));
     let works = schedule.legs.iter().enumerate().filter(|(_, leg)| {
         (3..6).contains(&leg.day) && leg.to == "HAM" && leg.rotation.is_some() && leg.service == 'J'
@@ -61,7 +61,7 @@ fn legs(
 }
 
 /// Returns the shift in minutes that leaves the first of `legs` with `minutes` of ground time before its departure.
-fn standing(schedule: &Schedule, legs: &[usize], minutes: i64) -> i64 {
+fn shift_for_ground_time(schedule: &Schedule, legs: &[usize], minutes: i64) -> i64 {
     legs.first().map_or(0, |leg| minutes - schedule.ground(*leg))
 }
 

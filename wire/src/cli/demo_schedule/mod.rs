@@ -17,7 +17,7 @@ const CARRIER: &str = "RB";
 
 /// One SQL script that loads part of the demo, and the role that runs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Step {
+pub(crate) struct DemoStep {
     pub(crate) role: &'static str,
     pub(crate) sql: String,
     /// The input data, if the statement is a COPY.
@@ -25,7 +25,7 @@ pub(crate) struct Step {
 }
 
 /// Returns the steps that load a schedule centred on `today`, in days since 2000-01-01.
-pub(crate) fn steps(today: i64) -> Vec<Step> {
+pub(crate) fn steps(today: i64) -> Vec<DemoStep> {
     let schedule = Schedule::new(today);
     let mut steps = vec![
         run("rotabase", "SET rotabase.note = 'demo schedule'".to_owned()),
@@ -46,12 +46,12 @@ pub(crate) fn steps(today: i64) -> Vec<Step> {
     steps
 }
 
-fn run(role: &'static str, sql: String) -> Step {
-    Step { role, sql, rows: None }
+fn run(role: &'static str, sql: String) -> DemoStep {
+    DemoStep { role, sql, rows: None }
 }
 
-fn copy(into: &str, rows: String) -> Step {
-    Step { role: "rotabase", sql: format!("COPY {into} FROM STDIN"), rows: Some(rows) }
+fn copy(into: &str, rows: String) -> DemoStep {
+    DemoStep { role: "rotabase", sql: format!("COPY {into} FROM STDIN"), rows: Some(rows) }
 }
 
 fn airports() -> String {

@@ -162,7 +162,7 @@ fn flight(
 }
 
 /// Builds a round trip from the hub. The return flight gets the next flight number.
-fn there_and_back(
+fn round_trip(
     number: usize,
     to: &'static str,
     departure: i64,
@@ -180,31 +180,30 @@ fn asia() -> Vec<Duty> {
         flight(145, "BKK", 400, &[("DEL", 260, 130), (HUB, 520, 0)]),
         flight(150, HUB, 600, &[("DXB", 365, 95), ("SIN", 440, 0)]),
         flight(151, "SIN", 300, &[("DXB", 445, 95), (HUB, 400, 0)]),
-        there_and_back(154, "DXB", 510, [365, 95, 400]),
-        there_and_back(158, "RUH", 540, [350, 90, 380]),
+        round_trip(154, "DXB", 510, [365, 95, 400]),
+        round_trip(158, "RUH", 540, [350, 90, 380]),
     ]
 }
 
 /// Returns the North American duties, which depart around noon and return the next morning.
 fn america() -> Vec<Duty> {
     vec![
-        there_and_back(870, "JFK", 660, [530, 130, 440]),
-        there_and_back(876, "ORD", 645, [560, 125, 495]),
-        there_and_back(880, "BOS", 795, [475, 120, 410]),
-        there_and_back(872, "JFK", 810, [530, 130, 440]),
-        there_and_back(892, "DEN", 675, [600, 130, 545]),
-        there_and_back(884, "YYZ", 820, [510, 120, 445]),
-        there_and_back(888, "IAD", 775, [535, 130, 450]),
+        round_trip(870, "JFK", 660, [530, 130, 440]),
+        round_trip(876, "ORD", 645, [560, 125, 495]),
+        round_trip(880, "BOS", 795, [475, 120, 410]),
+        round_trip(872, "JFK", 810, [530, 130, 440]),
+        round_trip(892, "DEN", 675, [600, 130, 545]),
+        round_trip(884, "YYZ", 820, [510, 120, 445]),
+        round_trip(888, "IAD", 775, [535, 130, 450]),
     ]
 }
 
 /// Returns the duties between the hub and other German airports, including night mail flights.
 fn domestic() -> Vec<Duty> {
-    let trip = |number, to, departure, minutes| {
-        there_and_back(number, to, departure, [minutes, 40, minutes])
-    };
+    let trip =
+        |number, to, departure, minutes| round_trip(number, to, departure, [minutes, 40, minutes]);
     let mail = |number, to, departure, minutes| {
-        let mut legs = there_and_back(number, to, departure, [minutes, 60, minutes]);
+        let mut legs = round_trip(number, to, departure, [minutes, 60, minutes]);
         for leg in &mut legs {
             leg.service = 'M';
         }
@@ -252,7 +251,7 @@ fn short_trips(count: usize, ground: i64, spokes: &[Spoke]) -> Vec<Duty> {
             let least = turn(to, ground);
             let spare = waves * WAVE - HUB_GROUND - there - least - back;
             let stands = least + spare / 10 * 5;
-            let mut trip = there_and_back(number, to, wave_at(wave), [there, stands, back]);
+            let mut trip = round_trip(number, to, wave_at(wave), [there, stands, back]);
             let rests = (place + duty.len() / 2).is_multiple_of(4);
             for leg in &mut trip {
                 leg.rests_on_saturdays = rests;

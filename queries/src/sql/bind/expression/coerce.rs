@@ -7,7 +7,9 @@ use crate::plan::{Call, Expr, size};
 use crate::sql::bind::binder::Binder;
 use crate::sql::bind::hints::with_name_hint;
 use crate::types::datetime::interval;
-use crate::types::functions::{CoercionContext, Step, common_type, length_coercion, resolve_cast};
+use crate::types::functions::{
+    CoercionContext, CoercionStep, common_type, length_coercion, resolve_cast,
+};
 use crate::types::text::{self, ReadContext};
 use crate::types::typmod::IntervalFields;
 use crate::types::{Datum, PgType};
@@ -261,7 +263,7 @@ fn is_relative(literal: &str, ty: PgType) -> bool {
 }
 
 /// Wraps an expression in the function call for one step of a cast.
-pub(crate) fn apply_step(expr: Expr, step: Step) -> Expr {
+pub(crate) fn apply_step(expr: Expr, step: CoercionStep) -> Expr {
     let extra = step.extra.into_iter().map(|(value, ty)| Expr::Literal(value, ty));
     let arguments = std::iter::once(expr).chain(extra).collect();
     Expr::Call(Call { function: step.function, arguments, ty: step.result, position: None })

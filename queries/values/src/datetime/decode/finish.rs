@@ -1,13 +1,13 @@
 //! Validates and combines the components after all fields have been decoded.
 
-use super::{Clock, Decoded, Decoder, Offset, Step, field};
+use super::{Clock, Decoded, Decoder, Offset, ParseResult, field};
 use crate::datetime::error::ParseError;
-use crate::datetime::token::Named;
+use crate::datetime::token::SpecialValue;
 use crate::datetime::{DAY, calendar, zone};
 
 impl Decoder<'_> {
     /// Resolves BC years, two-digit years and the day of the year, and validates the date (`ValidateDate`).
-    fn validate(&mut self) -> Step {
+    fn validate(&mut self) -> ParseResult {
         let clock = &mut self.clock;
         if self.given & field::YEAR != 0 && !self.julian {
             if self.before_christ {
@@ -41,7 +41,7 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    fn twelve_hours(&mut self) -> Step {
+    fn twelve_hours(&mut self) -> ParseResult {
         let Some(afternoon) = self.afternoon else { return Ok(()) };
         if self.clock.hour > 12 {
             return Err(ParseError::Field);
@@ -51,7 +51,7 @@ impl Decoder<'_> {
     }
 
     /// Returns the offset in seconds east of UTC at the local time `clock`.
-    fn offset_of(&self, clock: &Clock) -> Step<i64> {
+    fn offset_of(&self, clock: &Clock) -> ParseResult<i64> {
         if matches!(self.offset, Offset::Session | Offset::Zone(_))
             && self.given & field::DAYLIGHT != 0
         {
@@ -67,11 +67,11 @@ impl Decoder<'_> {
     }
 
     /// Completes the decoding of a date or timestamp.
-    pub(super) fn finish(mut self) -> Step<Decoded> {
+    pub(super) fn finish(mut self) -> ParseResult<Decoded> {
         match self.named {
-            Some(Named::Epoch) => return Ok(Decoded::Epoch),
-            Some(Named::Infinity) => return Ok(Decoded::Infinity),
-            Some(Named::MinusInfinity) => return Ok(Decoded::MinusInfinity),
+            Some(SpecialValue::Epoch) => return Ok(Decoded::Epoch),
+            Some(SpecialValue::Infinity) => return Ok(Decoded::Infinity),
+            Some(SpecialValue::MinusInfinity) => return Ok(Decoded::MinusInfinity),
             _ => {}
         }
         self.validate()?;
@@ -84,7 +84,7 @@ impl Decoder<'_> {
     }
 
     /// Completes the decoding of a time. Without a date, the current date determines the UTC offset.
-    pub(super) fn finish_time(mut self) -> Step<Decoded> {
+    pub(super) fn finish_time(mut self) -> ParseResult<Decoded> {
         self.validate()?;
         self.twelve_hours()?;
         if self.clock.time_overflows() {

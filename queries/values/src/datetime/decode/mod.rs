@@ -15,7 +15,7 @@ use super::error::ParseError;
 use super::number::{Scanned, decode_zone, fraction, integer};
 use super::parts::{DateField, Kind};
 use super::style::DateOrder;
-use super::token::{self, Named, Token, Unit};
+use super::token::{self, SpecialValue, Token, Unit};
 use super::{DAY, HOUR, MINUTE, SECOND, zone};
 use crate::text::ReadContext;
 
@@ -108,7 +108,7 @@ enum Offset {
     Abbreviation(TimeZone, String),
 }
 
-type Step<T = ()> = Result<T, ParseError>;
+type ParseResult<T = ()> = Result<T, ParseError>;
 
 #[expect(
     clippy::struct_excessive_bools,
@@ -122,7 +122,7 @@ pub(super) struct Decoder<'a> {
     clock: Clock,
     offset: Offset,
     daylight_seconds: i64,
-    named: Option<Named>,
+    named: Option<SpecialValue>,
     label: Option<Unit>,
     text_month: bool,
     two_digits: bool,
@@ -151,7 +151,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes all fields.
-    pub(super) fn run(mut self, parts: &[DateField]) -> Step<Decoded> {
+    pub(super) fn run(mut self, parts: &[DateField]) -> ParseResult<Decoded> {
         for place in 0..parts.len() {
             let part = &parts[place];
             let given = match part.kind {
@@ -189,7 +189,7 @@ impl<'a> Decoder<'a> {
         if self.time_only { self.given | field::DATE } else { self.given }
     }
 
-    fn date_part(&mut self, parts: &[DateField], place: usize) -> Step<u32> {
+    fn date_part(&mut self, parts: &[DateField], place: usize) -> ParseResult<u32> {
         let text = &parts[place].text;
         let digit = text.starts_with(|it: char| it.is_ascii_digit());
         if self.label == Some(Unit::Julian) {
@@ -219,7 +219,7 @@ impl<'a> Decoder<'a> {
         Ok(self.run_together(&text[..dash], self.assumed())? | field::ZONE)
     }
 
-    fn julian_with_zone(&mut self, text: &str) -> Step<u32> {
+    fn julian_with_zone(&mut self, text: &str) -> ParseResult<u32> {
         let Scanned { value, rest } = integer(text)?;
         if value < 0 {
             return Err(ParseError::Field);
@@ -232,7 +232,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a date with separators. Returns the components that it set.
-    fn date(&mut self, text: &str) -> Step<u32> {
+    fn date(&mut self, text: &str) -> ParseResult<u32> {
         let mut pieces = Vec::new();
         let mut rest = text;
         while !rest.is_empty() {
@@ -274,7 +274,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes `hh:mm`, `hh:mm:ss` or `mm:ss.fff`.
-    fn time(&mut self, text: &str) -> Step<u32> {
+    fn time(&mut self, text: &str) -> ParseResult<u32> {
         let clock = &mut self.clock;
         let Scanned { value: hour, rest } = integer(text)?;
         let Scanned { value: minute, rest } =
@@ -302,7 +302,7 @@ impl<'a> Decoder<'a> {
         Ok(field::TIME)
     }
 
-    fn number_part(&mut self, parts: &[DateField], place: usize) -> Step<u32> {
+    fn number_part(&mut self, parts: &[DateField], place: usize) -> ParseResult<u32> {
         let text = &parts[place].text;
         if let Some(label) = self.label.take() {
             return self.labelled(label, text);
@@ -336,7 +336,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a number that follows a label, as in `y2001m02d04`, `j2451187` or `t040506`.
-    fn labelled(&mut self, label: Unit, text: &str) -> Step<u32> {
+    fn labelled(&mut self, label: Unit, text: &str) -> ParseResult<u32> {
         let Scanned { value, rest } = integer(text)?;
         if !rest.is_empty() && !rest.starts_with('.') {
             return Err(ParseError::Format);
@@ -382,7 +382,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes digits without separators as a date if the date is incomplete, and otherwise as a time.
-    fn run_together(&mut self, text: &str, given: u32) -> Step<u32> {
+    fn run_together(&mut self, text: &str, given: u32) -> ParseResult<u32> {
         let number = |range: std::ops::Range<usize>| -> i64 {
             text.get(range).and_then(|digits| digits.parse().ok()).unwrap_or(0)
         };
@@ -408,7 +408,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a single number as the year, month or day, whichever is expected next.
-    fn number(&mut self, text: &str, text_month: bool, given: u32) -> Step<u32> {
+    fn number(&mut self, text: &str, text_month: bool, given: u32) -> ParseResult<u32> {
         let Scanned { value, rest } = integer(text)?;
         let digits = text.len() - rest.len();
         if rest.starts_with('.') {
@@ -457,7 +457,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Decodes a word, such as a month, a zone, `now` or `PM`. Returns `None` for a noise word such as `at`.
-    fn word(&mut self, parts: &[DateField], place: usize) -> Step<Option<u32>> {
+    fn word(&mut self, parts: &[DateField], place: usize) -> ParseResult<Option<u32>> {
         let text = &parts[place].text;
         let short = text.get(..10).unwrap_or(text);
         match abbreviation::find(short) {
@@ -521,7 +521,7 @@ impl<'a> Decoder<'a> {
         }))
     }
 
-    fn name(&mut self, named: Named) -> Step<u32> {
+    fn name(&mut self, named: SpecialValue) -> ParseResult<u32> {
         let settings = self.context.settings;
         let offset = zone::offset_at(&settings.time_zone, self.context.now);
         let local = self.context.now + offset * SECOND;
@@ -529,11 +529,11 @@ impl<'a> Decoder<'a> {
         let all = field::DATE | field::TIME | field::ZONE;
         if self.time_only {
             return match named {
-                Named::Now => {
+                SpecialValue::Now => {
                     self.clock.set_time(local.rem_euclid(DAY));
                     Ok(field::TIME)
                 }
-                Named::Midnight => {
+                SpecialValue::Midnight => {
                     self.clock.set_time(0);
                     self.offset = Offset::Fixed(0);
                     Ok(field::TIME | field::ZONE)
@@ -542,27 +542,27 @@ impl<'a> Decoder<'a> {
             };
         }
         match named {
-            Named::Now => {
+            SpecialValue::Now => {
                 self.clock.set_days(today);
                 self.clock.set_time(local.rem_euclid(DAY));
                 self.offset = Offset::Fixed(offset);
                 Ok(all)
             }
-            Named::Yesterday | Named::Today | Named::Tomorrow => {
+            SpecialValue::Yesterday | SpecialValue::Today | SpecialValue::Tomorrow => {
                 let shift = match named {
-                    Named::Yesterday => -1,
-                    Named::Tomorrow => 1,
+                    SpecialValue::Yesterday => -1,
+                    SpecialValue::Tomorrow => 1,
                     _ => 0,
                 };
                 self.clock.set_days(today + shift);
                 Ok(field::DATE)
             }
-            Named::Midnight => {
+            SpecialValue::Midnight => {
                 self.clock.set_time(0);
                 self.offset = Offset::Fixed(0);
                 Ok(field::TIME | field::ZONE)
             }
-            Named::Epoch | Named::Infinity | Named::MinusInfinity => {
+            SpecialValue::Epoch | SpecialValue::Infinity | SpecialValue::MinusInfinity => {
                 self.named = Some(named);
                 Ok(all)
             }

@@ -9,12 +9,12 @@ use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
 /// An accumulator that reduces its inputs with a binary operation.
 #[derive(Debug)]
-struct Joined {
+struct Reduction {
     value: Datum,
     join: fn(&Datum, &[Datum]) -> Result<Datum>,
 }
 
-impl Accumulator for Joined {
+impl Accumulator for Reduction {
     fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
         self.value = if self.value.is_null() {
             arguments.first().cloned().unwrap_or_default()
@@ -30,7 +30,7 @@ impl Accumulator for Joined {
 }
 
 fn joined(join: fn(&Datum, &[Datum]) -> Result<Datum>) -> Box<dyn Accumulator> {
-    Box::new(Joined { value: Datum::Null, join })
+    Box::new(Reduction { value: Datum::Null, join })
 }
 
 fn and(before: &Datum, next: &[Datum]) -> Result<Datum> {

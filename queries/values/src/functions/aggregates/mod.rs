@@ -1,12 +1,12 @@
 //! Aggregate functions. Each is an accumulator that receives the rows of one group.
 
 mod collect;
-mod extreme;
 mod logic;
+mod min_max;
 mod ordered;
 mod regression;
-mod spread;
 mod sum;
+mod variance;
 
 use super::FunctionTable;
 
@@ -15,9 +15,9 @@ const fn table(aggregates: &'static [super::AggregateFunction]) -> FunctionTable
 }
 
 pub(super) static SUMS: FunctionTable = table(sum::FUNCTIONS);
-pub(super) static EXTREMES: FunctionTable = table(extreme::FUNCTIONS);
+pub(super) static MIN_MAX: FunctionTable = table(min_max::FUNCTIONS);
 pub(super) static LOGIC: FunctionTable = table(logic::FUNCTIONS);
 pub(super) static COLLECTIONS: FunctionTable = table(collect::FUNCTIONS);
-pub(super) static SPREADS: FunctionTable = table(spread::FUNCTIONS);
+pub(super) static VARIANCES: FunctionTable = table(variance::FUNCTIONS);
 pub(super) static REGRESSIONS: FunctionTable = table(regression::FUNCTIONS);
 pub(super) static ORDERED: FunctionTable = table(ordered::FUNCTIONS);

@@ -151,9 +151,9 @@ fn mode(types: &[PgType]) -> Box<dyn Accumulator> {
 
 /// A placeholder for hypothetical-set aggregates. The executor compares the hypothetical row with the input itself.
 #[derive(Debug)]
-struct Nothing;
+struct NoAccumulator;
 
-impl Accumulator for Nothing {
+impl Accumulator for NoAccumulator {
     fn add(&mut self, _: &EvalContext, _: &[Datum]) -> Result<()> {
         Err(SqlError::internal("a hypothetical-set aggregate has no state"))
     }
@@ -164,7 +164,7 @@ impl Accumulator for Nothing {
 }
 
 fn nothing(_: &[PgType]) -> Box<dyn Accumulator> {
-    Box::new(Nothing)
+    Box::new(NoAccumulator)
 }
 
 #[rustfmt::skip]

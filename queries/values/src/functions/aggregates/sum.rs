@@ -29,7 +29,7 @@ impl Accumulator for Count {
 
 /// Whether an accumulator returns the sum or the average.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wanted {
+enum SumOrAverage {
     Sum,
     Average,
 }
@@ -39,13 +39,13 @@ enum Wanted {
 struct Integers {
     sum: i128,
     count: i64,
-    wanted: Wanted,
+    wanted: SumOrAverage,
     /// Whether the sum is a `bigint` rather than a `numeric`.
     narrow: bool,
 }
 
 impl Integers {
-    fn boxed(wanted: Wanted, narrow: bool) -> Box<dyn Accumulator> {
+    fn boxed(wanted: SumOrAverage, narrow: bool) -> Box<dyn Accumulator> {
         Box::new(Self { sum: 0, count: 0, wanted, narrow })
     }
 }
@@ -71,8 +71,8 @@ impl Accumulator for Integers {
         }
         let sum = crate::Numeric::from(self.sum);
         match self.wanted {
-            Wanted::Sum => Ok(Datum::from(sum)),
-            Wanted::Average => sum.div(&crate::Numeric::from(self.count)).map(Datum::from),
+            SumOrAverage::Sum => Ok(Datum::from(sum)),
+            SumOrAverage::Average => sum.div(&crate::Numeric::from(self.count)).map(Datum::from),
         }
     }
 }
@@ -86,11 +86,11 @@ struct Numerics {
     nan: bool,
     positive: bool,
     negative: bool,
-    wanted: Wanted,
+    wanted: SumOrAverage,
 }
 
 impl Numerics {
-    fn boxed(wanted: Wanted) -> Box<dyn Accumulator> {
+    fn boxed(wanted: SumOrAverage) -> Box<dyn Accumulator> {
         let sum = BigInt::ZERO;
         Box::new(Self {
             sum,
@@ -137,8 +137,8 @@ impl Accumulator for Numerics {
             _ => crate::numeric::checked(self.sum.clone(), self.scale)?,
         };
         match self.wanted {
-            Wanted::Sum => Ok(Datum::from(sum)),
-            Wanted::Average => sum.div(&crate::Numeric::from(self.count)).map(Datum::from),
+            SumOrAverage::Sum => Ok(Datum::from(sum)),
+            SumOrAverage::Average => sum.div(&crate::Numeric::from(self.count)).map(Datum::from),
         }
     }
 }
@@ -148,12 +148,12 @@ impl Accumulator for Numerics {
 struct Floats {
     sum: f64,
     count: i64,
-    wanted: Wanted,
+    wanted: SumOrAverage,
     single: bool,
 }
 
 impl Floats {
-    fn boxed(wanted: Wanted, single: bool) -> Box<dyn Accumulator> {
+    fn boxed(wanted: SumOrAverage, single: bool) -> Box<dyn Accumulator> {
         Box::new(Self { sum: 0.0, count: 0, wanted, single })
     }
 }
@@ -175,7 +175,7 @@ impl Accumulator for Floats {
         };
         let before = if self.count == 0 { -0.0 } else { self.sum };
         let mut sum = before + value;
-        if self.single && self.wanted == Wanted::Sum {
+        if self.single && self.wanted == SumOrAverage::Sum {
             sum = f64::from(narrow(sum));
         }
         if sum.is_infinite() && !before.is_infinite() && !value.is_infinite() {
@@ -189,9 +189,9 @@ impl Accumulator for Floats {
     fn value(&self, _: &EvalContext) -> Result<Datum> {
         Ok(match self.wanted {
             _ if self.count == 0 => Datum::Null,
-            Wanted::Average => Datum::Float8(self.sum / floats::from_int8(self.count)),
-            Wanted::Sum if self.single => Datum::Float4(narrow(self.sum)),
-            Wanted::Sum => Datum::Float8(self.sum),
+            SumOrAverage::Average => Datum::Float8(self.sum / floats::from_int8(self.count)),
+            SumOrAverage::Sum if self.single => Datum::Float4(narrow(self.sum)),
+            SumOrAverage::Sum => Datum::Float8(self.sum),
         })
     }
 }
@@ -201,11 +201,11 @@ impl Accumulator for Floats {
 struct Intervals {
     sum: crate::Interval,
     count: i64,
-    wanted: Wanted,
+    wanted: SumOrAverage,
 }
 
 impl Intervals {
-    fn boxed(wanted: Wanted) -> Box<dyn Accumulator> {
+    fn boxed(wanted: SumOrAverage) -> Box<dyn Accumulator> {
         Box::new(Self { sum: crate::Interval::default(), count: 0, wanted })
     }
 }
@@ -220,8 +220,8 @@ impl Accumulator for Intervals {
     fn value(&self, _: &EvalContext) -> Result<Datum> {
         Ok(match self.wanted {
             _ if self.count == 0 => Datum::Null,
-            Wanted::Sum => Datum::Interval(self.sum),
-            Wanted::Average => {
+            SumOrAverage::Sum => Datum::Interval(self.sum),
+            SumOrAverage::Average => {
                 Datum::Interval(scale(self.sum, |part| part / floats::from_int8(self.count))?)
             }
         })
@@ -236,18 +236,18 @@ fn count(_: &[PgType]) -> Box<dyn Accumulator> {
 pub(super) static FUNCTIONS: &[AggregateFunction] = &[
     aggregate(2803, "count", &[], Int8, count),
     aggregate(2147, "count", &[Any], Int8, count),
-    aggregate(2109, "sum", &[Int2], Int8, |_| Integers::boxed(Wanted::Sum, true)),
-    aggregate(2108, "sum", &[Int4], Int8, |_| Integers::boxed(Wanted::Sum, true)),
-    aggregate(2107, "sum", &[Int8], Numeric, |_| Integers::boxed(Wanted::Sum, false)),
-    aggregate(2110, "sum", &[Float4], Float4, |_| Floats::boxed(Wanted::Sum, true)),
-    aggregate(2111, "sum", &[Float8], Float8, |_| Floats::boxed(Wanted::Sum, false)),
-    aggregate(2114, "sum", &[Numeric], Numeric, |_| Numerics::boxed(Wanted::Sum)),
-    aggregate(2113, "sum", &[Interval], Interval, |_| Intervals::boxed(Wanted::Sum)),
-    aggregate(2102, "avg", &[Int2], Numeric, |_| Integers::boxed(Wanted::Average, false)),
-    aggregate(2101, "avg", &[Int4], Numeric, |_| Integers::boxed(Wanted::Average, false)),
-    aggregate(2100, "avg", &[Int8], Numeric, |_| Integers::boxed(Wanted::Average, false)),
-    aggregate(2104, "avg", &[Float4], Float8, |_| Floats::boxed(Wanted::Average, true)),
-    aggregate(2105, "avg", &[Float8], Float8, |_| Floats::boxed(Wanted::Average, false)),
-    aggregate(2103, "avg", &[Numeric], Numeric, |_| Numerics::boxed(Wanted::Average)),
-    aggregate(2106, "avg", &[Interval], Interval, |_| Intervals::boxed(Wanted::Average)),
+    aggregate(2109, "sum", &[Int2], Int8, |_| Integers::boxed(SumOrAverage::Sum, true)),
+    aggregate(2108, "sum", &[Int4], Int8, |_| Integers::boxed(SumOrAverage::Sum, true)),
+    aggregate(2107, "sum", &[Int8], Numeric, |_| Integers::boxed(SumOrAverage::Sum, false)),
+    aggregate(2110, "sum", &[Float4], Float4, |_| Floats::boxed(SumOrAverage::Sum, true)),
+    aggregate(2111, "sum", &[Float8], Float8, |_| Floats::boxed(SumOrAverage::Sum, false)),
+    aggregate(2114, "sum", &[Numeric], Numeric, |_| Numerics::boxed(SumOrAverage::Sum)),
+    aggregate(2113, "sum", &[Interval], Interval, |_| Intervals::boxed(SumOrAverage::Sum)),
+    aggregate(2102, "avg", &[Int2], Numeric, |_| Integers::boxed(SumOrAverage::Average, false)),
+    aggregate(2101, "avg", &[Int4], Numeric, |_| Integers::boxed(SumOrAverage::Average, false)),
+    aggregate(2100, "avg", &[Int8], Numeric, |_| Integers::boxed(SumOrAverage::Average, false)),
+    aggregate(2104, "avg", &[Float4], Float8, |_| Floats::boxed(SumOrAverage::Average, true)),
+    aggregate(2105, "avg", &[Float8], Float8, |_| Floats::boxed(SumOrAverage::Average, false)),
+    aggregate(2103, "avg", &[Numeric], Numeric, |_| Numerics::boxed(SumOrAverage::Average)),
+    aggregate(2106, "avg", &[Interval], Interval, |_| Intervals::boxed(SumOrAverage::Average)),
 ];

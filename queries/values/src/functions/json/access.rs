@@ -12,23 +12,25 @@ use crate::{ArrayValue, Datum, Jsonb, json};
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 /// One step of a lookup in a JSON value.
-enum Step<'a> {
+enum JsonAccessor<'a> {
     Key(&'a str),
     Index(i64),
     /// A path element, which is a key in an object or an index in an array.
     Either(&'a str),
 }
 
-fn in_jsonb<'a>(value: &'a Jsonb, step: &Step<'_>) -> Option<&'a Jsonb> {
+fn in_jsonb<'a>(value: &'a Jsonb, step: &JsonAccessor<'_>) -> Option<&'a Jsonb> {
     match (value, step) {
-        (Jsonb::Object(fields), Step::Key(key) | Step::Either(key)) => fields.get(*key),
-        (Jsonb::Array(items), Step::Index(index)) => {
+        (Jsonb::Object(fields), JsonAccessor::Key(key) | JsonAccessor::Either(key)) => {
+            fields.get(*key)
+        }
+        (Jsonb::Array(items), JsonAccessor::Index(index)) => {
             place(*index, items.len()).map(|it| &items[it])
         }
         // PostgreSQL stores a scalar as a one-element array, so a scalar can be indexed but an object cannot.
-        (Jsonb::Object(_), Step::Index(_)) => None,
-        (scalar, Step::Index(index)) => place(*index, 1).map(|_| scalar),
-        (Jsonb::Array(items), Step::Either(text)) => {
+        (Jsonb::Object(_), JsonAccessor::Index(_)) => None,
+        (scalar, JsonAccessor::Index(index)) => place(*index, 1).map(|_| scalar),
+        (Jsonb::Array(items), JsonAccessor::Either(text)) => {
             let index = text.trim_start().parse::<i32>().ok()?;
             place(i64::from(index), items.len()).map(|it| &items[it])
         }
@@ -36,15 +38,15 @@ fn in_jsonb<'a>(value: &'a Jsonb, step: &Step<'_>) -> Option<&'a Jsonb> {
     }
 }
 
-fn in_json<'a>(text: &'a str, step: &Step<'_>) -> Result<Option<&'a str>> {
+fn in_json<'a>(text: &'a str, step: &JsonAccessor<'_>) -> Result<Option<&'a str>> {
     let Some(found) = children(text)? else { return Ok(None) };
     let at = match step {
         // With duplicate keys, the last one wins.
-        Step::Key(key) | Step::Either(key) if found.object => {
+        JsonAccessor::Key(key) | JsonAccessor::Either(key) if found.object => {
             found.items.iter().rposition(|(name, _)| name == key)
         }
-        Step::Index(index) if !found.object => place(*index, found.items.len()),
-        Step::Either(text) => text
+        JsonAccessor::Index(index) if !found.object => place(*index, found.items.len()),
+        JsonAccessor::Either(text) => text
             .trim_start()
             .parse::<i32>()
             .ok()
@@ -57,19 +59,19 @@ fn in_json<'a>(text: &'a str, step: &Step<'_>) -> Result<Option<&'a str>> {
     }))
 }
 
-fn jsonb_step(value: &Jsonb, step: &Step<'_>) -> Datum {
+fn jsonb_step(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
     in_jsonb(value, step).map_or(Datum::Null, |found| Datum::Jsonb(Arc::new(found.clone())))
 }
 
-fn jsonb_step_text(value: &Jsonb, step: &Step<'_>) -> Datum {
+fn jsonb_step_text(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
     in_jsonb(value, step).and_then(unquoted_jsonb).map_or(Datum::Null, Datum::from)
 }
 
-fn json_step(text: &str, step: &Step<'_>) -> Result<Datum> {
+fn json_step(text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
     Ok(in_json(text, step)?.map_or(Datum::Null, |found| Datum::Json(found.into())))
 }
 
-fn json_step_text(text: &str, step: &Step<'_>) -> Result<Datum> {
+fn json_step_text(text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
     Ok(match in_json(text, step)? {
         Some(found) => unquoted(found)?.map_or(Datum::Null, Datum::from),
         None => Datum::Null,
@@ -89,14 +91,16 @@ pub(super) fn path(array: &ArrayValue) -> Option<Vec<&str>> {
 }
 
 fn jsonb_path<'a>(value: &'a Jsonb, array: &ArrayValue) -> Option<&'a Jsonb> {
-    path(array)?.into_iter().try_fold(value, |value, step| in_jsonb(value, &Step::Either(step)))
+    path(array)?
+        .into_iter()
+        .try_fold(value, |value, step| in_jsonb(value, &JsonAccessor::Either(step)))
 }
 
 fn json_path<'a>(text: &'a str, array: &ArrayValue) -> Result<Option<&'a str>> {
     let Some(steps) = path(array) else { return Ok(None) };
     let mut found = text.trim_matches([' ', '\t', '\n', '\r']);
     for step in steps {
-        match in_json(found, &Step::Either(step))? {
+        match in_json(found, &JsonAccessor::Either(step))? {
             Some(inner) => found = inner,
             None => return Ok(None),
         }
@@ -210,16 +214,16 @@ fn cast(value: &Jsonb, ty: PgType) -> Result<Datum> {
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(3478, "jsonb_object_field", &[Jsonb, Text], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &Step::Key(a.text(1)?)))),
-    f(3214, "jsonb_object_field_text", &[Jsonb, Text], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &Step::Key(a.text(1)?)))),
-    f(3215, "jsonb_array_element", &[Jsonb, Int4], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &Step::Index(i64::from(a.int4(1)?))))),
-    f(3216, "jsonb_array_element_text", &[Jsonb, Int4], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &Step::Index(i64::from(a.int4(1)?))))),
+    f(3478, "jsonb_object_field", &[Jsonb, Text], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &JsonAccessor::Key(a.text(1)?)))),
+    f(3214, "jsonb_object_field_text", &[Jsonb, Text], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &JsonAccessor::Key(a.text(1)?)))),
+    f(3215, "jsonb_array_element", &[Jsonb, Int4], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?))))),
+    f(3216, "jsonb_array_element_text", &[Jsonb, Int4], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?))))),
     f(3217, "jsonb_extract_path", &[Jsonb, TextArray], Jsonb, |_, a| jsonb_extract(&gathered(a), false)).variadic(),
     f(3940, "jsonb_extract_path_text", &[Jsonb, TextArray], Text, |_, a| jsonb_extract(&gathered(a), true)).variadic(),
-    f(3947, "json_object_field", &[Json, Text], Json, |_, a| json_step(a.json(0)?, &Step::Key(a.text(1)?))),
-    f(3948, "json_object_field_text", &[Json, Text], Text, |_, a| json_step_text(a.json(0)?, &Step::Key(a.text(1)?))),
-    f(3949, "json_array_element", &[Json, Int4], Json, |_, a| json_step(a.json(0)?, &Step::Index(i64::from(a.int4(1)?)))),
-    f(3950, "json_array_element_text", &[Json, Int4], Text, |_, a| json_step_text(a.json(0)?, &Step::Index(i64::from(a.int4(1)?)))),
+    f(3947, "json_object_field", &[Json, Text], Json, |_, a| json_step(a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
+    f(3948, "json_object_field_text", &[Json, Text], Text, |_, a| json_step_text(a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
+    f(3949, "json_array_element", &[Json, Int4], Json, |_, a| json_step(a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
+    f(3950, "json_array_element_text", &[Json, Int4], Text, |_, a| json_step_text(a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
     f(3951, "json_extract_path", &[Json, TextArray], Json, |_, a| json_extract(&gathered(a), false)).variadic(),
     f(3953, "json_extract_path_text", &[Json, TextArray], Text, |_, a| json_extract(&gathered(a), true)).variadic(),
     f(3210, "jsonb_typeof", &[Jsonb], Text, |_, a| Ok(Datum::text(jsonb_typeof(a.jsonb(0)?)))),

@@ -3,7 +3,7 @@
 use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{Json, Jsonb as JsonbType, Text};
 use crate::error::{Result, SqlError, SqlState};
-use crate::functions::define::{Rows, rows};
+use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 use crate::{Datum, Jsonb};
 
@@ -26,7 +26,7 @@ enum Form {
     Text,
 }
 
-fn stream(found: Vec<Vec<Datum>>) -> Rows {
+fn stream(found: Vec<Vec<Datum>>) -> RowIterator {
     Box::new(found.into_iter().map(Ok))
 }
 
@@ -44,7 +44,7 @@ fn json_value(text: &str, form: Form) -> Result<Datum> {
     })
 }
 
-fn jsonb_each(value: &Jsonb, form: Form, function: &str) -> Result<Rows> {
+fn jsonb_each(value: &Jsonb, form: Form, function: &str) -> Result<RowIterator> {
     let Jsonb::Object(fields) = value else {
         return Err(invalid(format!("cannot call {function} on a non-object")));
     };
@@ -52,7 +52,7 @@ fn jsonb_each(value: &Jsonb, form: Form, function: &str) -> Result<Rows> {
     Ok(stream(fields.iter().map(row).collect()))
 }
 
-fn json_each(text: &str, form: Form) -> Result<Rows> {
+fn json_each(text: &str, form: Form) -> Result<RowIterator> {
     let found = match children(text)? {
         Some(found) if found.object => found,
         Some(_) => return Err(invalid("cannot deconstruct an array as an object".to_owned())),
@@ -64,7 +64,7 @@ fn json_each(text: &str, form: Form) -> Result<Rows> {
     Ok(stream(found.items.iter().map(row).collect::<Result<_>>()?))
 }
 
-fn jsonb_elements(value: &Jsonb, form: Form) -> Result<Rows> {
+fn jsonb_elements(value: &Jsonb, form: Form) -> Result<RowIterator> {
     match value {
         Jsonb::Array(items) => {
             Ok(stream(items.iter().map(|it| vec![jsonb_value(it, form)]).collect()))
@@ -74,7 +74,7 @@ fn jsonb_elements(value: &Jsonb, form: Form) -> Result<Rows> {
     }
 }
 
-fn json_elements(text: &str, form: Form, function: &str) -> Result<Rows> {
+fn json_elements(text: &str, form: Form, function: &str) -> Result<RowIterator> {
     let found = match children(text)? {
         Some(found) if !found.object => found,
         Some(_) => return Err(invalid(format!("cannot call {function} on a non-array"))),
@@ -86,7 +86,7 @@ fn json_elements(text: &str, form: Form, function: &str) -> Result<Rows> {
     Ok(stream(found.items.iter().map(row).collect::<Result<_>>()?))
 }
 
-fn jsonb_keys(value: &Jsonb) -> Result<Rows> {
+fn jsonb_keys(value: &Jsonb) -> Result<RowIterator> {
     match value {
         Jsonb::Object(fields) => {
             Ok(stream(fields.keys().map(|key| vec![Datum::text(key)]).collect()))
@@ -96,7 +96,7 @@ fn jsonb_keys(value: &Jsonb) -> Result<Rows> {
     }
 }
 
-fn json_keys(text: &str) -> Result<Rows> {
+fn json_keys(text: &str) -> Result<RowIterator> {
     match children(text)? {
         Some(found) if found.object => {
             Ok(stream(found.items.into_iter().map(|(key, _)| vec![Datum::from(key)]).collect()))

@@ -2,9 +2,9 @@
 
 pub(super) mod access;
 pub(super) mod build;
-pub(super) mod change;
 pub(super) mod contain;
 pub(super) mod expand;
+pub(super) mod modify;
 pub(super) mod path;
 pub(super) mod record;
 

@@ -3,7 +3,7 @@
 use crate::PgType::{Bool, Jsonb as JsonbType, Jsonpath};
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState};
-use crate::functions::define::{Rows, f, rows};
+use crate::functions::define::{RowIterator, f, rows};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::jsonpath::eval::{Failure, query};
 use crate::jsonpath::path;
@@ -18,19 +18,19 @@ pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
 };
 
 /// The items that a path produced, and whether silent mode suppressed an error.
-struct Walked {
+struct PathResult {
     items: Vec<Jsonb>,
     failed: bool,
     silent: bool,
 }
 
 /// Evaluates a path with the arguments `target, path [, vars [, silent]]`.
-fn walk(c: &EvalContext, a: &[Datum], first_only: bool) -> Result<Walked> {
+fn walk(c: &EvalContext, a: &[Datum], first_only: bool) -> Result<PathResult> {
     let silent = if a.len() > 3 { a.bool(3)? } else { false };
     walk_with(c, a, silent, first_only)
 }
 
-fn walk_with(c: &EvalContext, a: &[Datum], silent: bool, first_only: bool) -> Result<Walked> {
+fn walk_with(c: &EvalContext, a: &[Datum], silent: bool, first_only: bool) -> Result<PathResult> {
     let none = json::object(Vec::new());
     let variables: &Jsonb = if a.len() > 2 { a.jsonb(2)? } else { &none };
     if !variables.is_object() {
@@ -43,17 +43,17 @@ fn walk_with(c: &EvalContext, a: &[Datum], silent: bool, first_only: bool) -> Re
     let path = path(a.text(1)?)?;
     let (items, failure) = query(c, &path, a.jsonb(0)?, variables, first_only);
     match failure {
-        Some(Failure::Soft(_)) if silent => Ok(Walked { items, failed: true, silent }),
+        Some(Failure::Soft(_)) if silent => Ok(PathResult { items, failed: true, silent }),
         Some(failure) => Err(failure.into_error()),
-        None => Ok(Walked { items, failed: false, silent }),
+        None => Ok(PathResult { items, failed: false, silent }),
     }
 }
 
-fn exists(walked: &Walked) -> Datum {
+fn exists(walked: &PathResult) -> Datum {
     if walked.failed { Datum::Null } else { Datum::Bool(!walked.items.is_empty()) }
 }
 
-fn matched(walked: &Walked) -> Result<Datum> {
+fn matched(walked: &PathResult) -> Result<Datum> {
     match walked.items.as_slice() {
         [Jsonb::Bool(it)] => Ok(Datum::Bool(*it)),
         [Jsonb::Null] => Ok(Datum::Null),
@@ -65,15 +65,15 @@ fn matched(walked: &Walked) -> Result<Datum> {
     }
 }
 
-fn array(walked: Walked) -> Datum {
+fn array(walked: PathResult) -> Datum {
     Datum::Jsonb(Jsonb::Array(walked.items).into())
 }
 
-fn first(walked: Walked) -> Datum {
+fn first(walked: PathResult) -> Datum {
     walked.items.into_iter().next().map_or(Datum::Null, |it| Datum::Jsonb(it.into()))
 }
 
-fn items(c: &EvalContext, a: &[Datum]) -> Result<Rows> {
+fn items(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let walked = walk(c, a, false)?;
     Ok(Box::new(walked.items.into_iter().map(|it| Ok(vec![Datum::Jsonb(it.into())]))))
 }

@@ -8,7 +8,7 @@ use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{self, Bool, Json, Jsonb as JsonbType, Record};
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState};
-use crate::functions::define::{Rows, rows};
+use crate::functions::define::{RowIterator, rows};
 use crate::functions::{CoercionContext, FunctionTable, SetFunction, apply, length_coercion};
 use crate::text::{ReadContext, read};
 use crate::{ArrayValue, Datum, Jsonb, json};
@@ -212,7 +212,7 @@ fn document(argument: &Datum) -> Option<JsonPart<'_>> {
 }
 
 /// Returns one row from the JSON object in argument `place`.
-fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<Rows> {
+fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<RowIterator> {
     let (arguments, columns) = definition(a)?;
     let Some(part) = arguments.get(place).and_then(document) else {
         let nulls = vec![Datum::Null; columns.len()];
@@ -230,7 +230,7 @@ fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<Rows> {
 }
 
 /// Returns one row per element of the JSON array in argument `place`.
-fn several(c: &EvalContext, a: &[Datum], place: usize, function: &str) -> Result<Rows> {
+fn several(c: &EvalContext, a: &[Datum], place: usize, function: &str) -> Result<RowIterator> {
     let (arguments, columns) = definition(a)?;
     let Some(part) = arguments.get(place).and_then(document) else {
         return Ok(Box::new(std::iter::empty()));

@@ -23,7 +23,7 @@ pub enum CoercionContext {
 
 /// One function call in a coercion. The function receives the value, followed by the extra arguments.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct CoercionStep {
     /// The function.
     pub function: &'static ScalarFunction,
     /// The constant arguments that follow the value.
@@ -36,7 +36,7 @@ pub struct Step {
 #[derive(Clone, Debug, Default)]
 pub struct Coercion {
     /// The steps, innermost first.
-    pub steps: SmallVec<[Step; 2]>,
+    pub steps: SmallVec<[CoercionStep; 2]>,
 }
 
 /// The method that converts one type to another.
@@ -143,7 +143,7 @@ fn cast_extras(
 
 /// Returns the call that applies a type modifier, as in `varchar(3)`, `numeric(10,2)` or `timestamp(0)`, or `None` if
 /// none is needed. An overlong string is an error unless the cast is explicit.
-pub fn length_coercion(ty: PgType, typmod: i32, context: CoercionContext) -> Option<Step> {
+pub fn length_coercion(ty: PgType, typmod: i32, context: CoercionContext) -> Option<CoercionStep> {
     if typmod < 0 {
         return None;
     }
@@ -156,7 +156,7 @@ pub fn length_coercion(ty: PgType, typmod: i32, context: CoercionContext) -> Opt
             (Datum::Int4(typmod), PgType::Int4),
             (Datum::Bool(explicit), PgType::Bool),
         ];
-        return Some(Step {
+        return Some(CoercionStep {
             function: &io::ARRAY_LENGTH,
             extra: extra.into_iter().collect(),
             result: ty,
@@ -165,7 +165,7 @@ pub fn length_coercion(ty: PgType, typmod: i32, context: CoercionContext) -> Opt
     let function = registry::cast(ty, ty)?.function?;
     let all = [(Datum::Int4(typmod), PgType::Int4), (Datum::Bool(explicit), PgType::Bool)];
     let extra = all.into_iter().take(function.arguments.len() - 1).collect();
-    Some(Step { function, extra, result: ty })
+    Some(CoercionStep { function, extra, result: ty })
 }
 
 impl Coercion {
@@ -175,7 +175,7 @@ impl Coercion {
         extra: SmallVec<[(Datum, PgType); 2]>,
         result: PgType,
     ) {
-        self.steps.push(Step { function, extra, result });
+        self.steps.push(CoercionStep { function, extra, result });
     }
 
     /// Adds a step between `integer` and the OID types. They are binary-coercible in PostgreSQL, but different `Datum`

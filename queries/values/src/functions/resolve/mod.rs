@@ -11,7 +11,9 @@ mod function;
 mod operator;
 mod polymorphic;
 
-pub use coerce::{Coercion, CoercionContext, Step, can_coerce, length_coercion, resolve_cast};
+pub use coerce::{
+    Coercion, CoercionContext, CoercionStep, can_coerce, length_coercion, resolve_cast,
+};
 pub use common::{common_type, select_common_type};
 pub use function::{Callee, ResolvedFunction, resolve_function, signature};
 pub use operator::{ResolvedOperator, resolve_operator};

@@ -6,7 +6,7 @@ use crate::Datum;
 use crate::PgType::*;
 use crate::error::Result;
 use crate::functions::arrays::strings::parts;
-use crate::functions::define::{Rows, rows};
+use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
@@ -17,14 +17,14 @@ pub(in crate::functions) static TABLE: FunctionTable = FunctionTable {
     windows: &[],
 };
 
-fn unnest(a: &[Datum]) -> Result<Rows> {
+fn unnest(a: &[Datum]) -> Result<RowIterator> {
     let array = Arc::clone(a.array(0)?);
     Ok(Box::new(
         (0..array.elements.len()).map(move |place| Ok(vec![array.elements[place].clone()])),
     ))
 }
 
-fn subscripts(a: &[Datum]) -> Result<Rows> {
+fn subscripts(a: &[Datum]) -> Result<RowIterator> {
     let array = a.array(0)?;
     let backward = a.len() > 2 && a.bool(2)?;
     let dimension = usize::try_from(a.int4(1)?).ok().and_then(|it| it.checked_sub(1));
@@ -40,7 +40,7 @@ fn subscripts(a: &[Datum]) -> Result<Rows> {
     })
 }
 
-fn string_parts(a: &[Datum]) -> Result<Rows> {
+fn string_parts(a: &[Datum]) -> Result<RowIterator> {
     let found = parts(a)?.unwrap_or_default();
     Ok(Box::new(found.into_iter().map(|part| Ok(vec![part]))))
 }

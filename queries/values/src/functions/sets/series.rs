@@ -10,7 +10,7 @@ use crate::compare::span;
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::{add, add_with_zone, is_finite};
 use crate::error::{Result, SqlError, SqlState};
-use crate::functions::define::{Rows, rows};
+use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 use crate::numeric::compare;
 
@@ -30,7 +30,7 @@ fn zero_step() -> SqlError {
     invalid("step size cannot equal zero")
 }
 
-fn integers(start: i64, end: i64, step: i64, make: fn(i64) -> Datum) -> Result<Rows> {
+fn integers(start: i64, end: i64, step: i64, make: fn(i64) -> Datum) -> Result<RowIterator> {
     if step == 0 {
         return Err(zero_step());
     }
@@ -43,17 +43,17 @@ fn int4(value: i64) -> Datum {
     Datum::Int4(i32::try_from(value).unwrap_or_default())
 }
 
-fn series4(a: &[Datum]) -> Result<Rows> {
+fn series4(a: &[Datum]) -> Result<RowIterator> {
     let step = if a.len() > 2 { a.int4(2)? } else { 1 };
     integers(i64::from(a.int4(0)?), i64::from(a.int4(1)?), i64::from(step), int4)
 }
 
-fn series8(a: &[Datum]) -> Result<Rows> {
+fn series8(a: &[Datum]) -> Result<RowIterator> {
     let step = if a.len() > 2 { a.int8(2)? } else { 1 };
     integers(a.int8(0)?, a.int8(1)?, step, Datum::Int8)
 }
 
-fn numerics(a: &[Datum]) -> Result<Rows> {
+fn numerics(a: &[Datum]) -> Result<RowIterator> {
     let check = |value: &crate::Numeric, what: &str| match value {
         crate::Numeric::Finite { .. } => Ok(value.clone()),
         crate::Numeric::NaN => Err(invalid(&format!("{what} cannot be NaN"))),
@@ -82,7 +82,12 @@ fn numerics(a: &[Datum]) -> Result<Rows> {
 }
 
 /// Generates a series of timestamps. With a zone, each step is added in that zone's local time.
-fn moments(start: i64, end: i64, step: crate::Interval, zone: Option<TimeZone>) -> Result<Rows> {
+fn moments(
+    start: i64,
+    end: i64,
+    step: crate::Interval,
+    zone: Option<TimeZone>,
+) -> Result<RowIterator> {
     let direction = span(step).cmp(&0);
     if direction.is_eq() {
         return Err(zero_step());
@@ -114,7 +119,7 @@ fn moments(start: i64, end: i64, step: crate::Interval, zone: Option<TimeZone>) 
     })))
 }
 
-fn moments_tz(context: &EvalContext, a: &[Datum]) -> Result<Rows> {
+fn moments_tz(context: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let zone = context.settings.time_zone.clone();
     moments(a.timestamp_tz(0)?, a.timestamp_tz(1)?, a.interval(2)?, Some(zone))
 }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use jiff::tz::TimeZone;
 
-use super::keyword::{Field, Letters, Node, Ordinal, parse};
+use super::keyword::{Field, LetterCase, Node, Ordinal, parse};
 use crate::PgType::{self, Text, Timestamp, TimestampTz};
 use crate::context::EvalContext;
 use crate::datetime::arithmetic::is_finite;
@@ -64,7 +64,7 @@ enum Part {
 #[derive(Clone, Copy, Debug)]
 struct Format {
     field: Field,
-    letters: Letters,
+    letters: LetterCase,
     fill: bool,
     translate: bool,
     ordinal: Option<Ordinal>,
@@ -148,11 +148,11 @@ impl<'a> MomentParts<'a> {
 }
 
 /// Writes an ASCII word in the letter case of the template keyword.
-fn word(out: &mut String, word: &str, letters: Letters) {
+fn word(out: &mut String, word: &str, letters: LetterCase) {
     match letters {
-        Letters::Upper => out.extend(word.chars().map(|it| it.to_ascii_uppercase())),
-        Letters::Capital => out.push_str(word),
-        Letters::Lower => out.extend(word.chars().map(|it| it.to_ascii_lowercase())),
+        LetterCase::Upper => out.extend(word.chars().map(|it| it.to_ascii_uppercase())),
+        LetterCase::Capital => out.push_str(word),
+        LetterCase::Lower => out.extend(word.chars().map(|it| it.to_ascii_lowercase())),
     }
 }
 
@@ -210,7 +210,7 @@ fn plain_zeros(out: &mut String, value: i64, width: usize, fill: bool) {
 }
 
 /// Writes a day or month name, padded with spaces to `width` if `pad` is set.
-fn name(out: &mut String, text: &str, letters: Letters, pad: bool, width: usize) {
+fn name(out: &mut String, text: &str, letters: LetterCase, pad: bool, width: usize) {
     word(out, text, letters);
     if pad {
         out.extend(std::iter::repeat_n(' ', width.saturating_sub(text.len())));
@@ -296,7 +296,7 @@ fn zone_field(out: &mut String, parts: &MomentParts<'_>, format: &Format) -> Res
             let Some(zone) = parts.zone else { return Ok(()) };
             let (abbreviation, _) = zone::abbreviation_at(zone.time_zone, zone.moment);
             match format.letters {
-                Letters::Lower => out.push_str(&abbreviation.to_lowercase()),
+                LetterCase::Lower => out.push_str(&abbreviation.to_lowercase()),
                 _ => out.push_str(&abbreviation),
             }
         }

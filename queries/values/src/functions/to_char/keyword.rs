@@ -45,7 +45,7 @@ pub(super) enum Field {
 
 /// The letter case of a keyword, which selects the case of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Letters {
+pub(super) enum LetterCase {
     Upper,
     Capital,
     Lower,
@@ -65,7 +65,7 @@ pub(super) enum Node<'a> {
         field: Field,
         /// The keyword as written in the template.
         name: &'a str,
-        letters: Letters,
+        letters: LetterCase,
         /// `FM`: no padding.
         fill: bool,
         /// `TM`: use the session's language, which is always English.
@@ -135,22 +135,22 @@ const KEYWORDS: &[(&str, Field)] = &[
 ];
 
 /// Matches a keyword at the start of `text`. Returns its field, letter case and length.
-fn keyword(text: &str) -> Option<(Field, Letters, usize)> {
+fn keyword(text: &str) -> Option<(Field, LetterCase, usize)> {
     let named = |field: Field| {
         matches!(field, Field::Day | Field::DayShort | Field::MonthName | Field::MonthShort)
     };
     for (word, field) in KEYWORDS {
         let Some(found) = text.get(..word.len()) else { continue };
         if found == *word {
-            return Some((*field, Letters::Upper, word.len()));
+            return Some((*field, LetterCase::Upper, word.len()));
         }
         if *found == word.to_ascii_lowercase() {
-            return Some((*field, Letters::Lower, word.len()));
+            return Some((*field, LetterCase::Lower, word.len()));
         }
         let capital =
             || found.starts_with(&word[..1]) && found[1..] == word[1..].to_ascii_lowercase();
         if named(*field) && capital() {
-            return Some((*field, Letters::Capital, word.len()));
+            return Some((*field, LetterCase::Capital, word.len()));
         }
     }
     None

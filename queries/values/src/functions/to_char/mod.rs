@@ -5,12 +5,12 @@
 mod date;
 mod date_read;
 mod keyword;
-mod moment;
 mod number;
 mod number_read;
-mod picture;
+mod number_template;
+mod to_timestamp;
 
 pub(super) use date::TABLE as DATES;
 pub(crate) use date::timestamp;
-pub(super) use moment::TABLE as MOMENTS;
 pub(super) use number::TABLE as NUMBERS;
+pub(super) use to_timestamp::TABLE as MOMENTS;

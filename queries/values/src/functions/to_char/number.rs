@@ -2,7 +2,7 @@
 
 use super::date::ending;
 use super::keyword::Ordinal;
-use super::picture::{Mark, Picture, PictureElement, SignPlace};
+use super::number_template::{NumberKeyword, NumberTemplate, PictureElement, SignPlace};
 use crate::PgType::{Float4, Float8, Int4, Int8, Numeric as NumericType, Text};
 use crate::error::{Result, SqlError, SqlState};
 use crate::functions::define::f;
@@ -57,7 +57,7 @@ fn numeric_scientific(value: &Numeric, places: usize) -> Result<Vec<u8>> {
 }
 
 /// Returns the `EEEE` output for NaN or infinity.
-fn no_exponent(picture: &Picture) -> Vec<u8> {
+fn no_exponent(picture: &NumberTemplate) -> Vec<u8> {
     let mut text = vec![b'#'; picture.whole + picture.fraction + 6];
     text[0] = b' ';
     text[picture.whole + 1] = b'.';
@@ -79,7 +79,7 @@ fn roman(value: i32) -> Vec<u8> {
 }
 
 /// Splits off the sign, and replaces the digits with `#` if the integer part overflows the template.
-fn fitted(text: &str, picture: &Picture) -> Plain {
+fn fitted(text: &str, picture: &NumberTemplate) -> Plain {
     let negative = text.starts_with('-');
     let text = text.strip_prefix('-').unwrap_or(text);
     let whole = text.find('.').unwrap_or(text.len());
@@ -96,14 +96,14 @@ fn plain(negative: bool, text: Vec<u8>) -> Plain {
 }
 
 /// Formats an integer, with a zero for each of the template's decimal places.
-fn integer(value: i64, picture: &Picture) -> Plain {
+fn integer(value: i64, picture: &NumberTemplate) -> Plain {
     let zeros = "0".repeat(picture.fraction);
     let point = if zeros.is_empty() { "" } else { "." };
     fitted(&format!("{value}{point}{zeros}"), picture)
 }
 
 /// Returns `10^shift` as a float, the multiplier that `V` applies to floats.
-fn shift_factor(picture: &Picture) -> f64 {
+fn shift_factor(picture: &NumberTemplate) -> f64 {
     10_f64.powi(i32::try_from(picture.shift).unwrap_or(i32::MAX))
 }
 
@@ -117,7 +117,7 @@ fn to_int4(value: f64) -> i32 {
     if fits { value as i32 } else { i32::MIN }
 }
 
-fn int4(value: i32, picture: &mut Picture) -> Result<Plain> {
+fn int4(value: i32, picture: &mut NumberTemplate) -> Result<Plain> {
     if picture.roman {
         return Ok(plain(false, roman(value)));
     }
@@ -133,7 +133,7 @@ fn int4(value: i32, picture: &mut Picture) -> Result<Plain> {
     Ok(integer(i64::from(shown), picture))
 }
 
-fn int8(value: i64, picture: &mut Picture) -> Result<Plain> {
+fn int8(value: i64, picture: &mut NumberTemplate) -> Result<Plain> {
     if picture.roman {
         let small = i32::try_from(value).map_err(|_| out_of_range(Int4))?;
         return Ok(plain(false, roman(small)));
@@ -151,7 +151,7 @@ fn int8(value: i64, picture: &mut Picture) -> Result<Plain> {
 }
 
 /// Formats a float whose type has `digits` significant digits.
-fn float(value: f64, digits: usize, picture: &mut Picture) -> Plain {
+fn float(value: f64, digits: usize, picture: &mut NumberTemplate) -> Plain {
     if picture.roman {
         return plain(false, roman(to_int4(value.round_ties_even())));
     }
@@ -183,7 +183,7 @@ fn float(value: f64, digits: usize, picture: &mut Picture) -> Plain {
     fitted(&written(shown, picture.fraction), picture)
 }
 
-fn numeric(value: &Numeric, picture: &mut Picture) -> Result<Plain> {
+fn numeric(value: &Numeric, picture: &mut NumberTemplate) -> Result<Plain> {
     if picture.roman {
         let rounded = value.round(0).to_integer(Int4)?;
         return Ok(plain(false, roman(i32::try_from(rounded).unwrap_or(0))));
@@ -210,7 +210,7 @@ fn numeric(value: &Numeric, picture: &mut Picture) -> Result<Plain> {
 
 /// Places the digits of a number into a template.
 struct Writer<'a> {
-    picture: &'a Picture,
+    picture: &'a NumberTemplate,
     number: Plain,
     /// The index of the number's next digit.
     next: usize,
@@ -229,7 +229,7 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn new(picture: &'a Picture, number: Plain) -> Self {
+    fn new(picture: &'a NumberTemplate, number: Plain) -> Self {
         let mut writer = Self {
             picture,
             next: 0,
@@ -376,15 +376,17 @@ impl<'a> Writer<'a> {
         }
     }
 
-    fn mark(&mut self, mark: Mark) -> Result<()> {
+    fn mark(&mut self, mark: NumberKeyword) -> Result<()> {
         let fill = self.picture.fill;
         match mark {
-            Mark::Nine | Mark::Point | Mark::LocalePoint => self.digit(false),
-            Mark::Zero => self.digit(true),
-            Mark::Comma | Mark::Group if self.inside => self.out.push(b','),
-            Mark::Comma | Mark::Group if !fill => self.out.push(b' '),
-            Mark::Currency => self.out.push(b' '),
-            Mark::Roman { lower } => {
+            NumberKeyword::Nine | NumberKeyword::Point | NumberKeyword::LocalePoint => {
+                self.digit(false)
+            }
+            NumberKeyword::Zero => self.digit(true),
+            NumberKeyword::Comma | NumberKeyword::Group if self.inside => self.out.push(b','),
+            NumberKeyword::Comma | NumberKeyword::Group if !fill => self.out.push(b' '),
+            NumberKeyword::Currency => self.out.push(b' '),
+            NumberKeyword::Roman { lower } => {
                 let mut numeral = String::from_utf8_lossy(&self.number.text).into_owned();
                 if lower {
                     numeral.make_ascii_lowercase();
@@ -392,11 +394,11 @@ impl<'a> Writer<'a> {
                 let width = if fill { 0 } else { ROMAN_WIDTH };
                 self.out.extend_from_slice(format!("{numeral:>width$}").as_bytes());
             }
-            Mark::Ordinal { lower } => self.ordinal(lower)?,
-            Mark::Minus if self.number.negative => self.out.push(b'-'),
-            Mark::Plus if !self.number.negative => self.out.push(b'+'),
-            Mark::Minus | Mark::Plus if !fill => self.out.push(b' '),
-            Mark::PlusOrMinus => self.out.push(self.sign_byte()),
+            NumberKeyword::Ordinal { lower } => self.ordinal(lower)?,
+            NumberKeyword::Minus if self.number.negative => self.out.push(b'-'),
+            NumberKeyword::Plus if !self.number.negative => self.out.push(b'+'),
+            NumberKeyword::Minus | NumberKeyword::Plus if !fill => self.out.push(b' '),
+            NumberKeyword::PlusOrMinus => self.out.push(self.sign_byte()),
             _ => {}
         }
         Ok(())
@@ -444,7 +446,7 @@ fn to_char(a: &[Datum]) -> Result<Datum> {
     if template.is_empty() {
         return Ok(Datum::text(""));
     }
-    let mut picture = Picture::parse(template)?;
+    let mut picture = NumberTemplate::parse(template)?;
     let number = match &a[0] {
         Datum::Int4(value) => int4(*value, &mut picture)?,
         Datum::Int8(value) => int8(*value, &mut picture)?,
@@ -453,8 +455,12 @@ fn to_char(a: &[Datum]) -> Result<Datum> {
         _ => numeric(a.numeric(0)?, &mut picture)?,
     };
     if picture.roman {
-        let plain = Picture { parts: picture.parts, fill: picture.fill, ..Picture::default() };
-        picture = Picture { roman: true, ..plain };
+        let plain = NumberTemplate {
+            parts: picture.parts,
+            fill: picture.fill,
+            ..NumberTemplate::default()
+        };
+        picture = NumberTemplate { roman: true, ..plain };
     }
     Writer::new(&picture, number).run()
 }

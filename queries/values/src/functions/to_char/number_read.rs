@@ -1,6 +1,6 @@
 //! `to_number`, which parses a number according to a template.
 
-use super::picture::{Mark, Picture, PictureElement};
+use super::number_template::{NumberKeyword, NumberTemplate, PictureElement};
 use crate::error::{Result, SqlError};
 use crate::functions::Arguments;
 use crate::functions::numerics::fit;
@@ -15,7 +15,7 @@ const SHIFT_MAX: usize = 10_000;
 
 /// Parses input text according to a number template.
 struct Reader<'a> {
-    picture: &'a Picture,
+    picture: &'a NumberTemplate,
     input: &'a [u8],
     at: usize,
     /// `+`, `-`, or a space until a sign is found.
@@ -123,26 +123,28 @@ impl Reader<'_> {
         }
     }
 
-    fn mark(&mut self, mark: Mark) {
+    fn mark(&mut self, mark: NumberKeyword) {
         match mark {
-            Mark::Nine | Mark::Zero => {
+            NumberKeyword::Nine | NumberKeyword::Zero => {
                 self.place(true);
                 self.at += 1;
             }
-            Mark::Point | Mark::LocalePoint => {
+            NumberKeyword::Point | NumberKeyword::LocalePoint => {
                 self.place(false);
                 self.at += 1;
             }
-            Mark::Comma | Mark::Group if !self.picture.fill && self.peek() == Some(b',') => {
+            NumberKeyword::Comma | NumberKeyword::Group
+                if !self.picture.fill && self.peek() == Some(b',') =>
+            {
                 self.at += 1;
             }
-            Mark::Currency => self.skip_other(1),
-            Mark::Ordinal { .. } if !self.picture.roman && !self.picture.point => {
+            NumberKeyword::Currency => self.skip_other(1),
+            NumberKeyword::Ordinal { .. } if !self.picture.roman && !self.picture.point => {
                 self.skip_other(2);
             }
-            Mark::Minus => self.own_sign(b"-"),
-            Mark::Plus => self.own_sign(b"+"),
-            Mark::PlusOrMinus => self.own_sign(b"-+"),
+            NumberKeyword::Minus => self.own_sign(b"-"),
+            NumberKeyword::Plus => self.own_sign(b"+"),
+            NumberKeyword::PlusOrMinus => self.own_sign(b"-+"),
             _ => {}
         }
     }
@@ -166,7 +168,7 @@ pub(super) fn to_number(a: &[Datum]) -> Result<Datum> {
     if template.is_empty() {
         return Ok(Datum::Null);
     }
-    let picture = Picture::parse(template)?;
+    let picture = NumberTemplate::parse(template)?;
     if picture.exponent {
         return Err(SqlError::unsupported("\"EEEE\" not supported for input"));
     }

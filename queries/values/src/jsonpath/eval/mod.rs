@@ -7,7 +7,7 @@ mod predicate;
 
 use std::borrow::Cow;
 
-use super::{Binary, Method, Node, Path, Step};
+use super::{Accessor, Binary, Method, Node, Path};
 use crate::context::EvalContext;
 use crate::error::{SqlError, SqlState};
 use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
@@ -39,13 +39,13 @@ type Outcome<T> = Result<T, Failure>;
 type Item<'a> = Cow<'a, Jsonb>;
 
 /// The items that evaluation has produced so far.
-struct Found<'a> {
+struct Items<'a> {
     items: Vec<Item<'a>>,
     /// Whether evaluation may stop after the first item.
     first_only: bool,
 }
 
-impl Found<'_> {
+impl Items<'_> {
     fn all() -> Self {
         Self { items: Vec::new(), first_only: false }
     }
@@ -91,7 +91,7 @@ pub(crate) fn query(
         length: 0,
         lenient: !path.strict,
     };
-    let mut found = Found { items: Vec::new(), first_only: first_only && !path.strict };
+    let mut found = Items { items: Vec::new(), first_only: first_only && !path.strict };
     let result = scope.node(&path.root, target, &mut found);
     // Items can contain each other, so their copies can be far larger than the document.
     let mut room = VALUE_BYTES_MAX;
@@ -110,11 +110,11 @@ pub(crate) fn query(
 
 impl<'a> Scope<'a> {
     /// Evaluates an expression in the context of `item` and appends its items to `found`.
-    fn node(&self, node: &Node, item: &'a Jsonb, found: &mut Found<'a>) -> Outcome<()> {
+    fn node(&self, node: &Node, item: &'a Jsonb, found: &mut Items<'a>) -> Outcome<()> {
         self.context.cancel.check().map_err(Failure::Hard)?;
         let value: Item<'a> = match node {
             Node::Steps(first, steps) => {
-                let mut starts = Found::all();
+                let mut starts = Items::all();
                 self.node(first, item, &mut starts)?;
                 for start in starts.items {
                     self.steps(steps, start, found, !self.strict)?;
@@ -155,7 +155,7 @@ impl<'a> Scope<'a> {
 
     /// Evaluates an operand, unwrapping arrays in lax mode.
     fn operand(&self, node: &Node, item: &'a Jsonb) -> Outcome<Vec<Item<'a>>> {
-        let mut found = Found::all();
+        let mut found = Items::all();
         self.node(node, item, &mut found)?;
         if self.strict {
             return Ok(found.items);
@@ -201,7 +201,7 @@ impl<'a> Scope<'a> {
         negative: bool,
         inner: &Node,
         item: &'a Jsonb,
-        found: &mut Found<'a>,
+        found: &mut Items<'a>,
     ) -> Outcome<()> {
         for operand in self.operand(inner, item)? {
             let Jsonb::Number(it) = &*operand else {
@@ -226,9 +226,9 @@ impl<'a> Scope<'a> {
     /// Applies a chain of accessors to an item. `unwrap` allows the first accessor to unwrap an array.
     fn steps(
         &self,
-        steps: &[Step],
+        steps: &[Accessor],
         item: Item<'a>,
-        found: &mut Found<'a>,
+        found: &mut Items<'a>,
         unwrap: bool,
     ) -> Outcome<()> {
         if found.is_enough() {
@@ -240,8 +240,8 @@ impl<'a> Scope<'a> {
             return Ok(());
         };
         let takes_arrays_apart = match step {
-            Step::Key(_) | Step::AnyKey | Step::Filter(_) => true,
-            Step::Method(method) => !matches!(method, Method::Type | Method::Size),
+            Accessor::Key(_) | Accessor::AnyKey | Accessor::Filter(_) => true,
+            Accessor::Method(method) => !matches!(method, Method::Type | Method::Size),
             _ => false,
         };
         if unwrap && takes_arrays_apart && item.is_array() {
@@ -253,46 +253,46 @@ impl<'a> Scope<'a> {
             return Ok(());
         }
         let next =
-            |item: Item<'a>, found: &mut Found<'a>| self.steps(rest, item, found, !self.strict);
+            |item: Item<'a>, found: &mut Items<'a>| self.steps(rest, item, found, !self.strict);
         match step {
-            Step::Key(key) => match self.member(&item, key)? {
+            Accessor::Key(key) => match self.member(&item, key)? {
                 Some(value) => next(value, found),
                 None => Ok(()),
             },
-            Step::AnyKey if item.is_object() => {
+            Accessor::AnyKey if item.is_object() => {
                 children(item).into_iter().try_for_each(|value| next(value, found))
             }
-            Step::AnyKey if self.lenient => Ok(()),
-            Step::AnyKey => Err(soft(
+            Accessor::AnyKey if self.lenient => Ok(()),
+            Accessor::AnyKey => Err(soft(
                 "2203C",
                 "jsonpath wildcard member accessor can only be applied to an object",
             )),
-            Step::AnyElement if item.is_array() => {
+            Accessor::AnyElement if item.is_array() => {
                 children(item).into_iter().try_for_each(|value| next(value, found))
             }
             // Lax mode treats a non-array as a one-element array.
-            Step::AnyElement if !self.strict => next(item, found),
-            Step::AnyElement if self.lenient => Ok(()),
-            Step::AnyElement => Err(soft(
+            Accessor::AnyElement if !self.strict => next(item, found),
+            Accessor::AnyElement if self.lenient => Ok(()),
+            Accessor::AnyElement => Err(soft(
                 "22039",
                 "jsonpath wildcard array accessor can only be applied to an array",
             )),
-            Step::Subscript(ranges) => self.subscript(ranges, rest, item, found),
-            Step::AnyLevel { first, last } => {
+            Accessor::Subscript(ranges) => self.subscript(ranges, rest, item, found),
+            Accessor::AnyLevel { first, last } => {
                 let inner = Scope { lenient: true, ..*self };
                 if *first == Some(0) {
                     inner.steps(rest, item.clone(), found, !self.strict)?;
                 }
                 inner.any_level(rest, item, 1, (*first, *last), found)
             }
-            Step::Filter(condition) => {
+            Accessor::Filter(condition) => {
                 if self.filter(condition, &item)? {
                     next(item, found)
                 } else {
                     Ok(())
                 }
             }
-            Step::Method(method) => self.method(*method, rest, item, found),
+            Accessor::Method(method) => self.method(*method, rest, item, found),
         }
     }
 
@@ -317,11 +317,11 @@ impl<'a> Scope<'a> {
 
     fn any_level(
         &self,
-        rest: &[Step],
+        rest: &[Accessor],
         item: Item<'a>,
         level: u32,
         (first, last): (Option<u32>, Option<u32>),
-        found: &mut Found<'a>,
+        found: &mut Items<'a>,
     ) -> Outcome<()> {
         if !item.is_array() && !item.is_object() || last.is_some_and(|last| level > last) {
             return Ok(());
@@ -349,9 +349,9 @@ impl<'a> Scope<'a> {
     fn subscript(
         &self,
         ranges: &[(Node, Option<Node>)],
-        rest: &[Step],
+        rest: &[Accessor],
         item: Item<'a>,
-        found: &mut Found<'a>,
+        found: &mut Items<'a>,
     ) -> Outcome<()> {
         if !item.is_array() && self.strict {
             if self.lenient {
@@ -387,7 +387,7 @@ impl<'a> Scope<'a> {
     }
 
     fn index(&self, node: &Node) -> Outcome<i64> {
-        let mut found = Found::all();
+        let mut found = Items::all();
         self.node(node, self.current, &mut found)?;
         if let [only] = found.items.as_slice()
             && let Jsonb::Number(it) = &**only
@@ -403,9 +403,9 @@ impl<'a> Scope<'a> {
     fn method(
         &self,
         method: Method,
-        rest: &[Step],
+        rest: &[Accessor],
         item: Item<'a>,
-        found: &mut Found<'a>,
+        found: &mut Items<'a>,
     ) -> Outcome<()> {
         let name = method.name();
         let value = match method {
@@ -442,7 +442,7 @@ impl<'a> Scope<'a> {
 
     /// Implements `.keyvalue()`, which yields one object per field. Its `id` identifies the source object within the
     /// document.
-    fn key_values(&self, rest: &[Step], item: &Item<'a>, found: &mut Found<'a>) -> Outcome<()> {
+    fn key_values(&self, rest: &[Accessor], item: &Item<'a>, found: &mut Items<'a>) -> Outcome<()> {
         let Jsonb::Object(fields) = &**item else {
             let message = "jsonpath item method .keyvalue() can only be applied to an object";
             return Err(soft("2203C", message));

@@ -1,7 +1,7 @@
 //! Evaluates path predicates in three-valued logic. A predicate is true if any item satisfies it, and an error in an
 //! operand makes it unknown.
 
-use super::{Failure, Found, Item, Outcome, Scope};
+use super::{Failure, Item, Items, Outcome, Scope};
 use crate::json::to_numeric;
 use crate::jsonpath::{Binary, Node};
 use crate::{Jsonb, numeric, regex};
@@ -27,7 +27,7 @@ impl<'a> Scope<'a> {
             Node::Not(inner) => self.test(inner, item)?.map(|it| !it),
             Node::IsUnknown(inner) => Some(self.test(inner, item)?.is_none()),
             Node::Exists(inner) => {
-                let mut found = Found { items: Vec::new(), first_only: !self.strict };
+                let mut found = Items { items: Vec::new(), first_only: !self.strict };
                 match self.node(inner, item, &mut found) {
                     Ok(()) => Some(!found.items.is_empty()),
                     Err(Failure::Soft(_)) => None,
@@ -81,7 +81,7 @@ impl<'a> Scope<'a> {
                 let items = if unwrapped {
                     self.operand(right, item)
                 } else {
-                    let mut found = Found::all();
+                    let mut found = Items::all();
                     self.node(right, item, &mut found).map(|()| found.items)
                 };
                 let Some(items) = quiet(items)? else { return Ok(None) };

@@ -1,0 +1,180 @@
+//! The layout that all pages share: the HTML document, the navigation bar and error messages.
+
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use maud::{DOCTYPE, Markup, html};
+use rotabase_queries::error::{SqlError, SqlState};
+
+use super::{grouped, read, values};
+use crate::error::{HttpError, Result};
+use crate::logins::AuthenticatedRequest;
+
+/// The navigation entries: path, label, and whether the entry requires SELECT on `legs`.
+const PAGES: [(&str, &str, bool); 6] = [
+    ("/", "Board", true),
+    ("/violations", "Violations", true),
+    ("/changes", "Changes", true),
+    ("/data", "Data", true),
+    ("/sql", "SQL", false),
+    ("/cluster", "Cluster", false),
+];
+
+/// Asset URLs for pages without a login. They have no real version, so browsers do not cache them.
+const STYLE: &str = "/assets/any/style.css";
+const ICON: &str = "/assets/any/pages/icon.svg";
+
+/// The state that the navigation bar displays.
+struct Head {
+    may_read: bool,
+    /// Whether this node is a read replica.
+    is_replica: bool,
+    violations: u64,
+}
+
+async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
+    const RIGHTS: &str = "SELECT has_table_privilege('legs', 'SELECT'), pg_is_in_recovery()";
+    const VIOLATIONS: &str = "SELECT count(*) FROM schedule_violations";
+    let [rights] = read(visit, [(RIGHTS, Vec::new())]).await?;
+    let [may_read, is_replica] = values(rights.into_iter().next().unwrap_or_default());
+    let may_read = may_read == "t";
+    let mut violations = 0;
+    // Ignore a failed count, so that a partitioned node can still show its pages.
+    if may_read && let Ok([count]) = read(visit, [(VIOLATIONS, Vec::new())]).await {
+        let [count] = values(count.into_iter().next().unwrap_or_default());
+        violations = count.parse().unwrap_or(0);
+    }
+    Ok(Head { may_read, is_replica: is_replica == "t", violations })
+}
+
+/// Renders a page with the navigation bar. `more` is added to the HTML head.
+pub(super) async fn page(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    more: Markup,
+    body: Markup,
+) -> Response {
+    let head = match head(visit).await {
+        Ok(head) => head,
+        Err(refusal) => return super::failed(&refusal),
+    };
+    let files = &visit.console.shared.files;
+    let more = html! {
+        script type="module" src=(files.address("pages/frame.js")) {}
+        (more)
+    };
+    let body = html! { (header(&head, &visit.login.role, path)) (body) };
+    let addresses = [files.address("style.css"), files.address("pages/icon.svg")];
+    document(&format!("{title} · Rotabase"), &addresses, &more, &body).into_response()
+}
+
+/// Renders a page with its body, or with the error that occurred while reading the body.
+pub(super) async fn answer(
+    visit: &AuthenticatedRequest,
+    path: &str,
+    title: &str,
+    more: Markup,
+    body: Result<Markup>,
+) -> Response {
+    match body {
+        Ok(body) => page(visit, path, title, more, body).await,
+        Err(refusal) => {
+            let body = html! { main.page.message { (refused(&refusal, &visit.login.role)) } };
+            let mut response = page(visit, path, title, html! {}, body).await;
+            *response.status_mut() = refusal.status;
+            response
+        }
+    }
+}
+
+/// Renders a fragment that other pages embed. A navigation gets a full page. A script, which fetches many fragments,
+/// gets only the fragment.
+pub(super) async fn part(
+    visit: &AuthenticatedRequest,
+    headers: &HeaderMap,
+    path: &str,
+    title: &str,
+    body: Result<Markup>,
+) -> Response {
+    if !super::is_fragment_request(headers) {
+        return answer(visit, path, title, html! {}, body).await;
+    }
+    match body {
+        Ok(body) => bare(title, body).into_response(),
+        Err(refusal) => (refusal.status, bare(title, error(&refusal.error))).into_response(),
+    }
+}
+
+/// Renders the reason why a page cannot be shown, with advice for the user.
+fn refused(refusal: &HttpError, role: &str) -> Markup {
+    let (title, advice) = match refusal.status {
+        _ if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => (
+            format!("{role} does not have access to this page"),
+            "Ask an administrator to grant the privilege, or log in as another user.",
+        ),
+        StatusCode::NOT_FOUND => {
+            ("Page not found".to_owned(), "The link may be wrong or incomplete.")
+        }
+        StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => (
+            "The database is unavailable".to_owned(),
+            "No data was lost. Reload the page in a moment, or check the Cluster page for problems.",
+        ),
+        _ => return error(&refusal.error),
+    };
+    html! { h1 { (title) } p { (advice) } (error(&refusal.error)) }
+}
+
+fn header(head: &Head, role: &str, path: &str) -> Markup {
+    html! {
+        header.head {
+            nav aria-label="Pages" {
+                @for (other, name, _) in PAGES.iter().filter(|it| head.may_read || !it.2) {
+                    a href=(other) aria-current=[(*other == path).then_some("page")] {
+                        (name)
+                        @if *name == "Violations" && head.violations > 0 { " " b.count { (grouped(head.violations)) } }
+                        @if *name == "Changes" { " " b.count.news hidden title="Changes by other users since your last visit" {} }
+                    }
+                }
+            }
+            @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
+            span.role { (role) }
+            form method="post" action="/logout" { button.plain type="submit" { "Log out" } }
+            a.help href="/keys" data-dialog title="Keyboard shortcuts" { "?" }
+        }
+    }
+}
+
+fn document(title: &str, [style, icon]: &[String; 2], more: &Markup, body: &Markup) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                meta name="color-scheme" content="light dark";
+                title { (title) }
+                link rel="icon" type="image/svg+xml" href=(icon);
+                link rel="stylesheet" href=(style);
+                (more)
+            }
+            body { (body) }
+        }
+    }
+}
+
+/// Renders a page without the navigation bar, which needs no login.
+pub(super) fn bare(title: &str, body: Markup) -> Markup {
+    document(title, &[STYLE.to_owned(), ICON.to_owned()], &html! {}, &body)
+}
+
+/// Renders an error's message, detail and hint.
+pub(super) fn error(error: &SqlError) -> Markup {
+    html! {
+        div.error role="alert" {
+            p { b { (error.message) } }
+            @if let Some(detail) = &error.detail { p.detail { (detail) } }
+            @else if let Some(context) = &error.context { p.detail { (context) } }
+            @if let Some(hint) = &error.hint { p.hint { (hint) } }
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The 404 response for unknown URLs.
+
+use axum::extract::{FromRequestParts as _, Request, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use maud::html;
+use rotabase_queries::error::SqlState;
+
+use super::{Reader, layout, wants_page};
+use crate::Console;
+use crate::error::HttpError;
+
+pub(super) async fn page(State(console): State<Console>, request: Request) -> Response {
+    let (mut parts, _) = request.into_parts();
+    let path = parts.uri.path().to_owned();
+    if !wants_page(&parts.method, &parts.headers) {
+        let message = format!("no route for {} {path}", parts.method);
+        return HttpError::new(StatusCode::NOT_FOUND, SqlState::PROTOCOL_VIOLATION, message)
+            .into_response();
+    }
+    let Reader(visit) = match Reader::from_request_parts(&mut parts, &console).await {
+        Ok(reader) => reader,
+        Err(response) => return response,
+    };
+    let body = html! {
+        main.page.message {
+            h1 { "Page not found" }
+            p { "There is no page at " code { (path) } ". The link may be wrong or incomplete." }
+            p.actions { a.button.main href="/" { "Go to the board" } }
+        }
+    };
+    let mut response = layout::page(&visit, "", "Page not found", html! {}, body).await;
+    *response.status_mut() = StatusCode::NOT_FOUND;
+    response
+}

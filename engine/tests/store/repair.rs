@@ -1,0 +1,124 @@
+//! Tests the repair of corrupt logs with entries from another node.
+
+use std::path::Path;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::log::{LogRow, LogStore};
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::repair::{EntrySource, repair_log};
+
+use crate::support::{append, open, options, row, step, stepped};
+
+const ROWS: u64 = 600;
+
+fn rows(shard: ShardId) -> Vec<LogRow> {
+    let payload = |index: u64| {
+        // Use poorly compressible payloads, so that the log spans several blocks.
+        let mix = |at: u64| (at + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15 ^ index).to_be_bytes();
+        (0..30 + u64::from(shard.0)).flat_map(mix).collect::<Vec<u8>>()
+    };
+    (0..ROWS).map(|index| row(index, 1 + index / 100, payload(index))).collect()
+}
+
+const SHARDS: [ShardId; 3] = [ShardId(0), ShardId(1), ShardId(2)];
+
+/// Simulates another node whose logs have this many entries. It returns at most 50 per request.
+struct PeerLog(u64);
+
+impl EntrySource for PeerLog {
+    fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        Ok(rows(shard)
+            .into_iter()
+            .filter(|row| row.index >= from && row.index.0 < self.0)
+            .take(50)
+            .collect())
+    }
+}
+
+fn written(path: &Path) {
+    let store = open(path);
+    let writer = stepped(&store);
+    for shard in SHARDS {
+        for some in rows(shard).chunks(100) {
+            append(&writer, shard, some.to_vec());
+            step(&writer);
+        }
+    }
+    writer.shutdown();
+    store.flush().unwrap();
+}
+
+fn all(path: &Path, shard: ShardId) -> Vec<LogRow> {
+    let store = LogStore::open(path, &options()).unwrap();
+    store.read(shard, LogIndex(0)..LogIndex(ROWS), usize::MAX).unwrap()
+}
+
+#[test]
+fn repair_restores_a_log_with_a_corrupt_table_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let sound = directory.path().join("sound");
+    written(&sound);
+    let tables = || std::fs::read_dir(&sound).unwrap().map(|entry| entry.unwrap().path());
+    let tables = tables().filter(|path| path.extension().is_some_and(|it| it == "sst"));
+    let log = tables.max_by_key(|path| path.metadata().unwrap().len()).unwrap();
+    let length = usize::try_from(log.metadata().unwrap().len()).unwrap();
+    let mut fetched = Vec::new();
+    for at in (0..length).step_by(length / 13) {
+        let (damaged, mended) =
+            (directory.path().join(format!("{at}")), directory.path().join(format!("{at}m")));
+        std::fs::create_dir(&damaged).unwrap();
+        for entry in std::fs::read_dir(&sound).unwrap() {
+            let entry = entry.unwrap();
+            std::fs::copy(entry.path(), damaged.join(entry.file_name())).unwrap();
+        }
+        let file = damaged.join(log.file_name().unwrap());
+        let mut bytes = std::fs::read(&file).unwrap();
+        bytes[at] ^= 0x10;
+        std::fs::write(&file, bytes).unwrap();
+        let report = match repair_log(&damaged, &mended, &options().db, &mut PeerLog(ROWS)) {
+            Ok(report) => report,
+            // RocksDB cannot open a table file with a corrupt footer.
+            Err(StoreError::Corrupted(_)) if at + 100 > length => continue,
+            Err(error) => panic!("damaged at {at} of {length}: {error}"),
+        };
+        assert_eq!(report.copied + report.fetched, 3 * ROWS);
+        for shard in SHARDS {
+            assert!(all(&mended, shard) == rows(shard), "shard {shard}, damaged at {at}");
+        }
+        fetched.push(report.fetched);
+    }
+    assert!(fetched.iter().filter(|rows| **rows > 0).count() > 8, "{fetched:?}");
+    assert!(fetched.iter().any(|rows| (1..ROWS).contains(rows)), "a part is enough: {fetched:?}");
+    // If the source has no entries, the repaired log ends at the corruption. A follower receives the rest through
+    // replication.
+    let damaged = directory.path().join("0");
+    let ended = directory.path().join("ended");
+    let report = repair_log(&damaged, &ended, &options().db, &mut PeerLog(0)).unwrap();
+    assert!(report.fetched == 0 && report.copied < 3 * ROWS, "{report:?}");
+}
+
+#[test]
+fn repair_rejects_entries_of_a_diverged_log() {
+    struct DivergedLog;
+    impl EntrySource for DivergedLog {
+        fn rows(&mut self, _: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+            Ok(vec![row(from.0, 99, vec![0; 10])])
+        }
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let (damaged, mended) = (directory.path().join("damaged"), directory.path().join("mended"));
+    written(&damaged);
+    let raw = crate::support::open_raw(&damaged);
+    let key = [[0, 1].as_slice(), &7_u64.to_be_bytes()].concat();
+    let mut value = raw.get(raw.family("log"), &key).unwrap().unwrap().to_vec();
+    value[30] ^= 1;
+    let mut batch = raw.batch();
+    batch.put(raw.family("log"), &key, &value);
+    raw.write(batch, rotabase_engine::db::Durability::Wal).unwrap();
+    drop(raw);
+    let refused = repair_log(&damaged, &mended, &options().db, &mut DivergedLog);
+    assert!(matches!(refused, Err(StoreError::Incompatible(_))), "{refused:?}");
+    std::fs::remove_dir_all(&mended).unwrap();
+    let report = repair_log(&damaged, &mended, &options().db, &mut PeerLog(ROWS)).unwrap();
+    assert_eq!((report.copied, report.fetched), (3 * ROWS - 1, 1));
+}

@@ -1,0 +1,125 @@
+//! Polls the other members for their clocks and disk space, and gives up leaderships if this node is unfit to lead.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+
+use super::Inner;
+use super::admin::{AdminRequest, AdminResponse};
+use super::fitness::HealthReport;
+use crate::remote::codec::{pack, unpack};
+use crate::replica::type_config::MachineId;
+
+/// The polling interval.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// The timeout of one poll.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a starting node waits for a peer's clock reading before it leads without one.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The polling interval at startup, until a peer responds.
+const RETRY_AT_START: Duration = Duration::from_millis(20);
+
+/// For each peer, how many microseconds its clock is ahead of the local one, and whether its disk is full.
+pub(super) type Conditions = BTreeMap<MachineId, (i64, bool)>;
+
+impl Inner {
+    /// Returns this node's clock reading and disk state.
+    pub(super) fn condition(&self) -> HealthReport {
+        let is_full = self.data.lock().as_ref().is_some_and(|data| data.is_full());
+        HealthReport { now_microseconds: self.fitness.wall_microseconds(), is_full }
+    }
+
+    /// Polls the peers until the cluster is closed.
+    pub(super) async fn compare(self: Arc<Self>) {
+        let mut stopped = self.stop.subscribe();
+        let started = tokio::time::Instant::now();
+        loop {
+            let comparing = async {
+                let has_heard = self.poll_once().await;
+                if !has_heard && self.fitness.yields() && started.elapsed() > STARTUP_TIMEOUT {
+                    tracing::warn!(
+                        "could not check the clock: no other node has reported its time"
+                    );
+                    self.fitness.compare(&[]);
+                }
+                let waits = !has_heard && self.fitness.yields();
+                tokio::time::sleep(if waits { RETRY_AT_START } else { INTERVAL }).await;
+            };
+            tokio::select! { biased;
+                () = comparing => {}
+                _ = stopped.wait_for(|stopped| *stopped) => return,
+            }
+        }
+    }
+
+    /// Polls all connected peers once. Returns `false` if there are peers and none responded.
+    async fn poll_once(&self) -> bool {
+        let state = self.view.state();
+        let others = state.members.keys().filter(|it| **it != self.machine.id);
+        let others: Vec<MachineId> = others.copied().collect();
+        let reached = others.iter().copied().filter(|it| self.network.reaches(*it));
+        let answers = join_all(reached.map(|machine| self.ask(machine))).await;
+        let answers: Vec<_> = answers.into_iter().flatten().collect();
+        if answers.is_empty() && !others.is_empty() {
+            return false;
+        }
+        let conditions: Conditions =
+            answers.into_iter().filter_map(|(machine, told)| Some((machine, told?))).collect();
+        let told: Vec<_> = conditions.values().copied().collect();
+        *self.conditions.lock() = conditions;
+        let seconds = || self.fitness.offset_microseconds() / 1_000_000;
+        match self.fitness.compare(&told) {
+            Some(true) => tracing::error!(
+                seconds = seconds(),
+                "the clock offset from the other nodes is too large; this node will not lead any shard until its clock is corrected"
+            ),
+            Some(false) => {
+                tracing::info!(seconds = seconds(), "the clock is in sync with the other nodes");
+            }
+            None => {}
+        }
+        true
+    }
+
+    /// Polls one peer. Returns `None` if it does not respond, and no condition if it is too old to support the request.
+    async fn ask(&self, machine: MachineId) -> Option<(MachineId, Option<(i64, bool)>)> {
+        let before = self.fitness.wall_microseconds();
+        let asked = self.network.ask(machine, pack(&AdminRequest::Condition));
+        let answer = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
+        let here = before.midpoint(self.fitness.wall_microseconds());
+        match unpack::<Result<AdminResponse, String>>(&answer) {
+            Ok(Ok(AdminResponse::Condition(condition))) => {
+                let ahead = condition.now_microseconds.saturating_sub(here);
+                Some((machine, Some((ahead, condition.is_full))))
+            }
+            _ => Some((machine, None)),
+        }
+    }
+
+    /// Returns the peers that should not lead, because their clock appears wrong or their disk is full.
+    pub(super) fn unfit(&self) -> Vec<MachineId> {
+        let right = self.fitness.offset_microseconds().saturating_neg();
+        let is_unfit = |(ahead, is_full): &(i64, bool)| {
+            *is_full || self.fitness.differ(*ahead, if self.fitness.yields() { right } else { 0 })
+        };
+        let conditions = self.conditions.lock();
+        conditions.iter().filter(|(_, it)| is_unfit(it)).map(|(machine, _)| *machine).collect()
+    }
+
+    /// Transfers this node's leaderships if its clock is untrusted, or if its disk is full and a peer has free space.
+    pub(super) async fn yield_leaderships(&self) {
+        let is_full = self.condition().is_full && self.fitness.others_have_room();
+        if !is_full && !self.fitness.yields() {
+            return;
+        }
+        let unfit = self.unfit();
+        for (node, _) in self.nodes(&self.view.state()) {
+            node.hand_over(&unfit, &*self.network).await;
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Fetches log entries from other members to repair a corrupt local log.
+//!
+//! All members have the same committed entries, so any of them can supply these. If the end of its log is unreadable,
+//! however, a node no longer knows which entries it has acknowledged, and only one other node may have them. It
+//! therefore queries all members and copies from the newest log, which contains every entry that reached a quorum.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::log::LogRow;
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::repair::{EntrySource, MetadataLookup};
+use rotabase_engine::varint::Reader;
+use tokio::runtime::Handle;
+
+use super::control::{ClusterId, Control};
+use super::{AdminRequest, AdminResponse, ask};
+use crate::net::{Members, Security};
+use crate::node::Node;
+use crate::remote::codec::Codec;
+use crate::replica::records;
+use crate::replica::type_config::{LogId, MachineId, RaftEntry};
+use crate::storage::aggregate_source::Store;
+use crate::storage::directory::DirectoryStore;
+
+/// The size limit of the entries in one response. At least one entry is always returned.
+const ROWS_BYTES: usize = 4 << 20;
+
+/// The delay before retrying a member that did not respond.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// A range of one member's log of a shard, sent for a repair.
+#[derive(Clone, Default)]
+pub struct LoggedRows {
+    /// The id of the member's last log entry.
+    last: Option<LogId>,
+    /// The entries starting at the requested index, including uncommitted ones.
+    entries: Vec<RaftEntry>,
+}
+
+impl fmt::Debug for LoggedRows {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rows = self.entries.len();
+        f.debug_struct("LoggedRows").field("last", &self.last).field("rows", &rows).finish()
+    }
+}
+
+impl Codec for LoggedRows {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.last.put(out);
+        self.entries.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { last: Codec::get(from)?, entries: Codec::get(from)? })
+    }
+}
+
+/// Reads a shard's log entries starting at `from`, for another member's repair.
+pub(super) async fn logged_rows<D: Domain>(
+    node: &Node<D>,
+    shard: ShardId,
+    from: LogIndex,
+) -> Result<LoggedRows, String> {
+    if shard.0 >= node.shards() {
+        return Err(format!("shard {shard} does not exist"));
+    }
+    let log = Arc::clone(&node.inner.log);
+    let read = move || {
+        let rows = log.read(shard, from..LogIndex(u64::MAX), ROWS_BYTES)?;
+        let last = log.last(shard).map(|(index, leader)| records::log_id_of(index, leader));
+        let entries = rows.into_iter().map(records::entry_of).collect::<Result<_, _>>()?;
+        Ok::<_, StoreError>(LoggedRows { last, entries })
+    };
+    let read = crate::runtime::spawn_blocking(read).await;
+    read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}
+
+/// Reads the member list, including this node, from a closed node's system shard.
+pub fn known_members(control: &DirectoryStore) -> Result<Members, StoreError> {
+    let mut aggregates = Store::<Control>::aggregates(control, ShardId(0));
+    let (state, _) = aggregates.load(&ClusterId)?;
+    Ok(state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect())
+}
+
+/// A source of log entries for a repair, backed by the other members. A shard's first read waits for all members to
+/// respond.
+#[derive(Debug)]
+pub struct RepairSource {
+    members: Members,
+    security: Arc<dyn Security>,
+    runtime: Handle,
+    /// The term of this node's last vote in each shard. It cannot have acknowledged entries of later terms.
+    terms: BTreeMap<ShardId, u64>,
+    /// The member with the newest log of each shard.
+    newest: BTreeMap<ShardId, MachineId>,
+    /// Dangles once the repair is cancelled.
+    wanted: Weak<()>,
+}
+
+impl RepairSource {
+    /// Creates a source from all `members` except `here`. Its reads block the thread, and stop retrying once `wanted`
+    /// has no strong references.
+    pub fn new(
+        mut members: Members,
+        here: MachineId,
+        security: Arc<dyn Security>,
+        wanted: Weak<()>,
+    ) -> Self {
+        members.remove(&here);
+        let (terms, newest) = (BTreeMap::new(), BTreeMap::new());
+        Self { members, security, runtime: Handle::current(), terms, newest, wanted }
+    }
+
+    /// Returns whether there are no other members.
+    pub fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    fn ask(
+        &self,
+        machine: MachineId,
+        shard: ShardId,
+        from: LogIndex,
+    ) -> Result<LoggedRows, StoreError> {
+        let address = &self.members[&machine];
+        let question = AdminRequest::Rows { shard, from };
+        loop {
+            let asked = ask(address, &*self.security, &question);
+            let why = match self.runtime.block_on(asked) {
+                Ok(Ok(AdminResponse::Rows(rows))) => return Ok(rows),
+                Ok(Ok(_)) => "unexpected response from the other node".to_owned(),
+                Ok(Err(refusal)) => refusal,
+                Err(error) => error.to_string(),
+            };
+            tracing::warn!(%machine, address, shard = shard.0, why, "waiting for log entries from other nodes");
+            if self.wanted.strong_count() == 0 {
+                return Err(StoreError::Io("the node was stopped".to_owned()));
+            }
+            self.runtime.block_on(tokio::time::sleep(PAUSE));
+        }
+    }
+}
+
+impl EntrySource for RepairSource {
+    fn begin(&mut self, shard: ShardId, record: &MetadataLookup<'_>) -> Result<(), StoreError> {
+        let vote =
+            record(records::VOTE)?.map(|vote: Bytes| records::decode_vote(&vote)).transpose()?;
+        self.terms.insert(shard, vote.map_or(0, |vote| vote.leader_id.term));
+        Ok(())
+    }
+
+    fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        let LoggedRows { entries, .. } = match self.newest.get(&shard) {
+            Some(newest) => self.ask(*newest, shard, from)?,
+            None => {
+                let machines: Vec<MachineId> = self.members.keys().copied().collect();
+                let answers = machines.into_iter().map(|it| Ok((it, self.ask(it, shard, from)?)));
+                let answers = answers.collect::<Result<Vec<_>, StoreError>>()?;
+                let newest = answers.into_iter().max_by_key(|(_, rows)| rows.last);
+                let Some((machine, rows)) = newest else { return Ok(Vec::new()) };
+                self.newest.insert(shard, machine);
+                rows
+            }
+        };
+        let term = self.terms.get(&shard).copied().unwrap_or_default();
+        let rows = entries.into_iter().map(records::row_of);
+        Ok(rows.take_while(|row| row.leader.term <= term).collect())
+    }
+}

@@ -1,0 +1,182 @@
+//! Assigns timestamps when a shard's log contains timestamps ahead of the clock.
+//!
+//! This happens if a clock was or is wrong. The timestamps of one aggregate's events must still ascend. A statement on
+//! an aggregate with a future timestamp therefore gets an even later one, in a separate entry. All other statements get
+//! the current time, so an entry may be older than its predecessors.
+//!
+//! Nearly all logs have no future timestamps. The check then costs one comparison per batch and no lookup.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::Domain;
+use rotabase_engine::entry::{CommitStep, EntryReader};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::log::{LogRow, RowKind};
+use rotabase_engine::position::{LogIndex, ShardId};
+use rustc_hash::FxHashMap;
+
+use super::LeaderTask;
+use crate::request::Request;
+use crate::storage::shard_log::{ShardLog, read_row};
+
+/// The read size when scanning the log for a prepare's outcome.
+const READ_BYTES: usize = 1 << 20;
+
+/// The polling interval while waiting for proposed entries to be applied.
+const APPLIED_RETRY: Duration = Duration::from_millis(1);
+
+/// The number of tracked aggregates at which those with already indexed events are evicted.
+const REMEMBERED_MAX: usize = 1024;
+
+/// A leader's view of the timestamps in its log.
+#[derive(Debug)]
+pub(super) struct Times<D: Domain> {
+    /// The latest timestamp of any entry, including in-flight entries.
+    newest: Timestamp,
+    /// The clock reading used for the last batch.
+    given: Timestamp,
+    /// The aggregates with in-flight events ahead of the clock, with the entry's sequence number and timestamp.
+    ahead: FxHashMap<D::Id, (u64, Timestamp)>,
+}
+
+/// The timestamp of each aggregate's newest event, for aggregates where it is ahead of the clock.
+pub(super) type Floors<D> = FxHashMap<<D as Domain>::Id, Timestamp>;
+
+impl<D: Domain> Times<D> {
+    /// Creates the state for a fully applied log whose latest timestamp is `newest`.
+    pub(super) fn new(newest: Timestamp) -> Self {
+        Self { newest, given: Timestamp::default(), ahead: FxHashMap::default() }
+    }
+
+    /// Returns whether the log contains a timestamp at or after `timestamp`.
+    pub(super) fn reach(&self, timestamp: Timestamp) -> bool {
+        timestamp <= self.newest
+    }
+
+    /// Records the timestamp of a proposed entry.
+    pub(super) fn note_entry(&mut self, timestamp: Timestamp) {
+        self.newest = self.newest.max(timestamp);
+    }
+}
+
+impl<D: Domain> LeaderTask<D> {
+    /// Records a clock reading and returns whether it precedes the previous one. If so, in-flight entries may be ahead
+    /// of the clock, and the caller must wait until they are indexed.
+    pub(super) fn has_gone_back(&mut self, timestamp: Timestamp) -> bool {
+        let has_gone_back = timestamp < self.times.given;
+        self.times.given = timestamp;
+        has_gone_back
+    }
+
+    /// Waits until all proposed entries are applied or the leadership ends.
+    pub(super) async fn wait_until_applied(&mut self) {
+        loop {
+            self.finish_durable().await;
+            let is_applied = self.shard.applied.lock().entries >= self.speculation.sequence();
+            if is_applied || self.has_to_stop() {
+                return;
+            }
+            tokio::time::sleep(APPLIED_RETRY).await;
+        }
+    }
+
+    /// Returns the lower bounds for new event timestamps of those aggregates whose newest event is not before
+    /// `timestamp`.
+    pub(super) async fn floors(
+        &mut self,
+        timestamp: Timestamp,
+        mut ids: Vec<D::Id>,
+    ) -> Result<Floors<D>, StoreError> {
+        let (shard, log) = (self.shard.id, Arc::clone(&self.shard.log));
+        ids.sort_unstable();
+        ids.dedup();
+        let read = move || {
+            let mut floors = Floors::<D>::default();
+            let mut encoded = Vec::new();
+            for id in ids {
+                encoded.clear();
+                D::encode_id(&id, &mut encoded);
+                let newest = time_of_newest(&*log, shard, &encoded)?;
+                floors.extend(newest.filter(|it| *it >= timestamp).map(|newest| (id, newest)));
+            }
+            Ok::<_, StoreError>(floors)
+        };
+        let read = crate::runtime::spawn_blocking(read).await;
+        let mut floors: Floors<D> = read.map_err(|error| StoreError::Io(error.to_string()))??;
+        #[expect(
+            clippy::iter_over_hash_type,
+            reason = "each update keeps the later time, so the order is irrelevant"
+        )]
+        for (id, (_, ahead)) in &self.times.ahead {
+            let floor = floors.entry(id.clone()).or_default();
+            *floor = (*floor).max(*ahead);
+        }
+        Ok(floors)
+    }
+
+    /// Tracks the timestamp of new events until they are indexed, if it is ahead of the clock.
+    pub(super) fn note_times(
+        &mut self,
+        timestamp: Timestamp,
+        sequence: u64,
+        ids: impl Iterator<Item = D::Id>,
+    ) {
+        if !self.shard.clock.is_ahead(timestamp) {
+            return;
+        }
+        if self.times.ahead.len() >= REMEMBERED_MAX {
+            let applied = self.shard.applied.lock().entries;
+            self.times.ahead.retain(|_, (sequence, _)| *sequence >= applied);
+        }
+        self.times.ahead.extend(ids.map(|id| (id, (sequence, timestamp))));
+    }
+}
+
+/// Returns the timestamp for a statement: `timestamp`, raised if necessary above the newest event of each of its
+/// aggregates.
+pub(super) fn time_of<D: Domain>(
+    floors: &Floors<D>,
+    requests: &[Request<D>],
+    timestamp: Timestamp,
+) -> Timestamp {
+    if floors.is_empty() {
+        return timestamp;
+    }
+    let newest = requests.iter().filter_map(|request| floors.get(&request.id)).max();
+    newest.map_or(timestamp, |newest| Timestamp(newest.0 + 1).max(timestamp))
+}
+
+/// Returns the timestamp of an aggregate's newest applied event.
+fn time_of_newest(
+    log: &dyn ShardLog,
+    shard: ShardId,
+    aggregate: &[u8],
+) -> Result<Option<Timestamp>, StoreError> {
+    let Some(held_at) = log.newest_event(shard, aggregate)? else { return Ok(None) };
+    let entry = EntryReader::new(read_row(log, shard, held_at)?.payload)?;
+    if !matches!(entry.step(), CommitStep::Prepare { .. }) {
+        return Ok(Some(entry.timestamp()));
+    }
+    // Prepared events take the timestamp of their outcome entry, which comes later in the log.
+    let mut next = LogIndex(held_at.0 + 1);
+    loop {
+        let rows = log.read(shard, next..LogIndex(u64::MAX), READ_BYTES)?;
+        let Some(last) = rows.last() else { return Ok(Some(entry.timestamp())) };
+        next = LogIndex(last.index.0 + 1);
+        for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {
+            if let Some(timestamp) = time_of_outcome(row, held_at)? {
+                return Ok(Some(timestamp));
+            }
+        }
+    }
+}
+
+/// Returns the entry's timestamp if it is the outcome of the prepare at index `of`.
+fn time_of_outcome(row: LogRow, of: LogIndex) -> Result<Option<Timestamp>, StoreError> {
+    let entry = EntryReader::new(row.payload)?;
+    let is_outcome =
+        matches!(entry.step(), CommitStep::Outcome { prepared, .. } if *prepared == of);
+    Ok(is_outcome.then(|| entry.timestamp()))
+}

@@ -1,0 +1,474 @@
+//! A shard leader's side of two-phase commit: logging prepares, decisions and outcomes. An attempt is one run of the
+//! protocol.
+//!
+//! Prepares are in the log, so they outlive a leadership. The next leader reserves their aggregates again, and
+//! [`crate::transactions::resolve`] queries the deciding shard. Each attempt is decided only once, because the deciding
+//! shard checks its log before it adds a decision.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::Domain;
+use rotabase_engine::entry::{Attempt, CommitStep, Entry, EntryBuilder};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::position::{LogIndex, ShardId};
+use tokio::sync::oneshot;
+
+use super::part_progress::PartProgress;
+use super::parts::{EarlyPrepares, StatementPart};
+use super::proposal::Answer;
+use super::speculation::Draft;
+use super::{LeaderTask, WINDOW_LONG_STATEMENT_ENTRIES};
+use crate::metrics::add;
+use crate::replica::log::ARCHIVE_RETRY;
+use crate::replica::state_machine::OpenAttempt;
+use crate::replica::type_config::LeaderId;
+use crate::storage::shard_log::read_row;
+use crate::transactions::orders::{CommitDecision, DecisionAnswer, IfUndecided, PartOutcome};
+use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
+
+/// The number of cached decisions at which the applied ones are evicted.
+const DECISIONS_MAX: usize = 4096;
+
+/// The two-phase commit state of one leader task.
+#[derive(Debug)]
+pub(super) struct Attempts<D: Domain> {
+    /// The prepared parts that await their outcome.
+    prepared: BTreeMap<Attempt, PreparedPart<D>>,
+    /// The parts that were aborted after early prepares and still need outcome entries.
+    aborted: Vec<(Attempt, PreparedPart<D>)>,
+    /// The prepared attempts whose coordinator is gone. Recovery must resolve them.
+    abandoned: Vec<Attempt>,
+    /// The attempts prepared in an earlier leadership of this replica, with the writes that hold their reservations.
+    held: BTreeMap<Attempt, WriteId>,
+    /// The decisions of this leadership, which may not be applied yet, with their entries' sequence numbers.
+    decisions: BTreeMap<Attempt, (u64, CommitDecision)>,
+    /// Whether recovered prepares took over reservations at the start of this leadership.
+    seized: bool,
+    recovered: u128,
+}
+
+#[derive(Debug)]
+struct PreparedPart<D: Domain> {
+    write: WriteId,
+    /// The shard that logs the commit decision.
+    deciding: ShardId,
+    draft: Draft<D>,
+    /// The number of events in each prepare.
+    events: Vec<usize>,
+    prepares: Prepares,
+}
+
+#[derive(Debug)]
+enum Prepares {
+    Proposed(Arc<PartProgress>),
+    Recovered(Vec<LogIndex>),
+}
+
+impl<D: Domain> PreparedPart<D> {
+    /// Returns whether none of the part's prepares is still in flight.
+    fn is_quiet(&self) -> bool {
+        match &self.prepares {
+            Prepares::Proposed(progress) => progress.is_quiet(),
+            Prepares::Recovered(_) => true,
+        }
+    }
+}
+
+impl Prepares {
+    fn indexes(&self) -> Vec<LogIndex> {
+        match self {
+            Self::Proposed(progress) => progress.indexes(),
+            Self::Recovered(indexes) => indexes.clone(),
+        }
+    }
+}
+
+impl<D: Domain> Default for Attempts<D> {
+    fn default() -> Self {
+        Self {
+            prepared: BTreeMap::new(),
+            aborted: Vec::new(),
+            abandoned: Vec::new(),
+            held: BTreeMap::new(),
+            decisions: BTreeMap::new(),
+            seized: false,
+            recovered: 0,
+        }
+    }
+}
+
+impl<D: Domain> Attempts<D> {
+    /// Discards the state that is valid only within one leadership.
+    pub(super) fn end_leadership(&mut self) {
+        let aborted = std::mem::take(&mut self.aborted);
+        let prepared = std::mem::take(&mut self.prepared).into_iter().chain(aborted);
+        self.held.extend(prepared.map(|(attempt, part)| (attempt, part.write)));
+        self.decisions.clear();
+        self.abandoned.clear();
+        self.seized = false;
+    }
+
+    /// Schedules abort outcomes for a statement's early prepares, to be logged once these have finished.
+    pub(super) fn end_later(&mut self, write: WriteId, draft: Draft<D>, early: EarlyPrepares) {
+        let EarlyPrepares { attempt, deciding, progress, events } = early;
+        let prepares = Prepares::Proposed(progress);
+        self.aborted.push((attempt, PreparedPart { write, deciding, draft, events, prepares }));
+    }
+
+    /// Leaves a write's prepared attempt to recovery. Returns `false` if the write has prepared nothing.
+    pub(super) fn abandon(&mut self, write: WriteId) -> bool {
+        let prepared = self.prepared.iter().find(|(_, part)| part.write == write);
+        if let Some((attempt, _)) = prepared {
+            self.abandoned.push(*attempt);
+        }
+        prepared.is_some()
+    }
+
+    /// Returns the number of unfinished attempts.
+    pub(super) fn count(&self) -> usize {
+        self.prepared.len() + self.aborted.len() + self.abandoned.len() + self.held.len()
+    }
+
+    /// Returns whether recovery may have taken reservations from a statement.
+    pub(super) fn seized(&self) -> bool {
+        self.seized
+    }
+
+    /// Whether a part that an earlier leader prepared still waits for its outcome.
+    pub(super) fn has_recovered(&self) -> bool {
+        self.prepared.values().any(|part| matches!(part.prepares, Prepares::Recovered(_)))
+    }
+
+    fn knows(&self, attempt: Attempt) -> bool {
+        self.prepared.contains_key(&attempt)
+            || self.held.contains_key(&attempt)
+            || self.aborted.iter().any(|(aborted, _)| *aborted == attempt)
+    }
+}
+
+impl<D: Domain> LeaderTask<D> {
+    /// Recovers the open prepares of earlier leaderships, and reserves their aggregates until the outcome.
+    pub(super) async fn recover_attempts(&mut self) -> Result<(), StoreError> {
+        let open = self.shard.applied.lock().prepared.clone();
+        for (attempt, open) in open {
+            self.recover_attempt(attempt, &open).await?;
+        }
+        for write in std::mem::take(&mut self.attempts.held).into_values() {
+            self.shard.reservations.release(write);
+        }
+        if self.attempts.seized {
+            self.shard.orphaned.notify_one();
+        }
+        Ok(())
+    }
+
+    async fn recover_attempt(
+        &mut self,
+        attempt: Attempt,
+        open: &OpenAttempt,
+    ) -> Result<(), StoreError> {
+        let mut entries = Vec::with_capacity(open.prepares.len());
+        for index in &open.prepares {
+            let row = read_row(&*self.shard.log, self.shard.id, *index)?;
+            entries.push(Entry::decode(row.payload)?);
+        }
+        let events = || entries.iter().flat_map(|entry| entry.events.iter());
+        let mut ids = Vec::new();
+        for event in events() {
+            ids.push(D::decode_id(event.aggregate)?);
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        let missing = self.speculation.missing(ids.iter());
+        // The shard cannot accept commands before the prepared transaction is recovered, on this node or any other.
+        while let Err(error) = self.speculation.load(missing.clone()).await {
+            if !error.is_archive_unavailable() || self.has_to_stop() {
+                return Err(error);
+            }
+            tracing::warn!(shard = self.shard.id.0, %error, "recovery of a transaction is waiting for the log archive");
+            tokio::time::sleep(ARCHIVE_RETRY).await;
+        }
+        let draft = self.speculation.redraft(events())?;
+        let write = self.attempts.held.remove(&attempt).unwrap_or_else(|| {
+            self.attempts.recovered += 1;
+            WriteId(RECOVERED_IDS + self.attempts.recovered)
+        });
+        if !planted::has(Bug::ReservationForgotten) {
+            self.shard.reservations.take_over(write, draft.ids());
+        }
+        let part = PreparedPart {
+            write,
+            deciding: open.deciding,
+            draft,
+            events: entries.iter().map(|entry| entry.events.len()).collect(),
+            prepares: Prepares::Recovered(open.prepares.iter().copied().collect()),
+        };
+        self.attempts.prepared.insert(attempt, part);
+        self.attempts.seized = true;
+        self.shard.orphans.lock().insert(attempt, open.deciding);
+        tracing::info!(shard = self.shard.id.0, %attempt, "a prepared transaction is waiting for its outcome");
+        Ok(())
+    }
+
+    /// Logs the shard's part of a statement as prepared, and keeps its reservations.
+    pub(super) async fn prepare(
+        &mut self,
+        leader: LeaderId,
+        (write, attempt): (WriteId, Attempt),
+        deciding: ShardId,
+        reply: oneshot::Sender<PartOutcome>,
+    ) {
+        let Some(StatementPart { draft, entries, early, after }) = self.parts.remove(&write) else {
+            return self.refuse_part(write, reply);
+        };
+        let entries = entries.into_entries();
+        if entries.is_empty() && early.is_none() {
+            // The statement only read this shard. Its coordinator releases the reservations when it ends.
+            let timestamp = self.shard.clock.tick();
+            return self.confirm(timestamp, vec![Answer::Part(PartProgress::new(1, reply))]);
+        }
+        let (progress, mut events) = match early {
+            Some(EarlyPrepares { progress, events, .. }) => (progress, events),
+            None => (PartProgress::open(), Vec::new()),
+        };
+        events.extend(entries.iter().map(EntryBuilder::len));
+        let prepares = Prepares::Proposed(Arc::clone(&progress));
+        let part = PreparedPart { write, deciding, draft, events, prepares };
+        self.attempts.prepared.insert(attempt, part);
+        self.propose_prepares(leader, (attempt, deciding), (entries, after), &progress).await;
+        progress.finish(reply);
+    }
+
+    /// Proposes prepare entries with a timestamp later than `after`, which is also reported to the coordinator.
+    pub(super) async fn propose_prepares(
+        &mut self,
+        leader: LeaderId,
+        (attempt, deciding): (Attempt, ShardId),
+        (entries, after): (Vec<EntryBuilder>, Timestamp),
+        progress: &Arc<PartProgress>,
+    ) {
+        let timestamp = self.shard.clock.tick_after(after);
+        add(&self.shard.metrics.prepares, entries.len());
+        let step = CommitStep::Prepare { attempt, deciding };
+        for entry in entries {
+            progress.expect();
+            let answer = Answer::Part(Arc::clone(progress));
+            self.wait_for_window().await;
+            if self.pipeline.is_broken() {
+                answer.refuse(self.shard.id);
+            } else {
+                self.propose_step(leader, timestamp, entry, (&step, 0), vec![answer]).await;
+            }
+        }
+    }
+
+    /// Logs the abort outcomes of aborted statements whose early prepares have finished.
+    pub(super) async fn end_aborted(&mut self, leader: LeaderId) {
+        while let Some(at) = self.attempts.aborted.iter().position(|(_, part)| part.is_quiet()) {
+            let (attempt, part) = self.attempts.aborted.swap_remove(at);
+            self.attempts.prepared.insert(attempt, part);
+            let verdict = CommitDecision::abort(self.shard.clock.tick());
+            // The reply has no recipient.
+            let (reply, _) = oneshot::channel();
+            self.conclude(leader, (attempt, None), verdict, reply).await;
+        }
+    }
+
+    /// Passes abandoned attempts to recovery as orphans, once none of their prepares is in flight.
+    pub(super) fn orphan_abandoned(&mut self) {
+        let attempts = &mut self.attempts;
+        let mut waiting = Vec::new();
+        for attempt in std::mem::take(&mut attempts.abandoned) {
+            // A missing attempt has ended in the meantime.
+            let Some(part) = attempts.prepared.get(&attempt) else { continue };
+            if part.is_quiet() {
+                self.shard.orphans.lock().insert(attempt, part.deciding);
+                self.shard.orphaned.notify_one();
+            } else {
+                waiting.push(attempt);
+            }
+        }
+        attempts.abandoned = waiting;
+    }
+
+    /// Replies with an attempt's decision. If there is none yet, logs the one in `if_undecided`.
+    pub(super) async fn decide_attempt(
+        &mut self,
+        leader: LeaderId,
+        attempt: Attempt,
+        if_undecided: IfUndecided,
+        reply: oneshot::Sender<DecisionAnswer>,
+    ) {
+        let known = match self.attempts.decisions.get(&attempt) {
+            Some((_, verdict)) => Ok(Some(verdict.clone())),
+            None => self.shard.stored_decision(attempt),
+        };
+        match known {
+            Ok(None) => self.propose_decision(leader, attempt, if_undecided, reply).await,
+            Ok(Some(verdict)) => {
+                let timestamp = self.shard.clock.tick();
+                self.confirm(timestamp, vec![Answer::Decision { verdict, reply }]);
+            }
+            Err(error) => {
+                tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a transaction decision");
+                // The requester may have gone.
+                let _ = reply.send(DecisionAnswer::Unknown);
+            }
+        }
+    }
+
+    async fn propose_decision(
+        &mut self,
+        leader: LeaderId,
+        attempt: Attempt,
+        if_undecided: IfUndecided,
+        reply: oneshot::Sender<DecisionAnswer>,
+    ) {
+        let mut timestamp = self.shard.clock.tick();
+        if let IfUndecided::Commit { write, after, own_part, .. } = &if_undecided {
+            self.shard.clock.observe(*after);
+            let own = self.parts.get(write).filter(|_| *own_part).map(|part| part.after);
+            timestamp = self.shard.clock.tick_after(own.unwrap_or_default().max(*after));
+        }
+        let mut verdict = CommitDecision::abort(timestamp);
+        let mut entry = EntryBuilder::new();
+        if let IfUndecided::Commit { write, parts, own_part, .. } = if_undecided {
+            let own = if own_part { self.take_only_entry(write, timestamp) } else { Some(entry) };
+            let prepared = own_part
+                || parts.of(self.shard.id) == 0
+                || self.attempts.prepared.contains_key(&attempt);
+            let Some(own) = own.filter(|_| prepared) else {
+                // A leader change discarded this shard's part.
+                let refused = DecisionAnswer::Refused(self.shard.leader_elsewhere());
+                let _ = reply.send(refused);
+                return;
+            };
+            entry = own;
+            verdict = CommitDecision { commit: true, timestamp, parts };
+        }
+        let step =
+            CommitStep::Decision { attempt, commit: verdict.commit, parts: verdict.parts.clone() };
+        self.remember_decision(attempt, &verdict);
+        let happening = entry.len();
+        let answers = vec![Answer::Decision { verdict, reply }];
+        self.propose_step(leader, timestamp, entry, (&step, happening), answers).await;
+    }
+
+    /// Takes a statement's only entry, which may be empty, for proposal with the decision. Accepts its draft and
+    /// releases its reservations.
+    fn take_only_entry(&mut self, write: WriteId, timestamp: Timestamp) -> Option<EntryBuilder> {
+        let StatementPart { draft, entries, early, .. } = self.parts.remove(&write)?;
+        assert!(early.is_none(), "a prepared part is not stored with the decision");
+        let mut entries = entries.into_entries().into_iter();
+        let entry = entries.next().unwrap_or_default();
+        assert!(entries.next().is_none(), "a part that spans several entries is always prepared");
+        let sequence = self.speculation.sequence();
+        self.note_times(timestamp, sequence, draft.ids().into_iter());
+        self.speculation.accept(draft, sequence);
+        self.shard.reservations.release(write);
+        Some(entry)
+    }
+
+    fn remember_decision(&mut self, attempt: Attempt, verdict: &CommitDecision) {
+        let decisions = &mut self.attempts.decisions;
+        if decisions.len() >= DECISIONS_MAX {
+            // Applied decisions can be found in the index.
+            let applied = self.shard.applied.lock().entries;
+            decisions.retain(|_, (sequence, _)| *sequence >= applied);
+        }
+        decisions.insert(attempt, (self.speculation.sequence(), verdict.clone()));
+    }
+
+    /// Logs the outcome of an attempt's prepares and releases its aggregates.
+    pub(super) async fn conclude(
+        &mut self,
+        leader: LeaderId,
+        (attempt, write): (Attempt, Option<WriteId>),
+        verdict: CommitDecision,
+        reply: oneshot::Sender<PartOutcome>,
+    ) {
+        self.shard.clock.observe(verdict.timestamp);
+        let prepared = self.attempts.prepared.get(&attempt);
+        if prepared.is_some_and(|part| !part.is_quiet()) {
+            // An aborting coordinator does not wait for in-flight prepares. Leave them to recovery, or they would stay
+            // in the log without an outcome.
+            self.attempts.abandoned.push(attempt);
+            // The client may be gone.
+            let _ = reply.send(PartOutcome { refused: true, ..PartOutcome::default() });
+            return;
+        }
+        let part = self.attempts.prepared.remove(&attempt);
+        let prepares = part.as_ref().map(|part| part.prepares.indexes()).unwrap_or_default();
+        self.shard.orphans.lock().remove(&attempt);
+        if let Some(write) = write {
+            self.parts.remove(&write);
+            self.shard.reservations.release(write);
+        }
+        let progress = PartProgress::new(prepares.len().max(1), reply);
+        let Some(part) = part.filter(|_| !prepares.is_empty()) else {
+            // The statement only read this shard, or has already ended.
+            let timestamp = self.shard.clock.tick();
+            return self.confirm(timestamp, vec![Answer::Part(progress)]);
+        };
+        let PreparedPart { write, draft, events, .. } = part;
+        if verdict.commit {
+            assert_eq!(prepares.len(), events.len(), "a committing transaction is fully prepared");
+            let others = u64::try_from(prepares.len() - 1).expect("a usize fits 64 bits");
+            let sequence = self.speculation.sequence() + others;
+            self.note_times(verdict.timestamp, sequence, draft.ids().into_iter());
+            self.speculation.accept(draft, sequence);
+        }
+        let CommitDecision { commit, timestamp, parts } = verdict;
+        // An aborted attempt has no commit timestamp.
+        let timestamp = if commit { timestamp } else { self.shard.clock.tick() };
+        for (prepared, events) in prepares.into_iter().zip(events) {
+            let answer = Answer::Part(Arc::clone(&progress));
+            self.wait_for_window().await;
+            if self.pipeline.is_broken() {
+                answer.refuse(self.shard.id);
+                continue;
+            }
+            let step = CommitStep::Outcome { attempt, commit, prepared, parts: parts.clone() };
+            let happening = if commit { events } else { 0 };
+            let entry = EntryBuilder::new();
+            self.propose_step(leader, timestamp, entry, (&step, happening), vec![answer]).await;
+        }
+        self.shard.reservations.release(write);
+    }
+
+    /// Waits until the in-flight window has capacity or the pipeline breaks.
+    pub(super) async fn wait_for_window(&mut self) {
+        loop {
+            self.finish_durable().await;
+            if self.pipeline.unfinished() < WINDOW_LONG_STATEMENT_ENTRIES
+                || self.pipeline.is_broken()
+            {
+                return;
+            }
+            self.shard.wake.notified().await;
+        }
+    }
+
+    /// Rejects an order to log an outcome. A prepared attempt keeps its reservations until this replica leads again.
+    pub(super) fn refuse_to_conclude(
+        &mut self,
+        attempt: Attempt,
+        write: Option<WriteId>,
+        reply: oneshot::Sender<PartOutcome>,
+    ) {
+        let write = write.filter(|_| !self.attempts.knows(attempt));
+        if let Some(write) = write {
+            self.parts.remove(&write);
+            self.shard.reservations.release(write);
+        }
+        // The client may be gone.
+        let _ = reply.send(PartOutcome {
+            refused: true,
+            leader: self.shard.leader_elsewhere(),
+            ..PartOutcome::default()
+        });
+    }
+}

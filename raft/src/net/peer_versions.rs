@@ -1,0 +1,56 @@
+//! Tracks the protocol version that each member last used.
+//!
+//! A member that is down still counts with its last version, even after this node restarts. A cluster that loses a
+//! minority thus keeps all its features.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::position::ShardId;
+use rotabase_engine::writer::WriteTask;
+use tokio::sync::watch;
+
+use crate::remote::codec::{pack, unpack};
+use crate::replica::type_config::MachineId;
+use crate::storage::shard_log::{ShardLog, submit_and_wait};
+
+/// The name of the log metadata record that stores the versions.
+const RECORD: &str = "spoken";
+
+/// The last negotiated protocol version of each peer.
+#[derive(Debug, Default)]
+pub(super) struct PeerVersions(watch::Sender<BTreeMap<MachineId, u16>>);
+
+impl PeerVersions {
+    /// Returns a peer's last version, or `None` if it never connected.
+    pub(super) fn by(&self, machine: MachineId) -> Option<u16> {
+        self.0.borrow().get(&machine).copied()
+    }
+
+    /// Records the version negotiated with a peer.
+    pub(super) fn note(&self, machine: MachineId, version: u16) {
+        self.0.send_if_modified(|all| all.insert(machine, version) != Some(version));
+    }
+
+    /// Loads the versions from `log`'s metadata, and persists changes there while the log is open.
+    pub(super) fn keep_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
+        let shard = ShardId(0);
+        // Without a record, members count as the oldest until they are connected.
+        let known: Option<Vec<(MachineId, u16)>> =
+            log.meta(shard, RECORD)?.and_then(|it| unpack(&it).ok());
+        self.0.send_replace(known.into_iter().flatten().collect());
+        let (mut changes, log) = (self.0.subscribe(), Arc::downgrade(log));
+        tokio::spawn(async move {
+            while changes.changed().await.is_ok() {
+                let Some(log) = log.upgrade() else { return };
+                let value = pack(&Vec::from_iter(changes.borrow_and_update().clone()));
+                let record = |done| WriteTask::Meta { shard, name: RECORD, value, done };
+                if let Err(error) = submit_and_wait(&*log, record).await {
+                    tracing::debug!(%error, "could not record the protocol versions of the members");
+                }
+            }
+        });
+        Ok(())
+    }
+}

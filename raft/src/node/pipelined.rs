@@ -1,0 +1,102 @@
+//! Executes pipelined statements, which a client sends without waiting for earlier responses. The code calls them a
+//! series.
+//!
+//! They may be in flight together, provided that the result equals sequential execution even after a crash: each is
+//! decided after its predecessor, and none is stored without it.
+//!
+//! - Consecutive statements for one shard are submitted immediately. They are decided in order, even if one waits for a
+//!   reservation, and a shard's log has no gaps.
+//! - A statement for another shard is submitted once all earlier ones have reached the log writer. A single node has
+//!   one writer for all shards, so a crash preserves a prefix. Each change of shard costs one hop between leader tasks,
+//!   and the whole series can share one sync.
+//!
+//! A concurrent reader that does not wait for the latest writes may briefly see a statement before its predecessor.
+//!
+//! In a cluster, a retry after a leader change could reorder statements, so each waits for its predecessor's response.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use rotabase_engine::domain::Domain;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::position::ShardId;
+
+use crate::error::WriteError;
+use crate::leader::reply::{Reply, StatementReply};
+use crate::node::Node;
+use crate::node::execute::QueueOptions;
+use crate::request::{Outcome, Request};
+
+/// A submitted statement's shard and pending reply.
+type Waiting<D> = (ShardId, Reply<StatementReply<D>>);
+
+/// A statement's requests and metadata.
+type Statement<D> = (Vec<Request<D>>, Metadata);
+
+impl<D: Domain> Node<D> {
+    /// Returns whether pipelined statements can be in flight together on this node.
+    pub fn supports_pipelining(&self) -> bool {
+        let shards = &self.inner.shards;
+        !shards.is_empty() && shards.iter().all(|shard| shard.group.raft().is_none())
+    }
+
+    /// Executes statements as if by sequential calls of [`Node::execute`], and returns their results in order. Each
+    /// statement's requests must be for one aggregate.
+    pub async fn execute_pipelined(
+        &self,
+        series: Vec<Statement<D>>,
+        deadline: Duration,
+    ) -> Vec<Result<Outcome, WriteError<D>>> {
+        let mut answers = Vec::with_capacity(series.len());
+        let mut series = series.into_iter();
+        if self.supports_pipelining() {
+            self.execute_together(&mut series, deadline, &mut answers).await;
+        }
+        for (requests, metadata) in series {
+            answers.push(self.execute(requests, metadata, deadline).await);
+        }
+        answers
+    }
+
+    /// Executes statements concurrently. Leaves the remainder in `series` if one does not reach the log writer in time.
+    async fn execute_together(
+        &self,
+        series: &mut std::vec::IntoIter<Statement<D>>,
+        deadline: Duration,
+        answers: &mut Vec<Result<Outcome, WriteError<D>>>,
+    ) {
+        let until = tokio::time::Instant::now() + deadline;
+        let shard_of = |(requests, _): &Statement<D>| Some(self.shard_of(&requests.first()?.id));
+        let shards: Vec<ShardId> = series.as_slice().iter().map_while(shard_of).collect();
+        let last_hop = shards.windows(2).rposition(|two| two[0] != two[1]);
+        let id = self.next_write();
+        let mut waiting: Vec<Waiting<D>> = Vec::with_capacity(shards.len());
+        // The number of statements known to have reached the log writer.
+        let mut handed_over = 0;
+        for (number, shard) in shards.into_iter().enumerate() {
+            let is_hop = waiting.last().is_some_and(|(before, _)| *before != shard);
+            if is_hop && !planted::has(Bug::SeriesOvertakes) {
+                let before = waiting[handed_over..].iter_mut().map(|(_, it)| it.handed_over());
+                if tokio::time::timeout_at(until, join_all(before)).await.is_err() {
+                    break;
+                }
+                handed_over = waiting.len();
+            }
+            let Some((requests, mut metadata)) = series.next() else { break };
+            let transaction = self.transaction_of(&mut metadata);
+            let has_followers = last_hop.is_some_and(|last| number <= last);
+            let options = QueueOptions { series: Some(id), has_followers, nowait: false };
+            waiting.push((shard, self.put(shard, (requests, metadata, transaction), options)));
+        }
+        for (shard, reply) in waiting {
+            let left = until.saturating_duration_since(tokio::time::Instant::now());
+            answers.push(match self.answered(shard, reply, left.into()).await {
+                Ok(StatementReply::Done(answer)) => answer,
+                // A request that is too large for an empty entry cannot be stored at all.
+                Ok(StatementReply::TooLong(..)) => Err(WriteError::TooLarge),
+                Err(error) => Err(error),
+            });
+        }
+    }
+}

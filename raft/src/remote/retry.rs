@@ -1,0 +1,141 @@
+//! Decides how long a statement is retried after leader changes that stored nothing of it.
+
+use std::time::Duration;
+
+use rotabase_engine::domain::Domain;
+use tokio::time::Instant;
+
+use super::{LEADER_RETRY, LEADER_WAIT_TIMEOUT};
+use crate::error::WriteError;
+use crate::node::Node;
+
+/// How long a statement is retried without progress while all shards have leaders.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The maximum number of restarts of a statement that made progress. A statement that outlasts this many leaders would
+/// outlast the next one too.
+const RESTARTS_MAX: u32 = 32;
+
+/// Restarts within this interval count as one. While a leader transfers its leadership, it still decides commands but
+/// refuses to commit them, so one transfer causes a restart every [`LEADER_RETRY`].
+const RESTART_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The retry budget of one statement. [`LEADER_WAIT_TIMEOUT`] limits only the time in which a shard has no leader.
+#[derive(Debug)]
+pub struct RetryBudget {
+    /// The last time at which all shards were seen with a leader.
+    leaders_seen: Instant,
+    /// The start of the statement, or its last counted restart.
+    restarted: Instant,
+    /// Whether the current attempt has decided any commands.
+    has_progress: bool,
+    restarts: u32,
+    is_retry: bool,
+}
+
+impl Default for RetryBudget {
+    fn default() -> Self {
+        let now = tokio::time::Instant::now();
+        Self {
+            leaders_seen: now,
+            restarted: now,
+            has_progress: false,
+            restarts: 0,
+            is_retry: false,
+        }
+    }
+}
+
+impl RetryBudget {
+    /// Records that the current attempt has decided some of its commands.
+    pub fn record_progress(&mut self) {
+        self.has_progress = true;
+    }
+
+    /// Whether a leader change explains the error, so that a retry is safe and may succeed.
+    pub fn explain<D: Domain>(&self, error: &WriteError<D>) -> bool {
+        error.is_retryable(self.is_retry)
+    }
+
+    /// Pauses before a retry. Returns `false` at once if the budget is spent.
+    pub async fn wait<D: Domain>(&mut self, node: &Node<D>) -> bool {
+        self.wait_until(node, tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT).await
+    }
+
+    /// Like [`Self::wait`], but also returns `false` once `deadline` has passed.
+    pub(crate) async fn wait_until<D: Domain>(
+        &mut self,
+        node: &Node<D>,
+        deadline: Instant,
+    ) -> bool {
+        let has_leaders = node.leaderless().next().is_none();
+        if !self.allow(has_leaders, deadline) {
+            return false;
+        }
+        tokio::time::sleep(LEADER_RETRY).await;
+        true
+    }
+
+    /// Records a failed attempt, and returns whether another one is allowed.
+    fn allow(&mut self, has_leaders: bool, deadline: Instant) -> bool {
+        let now = tokio::time::Instant::now();
+        let has_progress = std::mem::take(&mut self.has_progress);
+        if has_progress && now >= self.restarted + RESTART_INTERVAL {
+            self.restarted = now;
+            self.restarts += 1;
+        }
+        if has_leaders || has_progress {
+            self.leaders_seen = now;
+        }
+        let until = (self.leaders_seen + LEADER_WAIT_TIMEOUT).min(self.restarted + STALL_TIMEOUT);
+        self.is_retry = self.restarts <= RESTARTS_MAX && now < until.min(deadline);
+        self.is_retry
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn far() -> Instant {
+        tokio::time::Instant::now() + Duration::from_secs(3600)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_leader_timeout_runs_only_without_leaders() {
+        let mut moves = RetryBudget::default();
+        tokio::time::sleep(2 * LEADER_WAIT_TIMEOUT).await;
+        assert!(moves.allow(true, far()), "all shards have leaders");
+        tokio::time::sleep(LEADER_WAIT_TIMEOUT / 2).await;
+        assert!(moves.allow(false, far()));
+        tokio::time::sleep(LEADER_WAIT_TIMEOUT / 2).await;
+        assert!(!moves.allow(false, far()), "a shard had no leader for too long");
+        tokio::time::sleep(STALL_TIMEOUT).await;
+        assert!(!moves.allow(true, far()), "the statement makes no progress");
+        assert!(!moves.allow(true, tokio::time::Instant::now()), "the deadline has passed");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_long_statement_restarts_a_limited_number_of_times() {
+        let mut moves = RetryBudget::default();
+        for _ in 0..RESTARTS_MAX {
+            moves.record_progress();
+            tokio::time::sleep(2 * STALL_TIMEOUT).await;
+            assert!(moves.allow(false, far()));
+        }
+        moves.record_progress();
+        tokio::time::sleep(2 * STALL_TIMEOUT).await;
+        assert!(!moves.allow(true, far()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_short_statement_outlasts_a_slow_leader_transfer() {
+        let mut moves = RetryBudget::default();
+        let transferred = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
+        while tokio::time::Instant::now() < transferred {
+            moves.record_progress();
+            assert!(moves.allow(true, far()));
+            tokio::time::sleep(LEADER_RETRY).await;
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! `rotabase promote` and `recover`: convert a surviving replica or cluster member into a standalone database.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::backup::open_existing;
+use super::error::CliError;
+use super::{DataArguments, maintain, print, runtime};
+use crate::backup::{
+    ArchiveOptions, Survivor, SurvivorKind, check_archive, convert_with_archive, inspect_directory,
+};
+use crate::env::{SystemClock, SystemRandom};
+use crate::units;
+
+#[derive(Args, Debug)]
+pub(super) struct PromoteArguments {
+    #[command(flatten)]
+    data: DataArguments,
+    /// Backup or log archive with the log entries that the replica lacks. Defaults to `log_archive`.
+    #[arg(long, value_name = "LOCATION")]
+    backup: Option<String>,
+    /// Perform the conversion. Without this flag, only report its consequences.
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct RecoverArguments {
+    #[command(flatten)]
+    data: DataArguments,
+    /// Perform the conversion. Without this flag, only report its consequences.
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Converts a read replica into a writable single-node database.
+pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
+    let data = maintain::existing(&arguments.data.data)?.to_owned();
+    let survivor = inspect_directory(&data)?;
+    match survivor.kind {
+        SurvivorKind::Replica => {}
+        SurvivorKind::Member => {
+            let message =
+                format!("\"{}\" belongs to a cluster member: use rotabase recover", data.display());
+            return Err(CliError::Directory(message));
+        }
+        SurvivorKind::Alone => return Err(already_a_database(&data)),
+    }
+    let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
+    print_data_loss(&survivor, "the upstream node")?;
+    convert(
+        &data,
+        archive.as_ref(),
+        arguments.yes,
+        "the old database and its replicas can no longer connect to it",
+    )
+}
+
+/// Converts a cluster member into a single-node database after permanent quorum loss.
+pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
+    let data = maintain::existing(&arguments.data.data)?.to_owned();
+    let survivor = inspect_directory(&data)?;
+    match survivor.kind {
+        SurvivorKind::Member => {}
+        SurvivorKind::Replica => {
+            let message =
+                format!("\"{}\" belongs to a read replica: use rotabase promote", data.display());
+            return Err(CliError::Directory(message));
+        }
+        SurvivorKind::Alone => return Err(already_a_database(&data)),
+    }
+    let archive = required_archive(&data, &survivor, None)?;
+    print_data_loss(&survivor, "other members")?;
+    convert(
+        &data,
+        archive.as_ref(),
+        arguments.yes,
+        "the other members can no longer connect to it; never start them again",
+    )
+}
+
+fn already_a_database(data: &Path) -> CliError {
+    let data = data.display();
+    CliError::Directory(format!(
+        "\"{data}\" is already a single-node database: start it with rotabase start --data {data}"
+    ))
+}
+
+/// Opens and checks the archive if the log has dropped entries. `backup` overrides the `log_archive` setting.
+fn required_archive(
+    data: &Path,
+    survivor: &Survivor,
+    backup: Option<&str>,
+) -> Result<Option<ArchiveOptions>, CliError> {
+    if !survivor.has_archived {
+        return Ok(None);
+    }
+    let archive = match backup {
+        Some(name) => Some(ArchiveOptions { place: open_existing(name)?, keep: Duration::MAX }),
+        None => maintain::archive_of(data)?,
+    };
+    check_archive(data, archive.as_ref())?;
+    Ok(archive)
+}
+
+/// Prints how current the surviving data is, and which acknowledged writes may be lost.
+fn print_data_loss(survivor: &Survivor, others: &str) -> Result<(), CliError> {
+    let newest = survivor.newest.map_or_else(|| "none".to_owned(), units::show);
+    match &survivor.complete {
+        Some(complete) => {
+            let at = units::show(complete.at);
+            print(&format!("data is complete up to {at}; newest event: {newest}"))?;
+            print(&format!("writes that {others} acknowledged after {at} may be missing"))
+        }
+        None => print(&format!(
+            "newest event: {newest}; writes that {others} acknowledged may be missing"
+        )),
+    }
+}
+
+fn convert(
+    data: &Path,
+    archive: Option<&ArchiveOptions>,
+    yes: bool,
+    consequence: &str,
+) -> Result<(), CliError> {
+    if !yes {
+        print(&format!(
+            "nothing was changed. With --yes, \"{}\" becomes a single-node database; {consequence}",
+            data.display()
+        ))?;
+        return Err(CliError::Directory("add --yes to continue".to_owned()));
+    }
+    let random = SystemRandom::new();
+    runtime::new()?.block_on(convert_with_archive(
+        data,
+        archive,
+        Arc::new(SystemClock),
+        &random,
+    ))?;
+    print(&format!("\"{}\" is now a single-node database; {consequence}", data.display()))?;
+    print(&format!("start it with: rotabase start --data {}", data.display()))
+}
