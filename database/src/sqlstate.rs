@@ -1,8 +1,6 @@
 //! Converts write failures and domain refusals into client errors with SQLSTATE, message, detail and hint.
 //! `docs/reference/errors.md` documents them.
 
-use std::fmt::Write as _;
-
 use rotabase_engine::schedule::{AggregateId, Leg, Refusal, Registration, RotationId, Schedule};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::Settings;
@@ -185,9 +183,12 @@ pub(crate) fn ambiguous_rotation_name(name: &str) -> SqlError {
 
 /// Returns the exclusion violation for two overlapping legs of a rotation, with both legs in its detail.
 fn overlap(added: &Leg, existing: &Leg) -> SqlError {
-    let flight = |leg: &Leg| AggregateId::Flight(leg.designator.flight).to_string();
-    let message =
-        format!("leg {} overlaps leg {} in its rotation", flight(added), flight(existing));
+    let (label, other) = (added.label(), existing.label());
+    let message = if label == other {
+        format!("leg {label} overlaps a duplicate of itself in its rotation")
+    } else {
+        format!("leg {label} overlaps leg {other} in its rotation")
+    };
     let detail = format!("Leg {} and leg {} overlap in time.", describe(added), describe(existing));
     let error = SqlError::new(SqlState::EXCLUSION_VIOLATION, message)
         .with_detail(detail)
@@ -195,18 +196,10 @@ fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     with_names(error, "legs", "legs_rotation_id_block_time_excl")
 }
 
-/// Formats a leg as `LH400 FRA-JFK of 2026-03-29 (2026-03-29 08:25Z to 2026-03-29 17:05Z, id …)`.
+/// Formats a leg as `LH400/29MAR26 FRA-JFK (2026-03-29 08:25:00Z to 2026-03-29 17:05:00Z, id …)`.
 pub(crate) fn describe(leg: &Leg) -> String {
-    let mut text = format!(
-        "{} {}-{} of {} (",
-        AggregateId::Flight(leg.designator.flight),
-        leg.designator.departure_airport,
-        leg.arrival_airport,
-        date(leg.designator.day_of_origin.0),
-    );
     let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
-    let _ = write!(text, "{departure} to {arrival}, id {})", leg.id);
-    text
+    format!("{} ({departure} to {arrival}, id {})", leg.label(), leg.id)
 }
 
 /// Formats days since 2000-01-01 as a date such as `2026-03-29`.

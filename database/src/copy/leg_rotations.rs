@@ -319,19 +319,18 @@ fn send(
 /// Returns the two commands that move a record's leg into its rotation, or `None` if the leg is already there.
 fn assign(waiting: &PendingRecord, legs: DesignatorLegs) -> Result<Option<[Request<Schedule>; 2]>> {
     let PendingRecord { designator, rotation, .. } = waiting;
-    let day = || sqlstate::date(designator.day_of_origin.0);
     let row = match legs {
         DesignatorLegs::None => {
             return Err(SqlError::new(
                 SqlState::FOREIGN_KEY_VIOLATION,
-                format!("leg {designator} of {} does not exist", day()),
+                format!("leg {} does not exist", designator.label()),
             )
             .with_hint("Import the schedule's SSIM file first."));
         }
         DesignatorLegs::One(row) => row,
         DesignatorLegs::Many(legs) => {
             let message =
-                format!("flight designator {designator} of {} is shared by {legs} legs", day());
+                format!("flight designator {} is shared by {legs} legs", designator.label());
             return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
                 .with_hint("Assign these legs by their ids, with UPDATE legs SET rotation_id = ... WHERE id = ...."));
         }

@@ -50,14 +50,14 @@ pub(super) async fn delay_leg(
         let pushed: Vec<(&Leg, &Leg)> = legs.collect();
         let direction = if asked.by < 0 { "earlier" } else { "later" };
         let by = moved_by(asked.by);
-        let mut message = format!("{} departs {by} {direction}", name(leg));
+        let mut message = format!("leg {} departs {by} {direction}", leg.label());
         if asked.by > 0 {
             let legs = counted(pushed.len(), "leg");
             message = format!("{message}; delay propagated to {legs}");
         }
         let lines = pushed.iter().map(|(before, after)| {
             let by = after.block.departure().0 - before.block.departure().0;
-            format!("{} by {}", name(before), moved_by(by))
+            format!("leg {} by {}", before.label(), moved_by(by))
         });
         add_notice(output, message, &first_lines(pushed.len(), lines));
         Ok(())
@@ -85,13 +85,6 @@ fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Resu
 
 /// The SQLSTATE for an unknown leg.
 const NO_DATA_FOUND: SqlState = SqlState("P0002");
-
-/// Describes a leg for messages, as in `leg LH400 FRA-JFK of 2026-03-29`.
-fn name(leg: &Leg) -> String {
-    let flight = AggregateId::Flight(leg.designator.flight);
-    let (from, to) = (leg.designator.departure_airport, leg.arrival_airport);
-    format!("leg {flight} {from}-{to} of {}", sqlstate::date(leg.designator.day_of_origin.0))
-}
 
 /// Formats the absolute value of a time shift as an interval.
 fn moved_by(microseconds: i64) -> String {

@@ -396,10 +396,7 @@ fn describe(found: Conflict, newest: &Snapshot) -> SqlError {
             return conflict().with_detail(detail);
         }
         Conflict::Leg(leg) => match newest.leg(leg) {
-            Ok(Some(row)) => {
-                let designator = row.leg.designator;
-                format!("Leg {designator} of {} ({leg}) has", designator.day_of_origin)
-            }
+            Ok(Some(row)) => format!("Leg {} ({leg}) has", row.leg.label()),
             Ok(None) | Err(_) => format!("Leg {leg} has"),
         },
         Conflict::Aggregate(AggregateId::Airport(code)) => format!("Airport {code} has"),

@@ -30,7 +30,7 @@ pub struct FlightDesignator {
     pub day_of_origin: DayOfOrigin,
 }
 
-/// Formats the designator without its day, as in `LH400 FRA`. Callers add the day where they need it.
+/// Formats the designator without its day, as in `LH400 FRA`. Messages use [`FlightDesignator::label`].
 impl fmt::Display for FlightDesignator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", AggregateId::Flight(self.flight), self.departure_airport)

@@ -17,6 +17,7 @@ mod filing;
 mod flight;
 mod json;
 mod leg;
+mod leg_label;
 mod refusal;
 mod rotation;
 mod value;
@@ -32,6 +33,7 @@ pub use filing::{FiledLegs, Filing};
 pub use flight::Flight;
 pub use json::payload_json;
 pub use leg::{FlightDesignator, Leg, OnwardFlight};
+pub use leg_label::LegLabel;
 pub use refusal::Refusal;
 pub use rotation::Rotation;
 pub use value::{

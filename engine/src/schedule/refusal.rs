@@ -14,7 +14,7 @@ pub enum Refusal {
     #[error("{} {} does not exist", .0.type_name(), .0)]
     Missing(AggregateId),
     /// The leg would overlap another of its rotation.
-    #[error("leg {} overlaps leg {}", .added.designator, .existing.designator)]
+    #[error("leg {} overlaps leg {}", .added.label(), .existing.label())]
     LegsOverlap {
         /// The leg that was to be added or rescheduled.
         added: Box<Leg>,

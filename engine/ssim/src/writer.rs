@@ -29,7 +29,7 @@ const BLOCK_RECORDS: u64 = 5;
 
 /// The error for a leg that SSIM cannot represent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("could not write leg {} of {} as SSIM: {reason}", .leg.designator, .leg.designator.day_of_origin)]
+#[error("could not write leg {} as SSIM: {reason}", .leg.label())]
 pub struct SsimExportError {
     /// The leg that was omitted.
     pub leg: Box<Leg>,

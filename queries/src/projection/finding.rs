@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use rotabase_engine::schedule::{
-    FlightDesignator, LegId, MinimumGroundTime, Registration, RotationId,
+    FlightDesignator, LegId, LegLabel, MinimumGroundTime, Registration, RotationId,
 };
 use serde_json::Value;
 
@@ -49,8 +49,8 @@ pub(crate) struct SharedDesignator {
 
 /// The schedule lookups needed to render a violation as a row.
 pub(crate) trait FindingContext {
-    /// Returns the designator and the rotation of a leg that the violation refers to.
-    fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)>;
+    /// Returns the label and the rotation of a leg that the violation refers to.
+    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)>;
 
     /// Returns the lowest registration among the airplanes assigned to a rotation.
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>>;
@@ -60,9 +60,9 @@ pub(crate) trait FindingContext {
 }
 
 impl FindingContext for Snapshot {
-    fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)> {
+    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)> {
         let row = self.leg(leg)?.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
-        Ok((row.leg.designator, row.rotation()))
+        Ok((row.leg.label(), row.rotation()))
     }
 
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
@@ -205,15 +205,15 @@ impl Finding {
         Ok(match self {
             Self::Continuity(violation) => {
                 let (leg, next) =
-                    (named(context, violation.leg)?, named(context, violation.next_leg)?);
+                    (label(context, violation.leg)?, label(context, violation.next_leg)?);
                 let ContinuityViolation { arrival_airport, next_departure_airport, .. } = violation;
                 format!(
-                    "{leg} arrives at {arrival_airport}, but the next, {next}, departs from {next_departure_airport}"
+                    "leg {leg} arrives at {arrival_airport}, but the next leg, {next}, departs from {next_departure_airport}"
                 )
             }
             Self::GroundTime(violation) => {
                 let (leg, next) =
-                    (named(context, violation.leg)?, named(context, violation.next_leg)?);
+                    (label(context, violation.leg)?, label(context, violation.next_leg)?);
                 let GroundTimeViolation { airport, registration, required, required_by, .. } =
                     violation;
                 let (days, rest) = days_and_rest(violation.ground_time_microseconds);
@@ -225,24 +225,21 @@ impl Finding {
                     (RequiredBy::Airport | RequiredBy::Airplane, _) => format!("airport {airport}"),
                 };
                 format!(
-                    "between {leg} and the next, {next}, are {ground_time} on the ground at {airport}, but {by} requires {required}"
+                    "ground time at {airport} between {leg} and {next} is {ground_time}, but {by} requires {required}"
                 )
             }
             Self::Designator(violation) => {
                 let legs = shared(context, &violation.designator)?.legs;
-                format!(
-                    "{legs} legs share the flight designator {} of {}",
-                    violation.designator, violation.designator.day_of_origin
-                )
+                format!("{legs} legs share the flight designator {}", violation.designator.label())
             }
             Self::Airplane(violation) => {
                 let AirplaneViolation { rotation, registration, leg, other_leg } = violation;
-                let leg = named(context, *leg)?;
+                let leg = label(context, *leg)?;
                 match other_leg {
                     Some(other) => {
-                        let other = named(context, *other)?;
+                        let other = label(context, *other)?;
                         format!(
-                            "airplane {registration} is to fly two rotations at once: one begins with {leg}, the other with {other}"
+                            "airplane {registration} has overlapping rotations, starting with {leg} and {other}"
                         )
                     }
                     None => {
@@ -250,7 +247,7 @@ impl Finding {
                         let first =
                             first.ok_or_else(|| corrupted("a shared rotation has no airplane"))?;
                         format!(
-                            "airplane {registration} is to fly the rotation that begins with {leg}, but so is airplane {first}"
+                            "the rotation starting with {leg} is assigned to both airplane {registration} and airplane {first}"
                         )
                     }
                 }
@@ -268,8 +265,7 @@ fn shared(
         .ok_or_else(|| corrupted("a designator violation has fewer than two legs"))
 }
 
-/// Formats a leg for the `detail` column.
-fn named(context: &impl FindingContext, id: LegId) -> rows::Result<String> {
-    let (designator, _) = context.placement(id)?;
-    Ok(format!("leg {designator} of {}", designator.day_of_origin))
+/// Returns the label of a leg for the `detail` column.
+fn label(context: &impl FindingContext, id: LegId) -> rows::Result<LegLabel> {
+    Ok(context.placement(id)?.0)
 }

@@ -43,9 +43,8 @@ impl Report {
     /// log violates the primary key.
     pub fn add_duplicate_leg_ids(&mut self, snapshot: &Snapshot) -> Result<()> {
         let describe = |row: &LegRow| {
-            let designator = row.leg.designator;
             let place = row.rotation().map_or("open".to_owned(), |it| format!("rotation {it}"));
-            format!("leg {designator} of {} ({place})", designator.day_of_origin)
+            format!("leg {} ({place})", row.leg.label())
         };
         for HiddenLeg { hidden, visible } in snapshot.hidden_legs(usize::MAX)? {
             self.add(|| {

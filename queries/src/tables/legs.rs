@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{
     AggregateId, BlockTime, Command, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg,
-    LegId, RotationId, ServiceType, Suffix, UtcTime,
+    LegId, LegLabel, RotationId, ServiceType, Suffix, UtcTime,
 };
 
 use super::column::{
@@ -389,7 +389,7 @@ fn leg_of(row: &GivenRow<'_>, id: LegId) -> Result<Leg> {
     let arrival_airport = row.parse(ARRIVAL_AIRPORT)?;
     let (departure, arrival) = (time(row, DEPARTURE_TIME)?, time(row, ARRIVAL_TIME)?);
     let block = BlockTime::new(departure, arrival).ok_or_else(|| {
-        let leg = AggregateId::Flight(flight);
+        let leg = LegLabel::new(designator, arrival_airport);
         row.check("block_time", format!("leg {leg} must arrive after it departs"))
     })?;
     let service_type = match row.datum(SERVICE_TYPE) {

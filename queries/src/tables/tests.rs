@@ -245,10 +245,10 @@ fn violations_have_readable_details() {
     let told = details(&Access::Full).join("\n");
     assert_eq!(
         told,
-        r#"[Text("continuity"), Text("leg LH400 JFK of 2000-01-01 arrives at FRA, but the next, leg LH401 MUC of 2000-01-01, departs from MUC")]
-[Text("ground_time"), Text("between leg LH400 FRA of 2000-01-01 and the next, leg LH400 JFK of 2000-01-01, are 00:05:00 on the ground at JFK, but airplane D-AIZA requires 00:15:00")]
-[Text("designator"), Text("2 legs share the flight designator LH400 FRA of 2000-01-01")]
-[Text("designator"), Text("2 legs share the flight designator LH400 FRA of 2000-01-01")]"#
+        r#"[Text("continuity"), Text("leg LH400/01JAN00 JFK-FRA arrives at FRA, but the next leg, LH401/01JAN00 MUC-FRA, departs from MUC")]
+[Text("ground_time"), Text("ground time at JFK between LH400/01JAN00 FRA-JFK and LH400/01JAN00 JFK-FRA is 00:05:00, but airplane D-AIZA requires 00:15:00")]
+[Text("designator"), Text("2 legs share the flight designator LH400/01JAN00 FRA")]
+[Text("designator"), Text("2 legs share the flight designator LH400/01JAN00 FRA")]"#
     );
     assert_eq!(details(&of_rotation).len(), 3, "the open leg's violation has no rotation");
     let legs = rows(&relation, &snapshot, &Access::Full, &[1, 2, 3], 10);

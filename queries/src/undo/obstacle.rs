@@ -64,9 +64,9 @@ impl fmt::Display for Changed {
     }
 }
 
-/// Formats a leg for messages, for example `leg LH400 FRA of 2026-03-29`.
+/// Formats a leg for messages, for example `leg LH400/29MAR26 FRA-JFK`.
 pub(super) fn leg(leg: &Leg) -> String {
-    format!("leg {} of {}", leg.designator, leg.designator.day_of_origin)
+    format!("leg {}", leg.label())
 }
 
 /// Formats a rotation for messages, by name if it has one.

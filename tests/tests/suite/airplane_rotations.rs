@@ -200,8 +200,7 @@ async fn conflicting_assignments_are_violations_not_errors() {
         "SELECT detail FROM schedule_violations WHERE kind = 'airplane' ORDER BY 1 LIMIT 1";
     assert_eq!(
         talk.one(detail).await,
-        "airplane D-AIZA is to fly two rotations at once: one begins with leg LH100 FRA of 2026-11-02, \
-         the other with leg LH400 HAM of 2026-11-02"
+        "airplane D-AIZA has overlapping rotations, starting with LH100/02NOV26 FRA-JFK and LH400/02NOV26 HAM-HAM"
     );
     // Each additional airplane of a rotation is one violation.
     talk.run("DELETE FROM airplane_rotations WHERE rotation <> 'R1'").await;

@@ -222,7 +222,7 @@ async fn changes_to_different_legs_of_a_rotation_do_not_conflict() {
     other.run_all(&["BEGIN", &retime(1, 1), "COMMIT"]).await;
     let error = one.refused("COMMIT", "40001").await;
     let detail = error.detail().unwrap_or_default();
-    assert!(detail.starts_with("Leg LH1 FRA of 2026-03-01 ("), "{detail}");
+    assert!(detail.starts_with("Leg LH1/01MAR26 FRA-MUC ("), "{detail}");
     // A condition on `version` conflicts with any change to the rotation.
     let version = one.one("SELECT version FROM legs WHERE flight_number = 3").await;
     one.run_all(&["BEGIN", &format!("{} AND version = {version}", retime(3, 1))]).await;

@@ -79,8 +79,8 @@ async fn delay_propagates_only_as_ground_times_require() {
         assert_eq!(delays(&talk).await, [0; 5], "{by}");
     }
     let told = server.psql(&format!("CALL delay_leg('{}', '100 minutes');", id(1))).err;
-    let expected = "NOTICE:  leg LH1 FRA-MUC of 2026-11-02 departs 01:40:00 later; delay propagated to 3 legs\n\
-        DETAIL:  leg LH2 MUC-FRA of 2026-11-02 by 01:05:00\n";
+    let expected = "NOTICE:  leg LH1/02NOV26 FRA-MUC departs 01:40:00 later; delay propagated to 3 legs\n\
+        DETAIL:  leg LH2/02NOV26 MUC-FRA by 01:05:00\n";
     assert!(told.contains(expected), "{told}");
     let change = "SELECT count(*), count(DISTINCT transaction_id) FROM leg_history WHERE event_type = 'LegRescheduled'";
     assert_eq!(talk.rows(change).await, ["4|1"], "it is one change");
@@ -95,7 +95,7 @@ async fn planning_procedures_enforce_rules_and_privileges() {
     let (_server, talk) = flown().await;
     let overlap =
         talk.refused(&format!("CALL delay_leg('{}', '-90 minutes')", id(2)), "23P01").await;
-    assert!(overlap.detail().is_some_and(|it| it.contains("LH1 FRA-MUC")), "{overlap:?}");
+    assert!(overlap.detail().is_some_and(|it| it.contains("LH1/02NOV26 FRA-MUC")), "{overlap:?}");
     let unknown = talk.refused(&format!("CALL delay_leg('{}', '1 hour')", id(99)), "P0002").await;
     assert_eq!(unknown.message(), format!("leg {} does not exist", id(99)));
     talk.refused("CALL delay_leg(NULL, '1 hour')", "22004").await;

@@ -117,7 +117,7 @@ async fn undo_conflicts_only_on_changed_fields() {
     .await;
     let error = one.refused(&undo(&[&id]), "55000").await;
     let detail = error.detail().unwrap();
-    assert!(detail.contains("departure_time of leg LH1 FRA of 2026-03-01"), "{detail}");
+    assert!(detail.contains("departure_time of leg LH1/01MAR26 FRA-MUC"), "{detail}");
     assert!(detail.contains("by rotabase at 20"), "{detail}");
     assert!(error.hint().unwrap().contains(&theirs), "{error:?}");
     assert_eq!(one.rows(legs).await[0], "1|2026-03-01 08:30:00|32N", "nothing has happened");
@@ -138,10 +138,7 @@ async fn undo_error_names_the_obstacle() {
     .await;
     other.run(&leg(Some(R1), 9, 8, "FRA", "MUC")).await;
     let error = one.refused(&undo(&[&moved]), "55000").await;
-    assert!(
-        error.detail().unwrap().contains("would overlap leg LH9 FRA of 2026-03-01"),
-        "{error:?}"
-    );
+    assert!(error.detail().unwrap().contains("would overlap leg LH9/01MAR26 FRA-MUC"), "{error:?}");
     let made = change(
         &one,
         "INSERT INTO rotations (id, name) VALUES ('00000000-0000-4000-8000-000000000003', 'R3')",
@@ -157,7 +154,7 @@ async fn undo_error_names_the_obstacle() {
     other.run("DELETE FROM legs WHERE flight_number = 1").await;
     let error = one.refused(&undo(&[&left]), "55000").await;
     assert!(
-        error.detail().unwrap().contains("The leg LH1 FRA of 2026-03-01 was deleted later"),
+        error.detail().unwrap().contains("The leg LH1/01MAR26 FRA-MUC was deleted later"),
         "{error:?}"
     );
 }

@@ -198,7 +198,7 @@ async fn verdict_setting_sends_a_notice_per_change() {
         ],
         "{told}"
     );
-    assert!(told.contains("DETAIL:  appeared: between leg RB144"), "{told}");
+    assert!(told.contains("DETAIL:  appeared: ground time at DEL between RB144/"), "{told}");
 }
 
 #[tokio::test]

@@ -183,7 +183,7 @@ fn unrepresentable_legs_are_rejected() {
     long.block = times(&good, 25 * 3_600_000_000);
     assert_eq!(
         write(&[long]).unwrap_err().to_string(),
-        "could not write leg LH400 FRA of 2026-10-31 as SSIM: its block time exceeds 24 hours"
+        "could not write leg LH400/31OCT26 FRA-MUC as SSIM: its block time exceeds 24 hours"
     );
     assert!(refused(|it| it.departure_utc_offset_minutes = 900).contains("offset"));
     assert!(

@@ -1,6 +1,6 @@
 //! The violations that a change introduced and ended, and their rows.
 
-use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationId};
+use rotabase_engine::schedule::{FlightDesignator, LegId, LegLabel, Registration, RotationId};
 
 use super::super::finding::{Finding, FindingContext, SharedDesignator};
 use super::super::history::HistoryChange;
@@ -112,10 +112,10 @@ pub(crate) struct SideContext<'a> {
 }
 
 impl FindingContext for SideContext<'_> {
-    fn placement(&self, leg: LegId) -> rows::Result<(FlightDesignator, Option<RotationId>)> {
+    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)> {
         let state = self.ids.binary_search(&leg).ok().and_then(|at| self.states[at][self.side]);
         let state = state.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
-        Ok((state.designator, state.rotation))
+        Ok((LegLabel::new(state.designator, state.arrival_airport), state.rotation))
     }
 
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
