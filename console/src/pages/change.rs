@@ -35,8 +35,9 @@ async fn find(visit: &AuthenticatedRequest, id: &str) -> Result<ChangeRow> {
         [Vec::new()]
     };
     let change = rows.into_iter().next().map(ChangeRow::new);
-    change
-        .ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, SqlState("P0002"), "change not found"))
+    change.ok_or_else(|| {
+        HttpError::new(StatusCode::NOT_FOUND, SqlState::NO_DATA_FOUND, "change not found")
+    })
 }
 
 async fn body(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {

@@ -62,7 +62,7 @@ pub(super) async fn page(
 
 fn no_table(name: &str) -> HttpError {
     let message = format!("table \"{name}\" is not available on this page");
-    HttpError::new(StatusCode::NOT_FOUND, SqlState("42P01"), message)
+    HttpError::new(StatusCode::NOT_FOUND, SqlState::UNDEFINED_TABLE, message)
 }
 
 /// Renders the tabs of the Data page.

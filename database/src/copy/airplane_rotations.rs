@@ -218,13 +218,13 @@ fn notice(
     let mut lines = replaced.iter().take(NAMED_MAX).map(told).collect::<Result<Vec<String>>>()?;
     let mut error = match lines.as_slice() {
         [] => return Ok(None),
-        [only] => SqlError::new(SqlState("00000"), only.clone()),
+        [only] => SqlError::new(SqlState::SUCCESSFUL_COMPLETION, only.clone()),
         _ => {
             let message = format!("{} rotations replace existing rotations", replaced.len());
             if replaced.len() > lines.len() {
                 lines.push(format!("and {} more", replaced.len() - lines.len()));
             }
-            SqlError::new(SqlState("00000"), message).with_detail(lines.join("\n"))
+            SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message).with_detail(lines.join("\n"))
         }
     };
     error.hint = Some(

@@ -112,7 +112,7 @@ impl ExistingRows {
             1 => "1 existing row was skipped".to_owned(),
             kept => format!("{kept} existing rows were skipped"),
         };
-        let error = SqlError::new(SqlState("00000"), rows);
+        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, rows);
         Some(Notice { severity: Severity::Notice, error })
     }
 }

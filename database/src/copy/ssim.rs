@@ -148,7 +148,7 @@ fn warning(left_out: &SsimLeftOut) -> Option<Notice> {
         more => format!("could not write {more} legs as SSIM"),
     };
     let lines: Vec<String> = left_out.first.iter().map(ToString::to_string).collect();
-    let error = SqlError::new(SqlState("01000"), message).with_detail(lines.join("\n"));
+    let error = SqlError::new(SqlState::WARNING, message).with_detail(lines.join("\n"));
     Some(Notice { severity: Severity::Warning, error })
 }
 

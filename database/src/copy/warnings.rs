@@ -77,7 +77,7 @@ pub(crate) fn ground_times_given<'a>(
 
 fn read_as(what: &str, read: &str, rows: u64, hint: &str) -> Notice {
     let message = format!("{what} was read as {read}");
-    let mut error = SqlError::new(SqlState("01000"), message).with_hint(hint);
+    let mut error = SqlError::new(SqlState::WARNING, message).with_hint(hint);
     if rows > 1 {
         error.detail = Some(format!("This applies to {rows} values."));
     }
@@ -130,7 +130,7 @@ impl Airports {
             "{count} {airports} not registered, so no ground time is checked there: {}{more}",
             named.join(", ")
         );
-        let error = SqlError::new(SqlState("00000"), message)
+        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
             .with_hint("The view unregistered_airports lists all such airports.");
         Ok(Some(Notice { severity: Severity::Notice, error }))
     }

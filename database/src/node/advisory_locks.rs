@@ -144,7 +144,7 @@ impl AdvisoryLocks {
             }
             state.waiting.insert(pid, (lock.key, lock.shared));
             if state.is_deadlocked(pid) {
-                break Err(SqlError::new(SqlState("40P01"), "deadlock detected")
+                break Err(SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
                     .with_detail("The sessions wait for each other's advisory locks."));
             }
             if let Err(error) = cancel.check() {
@@ -152,7 +152,7 @@ impl AdvisoryLocks {
             }
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 let message = "canceling statement due to lock timeout";
-                break Err(SqlError::new(SqlState("55P03"), message));
+                break Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
             }
             self.released.wait_for(&mut state, WAIT_SLICE);
         };

@@ -39,7 +39,7 @@ pub(super) async fn delay_leg(
     let plan = move |snapshot: &Snapshot, output: &mut CommandSink| {
         let Some(delayed) = delay(snapshot, asked)? else {
             let message = format!("leg {} does not exist", asked.leg);
-            return Err(SqlError::new(NO_DATA_FOUND, message));
+            return Err(SqlError::new(SqlState::NO_DATA_FOUND, message));
         };
         if let Some(reads) = &reads {
             note_rotations(reads, &delayed, snapshot)?;
@@ -82,9 +82,6 @@ fn note_rotations(reads: &Reads, delayed: &Delayed, snapshot: &Snapshot) -> Resu
     }
     Ok(())
 }
-
-/// The SQLSTATE for an unknown leg.
-const NO_DATA_FOUND: SqlState = SqlState("P0002");
 
 /// Formats the absolute value of a time shift as an interval.
 fn moved_by(microseconds: i64) -> String {

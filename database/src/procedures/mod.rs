@@ -70,7 +70,7 @@ fn check_privileges(access: &Access, needed: &[(Privilege, &str)]) -> Result<()>
 
 /// Queues a notice with a procedure's result, and one line of detail for each of `details`.
 fn add_notice(output: &mut CommandSink, message: String, details: &[String]) {
-    let mut notice = SqlError::new(SqlState("00000"), message);
+    let mut notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
     notice.detail = (!details.is_empty()).then(|| details.join("\n"));
     output.notice(Severity::Notice, notice);
 }

@@ -18,9 +18,6 @@ use crate::session::access::Access;
 use crate::session::running;
 use crate::transaction::open::OpenTransaction;
 
-/// PL/pgSQL's `no_data_found`, used for an unknown change.
-const NO_DATA_FOUND: SqlState = SqlState("P0002");
-
 /// Undoes the given changes atomically.
 pub(super) async fn undo(
     access: &mut Access,
@@ -120,7 +117,7 @@ fn refuse_repairs(snapshot: &Snapshot, ids: &[Uuid]) -> Result<()> {
 
 /// Returns the change ids in the arguments, sorted and without duplicates.
 fn changes(arguments: &[Datum]) -> Result<Vec<Uuid>> {
-    let null = || SqlError::new(SqlState("22004"), "change id must not be null");
+    let null = || SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "change id must not be null");
     let Some(Datum::Array(ids)) = arguments.first() else { return Err(null()) };
     let id = |id: &Datum| if let Datum::Uuid(id) = id { Ok(*id) } else { Err(null()) };
     let mut ids = ids.elements.iter().map(id).collect::<Result<Vec<Uuid>>>()?;
@@ -137,7 +134,7 @@ fn refused(change: &Uuid, detail: &str) -> SqlError {
 /// Converts the obstacle to an undo into the error for the client.
 fn explain(obstacle: &Obstacle, ids: &[Uuid]) -> SqlError {
     match obstacle {
-        Obstacle::Unknown(id) => SqlError::new(NO_DATA_FOUND, format!("change {id} does not exist"))
+        Obstacle::Unknown(id) => SqlError::new(SqlState::NO_DATA_FOUND, format!("change {id} does not exist"))
             .with_hint("Change ids are listed in the relation changes, and in the column transaction_id of the history \
              functions."),
         Obstacle::Undone { change, by } => {

@@ -129,7 +129,7 @@ async fn lock_and_read(
         if let (Some(first), LockWait::Fail) = (busy.first(), locking.wait) {
             let table = locking.tables[wanted[*first].table].target.table();
             let message = format!("could not obtain lock on row in relation \"{table}\"");
-            return Err(SqlError::new(SqlState("55P03"), message));
+            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
         }
         for number in &busy {
             others[wanted[*number].table].push(wanted[*number].key.clone());
@@ -303,13 +303,13 @@ fn rows_to_lock(
 
 /// Returns error 55P03 for an expired `lock_timeout`.
 fn lock_timed_out() -> SqlError {
-    SqlError::new(SqlState("55P03"), "canceling statement due to lock timeout")
+    SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
 }
 
 /// Converts a lock error into the error for the client.
 fn refused(error: LockError<Schedule>) -> SqlError {
     match error {
-        LockError::Deadlock => SqlError::new(SqlState("40P01"), "deadlock detected")
+        LockError::Deadlock => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected")
             .with_detail("The transactions wait for each other's row locks.")
             .with_hint("The transaction might succeed if retried."),
         LockError::Full => SqlError::new(SqlState::OUT_OF_MEMORY, "out of shared memory")

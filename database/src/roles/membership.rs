@@ -60,7 +60,7 @@ impl Objects {
         }
         if self.is_member(of, member) {
             let message = format!("role \"{of}\" is a member of role \"{member}\"");
-            return Err(SqlError::new(SqlState("0LP01"), message));
+            return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
         }
         let role = self.role_mut(member)?;
         let before = role.member_of.get(of).copied();

@@ -598,7 +598,7 @@ impl SessionApi for Session {
         if lost > 0 {
             let message =
                 format!("{lost} notifications were dropped because this session's queue was full");
-            self.access.notices.warn(SqlState("01000"), &message);
+            self.access.notices.warn(SqlState::WARNING, &message);
         }
         notifications
     }

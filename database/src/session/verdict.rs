@@ -22,7 +22,7 @@ impl Session {
         let Some(change) = self.access.take_stored() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {
             let message = format!("could not determine the change's effect on violations: {error}");
-            self.access.notices.warn(SqlState("01000"), &message);
+            self.access.notices.warn(SqlState::WARNING, &message);
         }
     }
 }
@@ -52,7 +52,7 @@ async fn verdict(session: &mut Session, (change, timestamp): (Uuid, Timestamp)) 
     let of = |number: usize| if number == 1 { "violation" } else { "violations" };
     let (appeared, ended) = (verdict.appeared, verdict.ended);
     let message = format!("{appeared} {} appeared, {ended} ended", of(appeared));
-    let mut notice = SqlError::new(SqlState("00000"), message);
+    let mut notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
     if !verdict.named.is_empty() {
         let more = (appeared + ended).saturating_sub(verdict.named.len());
         let more = if more > 0 { format!("\nand {more} more") } else { String::new() };

@@ -146,7 +146,7 @@ impl ImportCounts {
                 message.push_str(&count(number, what));
             }
         }
-        let notice = SqlError::new(SqlState("00000"), message);
+        let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
         if self.released.is_empty() {
             return notice;
         }

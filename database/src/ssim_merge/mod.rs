@@ -80,7 +80,7 @@ pub(crate) fn load(
         check_whole(&summary)?;
     }
     for warning in &summary.warnings {
-        let warning = SqlError::new(SqlState("01000"), warning.to_string());
+        let warning = SqlError::new(SqlState::WARNING, warning.to_string());
         output.notice(Severity::Warning, warning);
     }
     output.leg_ids = LegIdSource::FoundFree;

@@ -65,8 +65,12 @@ fn report_redundant_memberships(access: &mut Access, grant: &GrantRole, members:
                 ),
                 _ => continue,
             };
-            let state = if severity == Severity::Notice { "00000" } else { "01000" };
-            access.notices.add(severity, SqlError::new(SqlState(state), message));
+            let state = if severity == Severity::Notice {
+                SqlState::SUCCESSFUL_COMPLETION
+            } else {
+                SqlState::WARNING
+            };
+            access.notices.add(severity, SqlError::new(state, message));
         }
     }
 }

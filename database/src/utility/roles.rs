@@ -173,7 +173,9 @@ pub(super) fn drop_roles(access: &mut Access, names: &[RoleName], if_exists: boo
         names.iter().filter(|name| !known.roles.contains_key(*name)).collect();
     for name in missing.into_iter().filter(|_| if_exists) {
         let message = format!("role \"{name}\" does not exist, skipping");
-        access.notices.add(Severity::Notice, SqlError::new(SqlState("00000"), message));
+        access
+            .notices
+            .add(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     }
     access.define(move |objects| {
         for name in &names {
@@ -195,7 +197,7 @@ fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
         return Ok(());
     }
     let message = format!("role \"{role}\" cannot be dropped because some objects depend on it");
-    Err(SqlError::new(SqlState("2BP01"), message)
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
         .with_detail(lines.join("\n"))
         .with_hint("Drop the views and create them again as another role."))
 }

@@ -280,7 +280,7 @@ fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<V
             }
             let name = target.columns()[*column];
             return Err(SqlError::new(
-                SqlState("428C9"),
+                SqlState::GENERATED_ALWAYS,
                 format!("cannot insert a non-DEFAULT value into column \"{name}\""),
             )
             .with_detail(format!("Column \"{name}\" is a generated column.")));

@@ -155,7 +155,7 @@ fn report_open_legs(access: &mut Access, changes: &StatementCommands) {
         1 => "1 leg is now open".to_owned(),
         legs => format!("{legs} legs are now open"),
     };
-    access.notices.add_all(&[SqlError::new(SqlState("00000"), message)]);
+    access.notices.add_all(&[SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)]);
 }
 
 /// Builds the commands for the rows of the statement's plan. Also returns whether the statement requires a newer

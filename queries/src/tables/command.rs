@@ -204,7 +204,7 @@ fn reject_immutable_changes(target: Target, old: &[Datum], new: &[Datum]) -> Res
         }
         let Written::Once(what) = written else {
             let message = format!("column \"{name}\" can only be updated to DEFAULT");
-            let error = SqlError::new(SqlState("428C9"), message)
+            let error = SqlError::new(SqlState::GENERATED_ALWAYS, message)
                 .with_detail(format!("Column \"{name}\" is a generated column."));
             return Err(if *name == "version" {
                 error.with_hint(

@@ -267,7 +267,7 @@ impl Encoding {
             "character with byte sequence {bytes} in encoding \"UTF8\" has no equivalent in encoding \"{}\"",
             self.name()
         );
-        SqlError::new(SqlState("22P05"), message)
+        SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, message)
     }
 }
 

@@ -225,6 +225,18 @@ fn time_and_randomness_are_passed_in() {
     }
 }
 
+/// Product code refers to an SQLSTATE by its constant. Test expectations may spell out the code.
+#[test]
+fn sqlstates_are_defined_in_one_table() {
+    const TABLE: &str = "queries/values/src/error.rs";
+    for (name, _) in MAY_USE {
+        for (path, text) in sources_of(name).iter().filter(|(path, _)| !path.ends_with(TABLE)) {
+            let has_literal = text.contains("SqlState(");
+            assert!(!has_literal, "{} must use an SqlState constant from {TABLE}", path.display());
+        }
+    }
+}
+
 #[test]
 fn files_are_short() {
     for (name, _) in MAY_USE {

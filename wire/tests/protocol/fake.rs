@@ -241,7 +241,7 @@ impl FakeSession {
             }
             "panic" => panic!("on purpose"),
             "notice" => {
-                let error = SqlError::new(SqlState("00000"), "look here");
+                let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, "look here");
                 self.notices.push(Notice { severity: Severity::Notice, error });
                 done("DO")
             }

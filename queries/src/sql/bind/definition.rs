@@ -14,9 +14,6 @@ use crate::sql::statement::{Definition, DefinitionNode, DroppedFunction, ObjectC
 use crate::sql::utility::Utility;
 use crate::types::PgType;
 
-const DUPLICATE_SCHEMA: SqlState = SqlState("42P06");
-const DEPENDENT_OBJECTS: SqlState = SqlState("2BP01");
-
 /// The extensions that count as installed. Every PostgreSQL database has them, so scripts refer to them.
 const EXTENSIONS: [&str; 1] = ["plpgsql"];
 
@@ -82,7 +79,7 @@ impl Binder<'_> {
                     let message = format!(
                         "cannot drop view {name} because it is required by the database system"
                     );
-                    return Err(SqlError::new(DEPENDENT_OBJECTS, message));
+                    return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
                 }
                 None => left.push((schema.clone(), name.clone())),
             }
@@ -111,7 +108,7 @@ impl Binder<'_> {
                     .with_detail("The prefix \"pg_\" is reserved for system schemas."))
             }
             ObjectClass::Schema if self.catalog.has_schema(own) => {
-                Ok(there(DUPLICATE_SCHEMA, "schema"))
+                Ok(there(SqlState::DUPLICATE_SCHEMA, "schema"))
             }
             ObjectClass::Extension if EXTENSIONS.contains(&own) => {
                 Ok(there(SqlState::DUPLICATE_OBJECT, "extension"))
@@ -163,14 +160,14 @@ impl Binder<'_> {
                     let message = format!(
                         "cannot drop type {ty} because it is required by the database system"
                     );
-                    return Err(SqlError::new(DEPENDENT_OBJECTS, message));
+                    return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
                 }
                 if let Some(relation) =
                     self.relation_kind((schema, own)).filter(|it| *it != "index")
                 {
                     let message =
                         format!("cannot drop type {own} because {relation} {own} requires it");
-                    return Err(SqlError::new(DEPENDENT_OBJECTS, message)
+                    return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
                         .with_hint(format!("You can drop {relation} {own} instead.")));
                 }
                 missing()
@@ -239,7 +236,7 @@ impl Binder<'_> {
             let message = format!(
                 "cannot drop function {name} because it is required by the database system"
             );
-            return Err(SqlError::new(DEPENDENT_OBJECTS, message));
+            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
         }
         let mut types = Vec::new();
         for argument in function.arguments.iter().flatten() {
@@ -269,7 +266,7 @@ fn skipped(reason: SqlError, allowed: bool, notices: &mut Vec<SqlError>) -> Resu
     }
     // As in PostgreSQL, an "already exists" notice keeps its SQLSTATE, and a "does not exist" notice has 00000.
     let is_missing = reason.message.ends_with("does not exist");
-    let state = if is_missing { SqlState("00000") } else { reason.state };
+    let state = if is_missing { SqlState::SUCCESSFUL_COMPLETION } else { reason.state };
     notices.push(SqlError::new(state, format!("{}, skipping", reason.message)));
     Ok(())
 }

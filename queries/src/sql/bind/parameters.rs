@@ -9,9 +9,6 @@ use crate::types::PgType;
 /// The highest parameter number, which is the limit of the protocol's Bind message.
 pub(crate) const PARAMETERS_MAX: usize = 65535;
 
-/// The SQLSTATE for a parameter whose uses imply different types.
-const AMBIGUOUS_PARAMETER: SqlState = SqlState("42P08");
-
 /// The parameters of a statement.
 #[derive(Debug, Default)]
 pub(crate) struct Parameters {
@@ -76,7 +73,7 @@ impl Parameters {
         let known = self.types[place];
         if known != PgType::Unknown && known != ty {
             let message = format!("inconsistent types deduced for parameter ${}", place + 1);
-            return Err(SqlError::new(AMBIGUOUS_PARAMETER, message)
+            return Err(SqlError::new(SqlState::AMBIGUOUS_PARAMETER, message)
                 .with_detail(format!("{known} versus {ty}"))
                 .at(self.places[place]));
         }
@@ -98,7 +95,9 @@ impl Parameters {
                 return Err(SqlError::new(SqlState::INDETERMINATE_DATATYPE, message()));
             }
             if self.open[place] > 0 {
-                return Err(SqlError::new(AMBIGUOUS_PARAMETER, message()).at(self.places[place]));
+                return Err(
+                    SqlError::new(SqlState::AMBIGUOUS_PARAMETER, message()).at(self.places[place])
+                );
             }
         }
         Ok(self.types)

@@ -34,7 +34,7 @@ impl Binder<'_> {
                     )));
             }
             let message = format!("truncate cascades to table \"{name}\"");
-            notices.push(SqlError::new(SqlState("00000"), message));
+            notices.push(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
             tables.push(referring);
         }
         // Delete from referencing tables first, so that no deleted row is still referenced.

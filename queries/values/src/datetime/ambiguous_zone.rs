@@ -21,5 +21,5 @@ pub fn warning(name: &str) -> Option<SqlError> {
         "The airport's UTC offsets follow daylight saving time, but AT TIME ZONE '{name}' does not."
     );
     let hint = "Use the name of a region, such as Europe/Berlin.";
-    Some(SqlError::new(SqlState("01000"), message).with_detail(detail).with_hint(hint))
+    Some(SqlError::new(SqlState::WARNING, message).with_detail(detail).with_hint(hint))
 }

@@ -112,6 +112,6 @@ pub(crate) fn check_insertable(schema: &RelationSchema, place: usize) -> Result<
     }
     let name = schema.columns[place].name;
     let message = format!("cannot insert a non-DEFAULT value into column \"{name}\"");
-    Err(SqlError::new(SqlState("428C9"), message)
+    Err(SqlError::new(SqlState::GENERATED_ALWAYS, message)
         .with_detail(format!("Column \"{name}\" is a generated column.")))
 }

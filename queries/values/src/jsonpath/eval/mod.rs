@@ -55,8 +55,8 @@ impl Items<'_> {
     }
 }
 
-fn soft(state: &'static str, message: impl Into<String>) -> Failure {
-    Failure::Soft(SqlError::new(SqlState(state), message))
+fn soft(state: SqlState, message: impl Into<String>) -> Failure {
+    Failure::Soft(SqlError::new(state, message))
 }
 
 /// The evaluation environment: the document, the variables, and the values of `@` and `last`.
@@ -175,7 +175,7 @@ impl<'a> Scope<'a> {
             return to_numeric(it).map_err(Failure::Hard);
         }
         Err(soft(
-            "22038",
+            SqlState::SINGLETON_SQL_JSON_ITEM_REQUIRED,
             format!(
                 "{side} operand of jsonpath operator {} is not a single numeric value",
                 op.text()
@@ -212,7 +212,7 @@ impl<'a> Scope<'a> {
                 let sign = if negative { '-' } else { '+' };
                 let message =
                     format!("operand of unary jsonpath operator {sign} is not a numeric value");
-                return Err(soft("2203B", message));
+                return Err(soft(SqlState::SQL_JSON_NUMBER_NOT_FOUND, message));
             };
             let value = to_numeric(it).map_err(Failure::Hard)?;
             found.items.push(Cow::Owned(number(&if negative { value.neg() } else { value })));
@@ -264,7 +264,7 @@ impl<'a> Scope<'a> {
             }
             Accessor::AnyKey if self.lenient => Ok(()),
             Accessor::AnyKey => Err(soft(
-                "2203C",
+                SqlState::SQL_JSON_OBJECT_NOT_FOUND,
                 "jsonpath wildcard member accessor can only be applied to an object",
             )),
             Accessor::AnyElement if item.is_array() => {
@@ -274,7 +274,7 @@ impl<'a> Scope<'a> {
             Accessor::AnyElement if !self.strict => next(item, found),
             Accessor::AnyElement if self.lenient => Ok(()),
             Accessor::AnyElement => Err(soft(
-                "22039",
+                SqlState::SQL_JSON_ARRAY_NOT_FOUND,
                 "jsonpath wildcard array accessor can only be applied to an array",
             )),
             Accessor::Subscript(ranges) => self.subscript(ranges, rest, item, found),
@@ -303,9 +303,15 @@ impl<'a> Scope<'a> {
             return Ok(found);
         }
         Err(if item.is_object() {
-            soft("2203A", format!("JSON object does not contain key \"{key}\""))
+            soft(
+                SqlState::SQL_JSON_MEMBER_NOT_FOUND,
+                format!("JSON object does not contain key \"{key}\""),
+            )
         } else {
-            soft("2203A", "jsonpath member accessor can only be applied to an object")
+            soft(
+                SqlState::SQL_JSON_MEMBER_NOT_FOUND,
+                "jsonpath member accessor can only be applied to an object",
+            )
         })
     }
 
@@ -358,7 +364,7 @@ impl<'a> Scope<'a> {
                 return Ok(());
             }
             let message = "jsonpath array accessor can only be applied to an array";
-            return Err(soft("22039", message));
+            return Err(soft(SqlState::SQL_JSON_ARRAY_NOT_FOUND, message));
         }
         let elements = if item.is_array() { children(item) } else { vec![item] };
         let inner = Scope { length: elements.len(), ..*self };
@@ -370,7 +376,10 @@ impl<'a> Scope<'a> {
                 None => from,
             };
             if !self.lenient && (from < 0 || from > to || to >= length) {
-                return Err(soft("22033", "jsonpath array subscript is out of bounds"));
+                return Err(soft(
+                    SqlState::INVALID_SQL_JSON_SUBSCRIPT,
+                    "jsonpath array subscript is out of bounds",
+                ));
             }
             for place in from.max(0)..=to.min(length - 1) {
                 let Some(value) = usize::try_from(place).ok().and_then(|it| elements.get(it))
@@ -394,10 +403,17 @@ impl<'a> Scope<'a> {
         {
             let value = to_numeric(it).map_err(Failure::Hard)?.trunc(0);
             let index = value.to_integer(crate::PgType::Int4);
-            return index
-                .map_err(|_| soft("22033", "jsonpath array subscript is out of integer range"));
+            return index.map_err(|_| {
+                soft(
+                    SqlState::INVALID_SQL_JSON_SUBSCRIPT,
+                    "jsonpath array subscript is out of integer range",
+                )
+            });
         }
-        Err(soft("22033", "jsonpath array subscript is not a single numeric value"))
+        Err(soft(
+            SqlState::INVALID_SQL_JSON_SUBSCRIPT,
+            "jsonpath array subscript is not a single numeric value",
+        ))
     }
 
     fn method(
@@ -417,7 +433,7 @@ impl<'a> Scope<'a> {
                 _ => {
                     let message =
                         format!("jsonpath item method .{name}() can only be applied to an array");
-                    return Err(soft("22039", message));
+                    return Err(soft(SqlState::SQL_JSON_ARRAY_NOT_FOUND, message));
                 }
             },
             Method::Double => double(&item)?,
@@ -426,7 +442,7 @@ impl<'a> Scope<'a> {
                     let message = format!(
                         "jsonpath item method .{name}() can only be applied to a numeric value"
                     );
-                    return Err(soft("22036", message));
+                    return Err(soft(SqlState::NON_NUMERIC_SQL_JSON_ITEM, message));
                 };
                 let value = to_numeric(it).map_err(Failure::Hard)?;
                 number(&match method {
@@ -445,7 +461,7 @@ impl<'a> Scope<'a> {
     fn key_values(&self, rest: &[Accessor], item: &Item<'a>, found: &mut Items<'a>) -> Outcome<()> {
         let Jsonb::Object(fields) = &**item else {
             let message = "jsonpath item method .keyvalue() can only be applied to an object";
-            return Err(soft("2203C", message));
+            return Err(soft(SqlState::SQL_JSON_OBJECT_NOT_FOUND, message));
         };
         let mut count = 0;
         let id = number_of_object(self.root, item, &mut count).unwrap_or(0);
@@ -524,7 +540,7 @@ fn number_of_object(root: &Jsonb, object: &Jsonb, count: &mut usize) -> Option<u
 }
 
 fn double(item: &Jsonb) -> Outcome<Jsonb> {
-    let invalid = |message: &str| Err(soft("22036", message));
+    let invalid = |message: &str| Err(soft(SqlState::NON_NUMERIC_SQL_JSON_ITEM, message));
     let value = match item {
         Jsonb::Number(it) => match to_numeric(it).map_err(Failure::Hard)?.to_float8() {
             Ok(value) => value,
