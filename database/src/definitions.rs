@@ -166,16 +166,19 @@ mod tests {
                 objects.roles.remove("old");
                 create("new")(objects)
             });
-            prepared.expect("written down");
-            store.change(create("beside")).expect("it has nothing to do with it");
+            prepared.expect("the change is prepared");
+            store.change(create("beside")).expect("an unrelated change succeeds");
             assert!(has(&store, "old") && !has(&store, "new"));
-            let store = ObjectStore::open(directory.path()).expect("written before");
-            let [pending] = &store.current().pending[..] else { panic!("one is left") };
+            let store =
+                ObjectStore::open(directory.path()).expect("the change was prepared earlier");
+            let [pending] = &store.current().pending[..] else {
+                panic!("one pending change remains")
+            };
             store.conclude(pending, is_stored).expect("written");
             let found = ["old", "new", "beside"].map(|name| has(&store, name));
             assert_eq!(found, [!is_stored, is_stored, true]);
             assert!(store.current().pending.is_empty());
-            store.conclude(pending, true).expect("it has ended already");
+            store.conclude(pending, true).expect("concluding twice succeeds");
             assert_eq!(has(&store, "new"), is_stored);
         }
     }
@@ -184,10 +187,13 @@ mod tests {
     fn changes_that_conflict_with_a_pending_change_are_rejected() {
         let directory = tempfile::tempdir().expect("a directory");
         let store = ObjectStore::open(directory.path()).expect("new");
-        let pending = store.prepare(&storing(), create("new")).expect("written down");
-        assert_eq!(store.change(create("new")).expect_err("a clash").state.0, "40001");
-        assert_eq!(store.prepare(&storing(), create("new")).expect_err("a clash").state.0, "40001");
+        let pending = store.prepare(&storing(), create("new")).expect("the change is prepared");
+        assert_eq!(store.change(create("new")).expect_err("the changes conflict").state.0, "40001");
+        assert_eq!(
+            store.prepare(&storing(), create("new")).expect_err("the changes conflict").state.0,
+            "40001"
+        );
         store.conclude(&pending, false).expect("written");
-        store.change(create("new")).expect("nobody else is at it");
+        store.change(create("new")).expect("no pending change conflicts");
     }
 }

@@ -129,7 +129,7 @@ fn large_values_respect_the_batch_size_limit() {
     let literal = format!("VALUES {}", vec!["(repeat('a', 1000000))"; 60].join(", "));
     let plan = direct(&optimised(&catalog, &literal)).unwrap();
     let (done, _) = plan.run(common::context(), &mut Batch::of_width(1)).unwrap();
-    assert!(!done, "a cursor gives them bit by bit");
+    assert!(!done, "a cursor returns the rows in batches");
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn key_lookups_and_short_ranges_use_the_direct_path() {
     let long = direct(&optimised(&catalog, "SELECT t FROM numbers WHERE n > 17")).unwrap();
     assert!(
         !long.run(context.clone(), &mut batch).unwrap().0,
-        "more than {DIRECT_ROWS_MAX} rows are for a cursor"
+        "more than {DIRECT_ROWS_MAX} rows need a cursor"
     );
     assert_eq!(batch.rows, 0);
     let short = direct(&optimised(&catalog, "SELECT t FROM numbers WHERE n > 17 LIMIT 5")).unwrap();

@@ -154,7 +154,7 @@ fn functions_do_not_panic_on_boundary_values() {
         }
     }
     assert!(panicked.is_empty(), "{}", panicked.join("\n"));
-    assert!(answers > 20_000, "only {answers} calls gave an answer");
+    assert!(answers > 20_000, "only {answers} calls returned a result");
 }
 
 /// A small argument that would produce a huge value is rejected before the value is allocated.

@@ -211,7 +211,7 @@ mod tests {
         let file = file();
         let said = |length: usize| {
             let mut records = BinaryRecords::default();
-            records.feed(&file[..length], &mut |_| Ok(())).expect("so far");
+            records.feed(&file[..length], &mut |_| Ok(())).expect("the input is valid up to here");
             records.finish().err().map(|error| error.message)
         };
         let whole = file.len() - 2;

@@ -55,7 +55,7 @@ mod tests {
     async fn irreversible_changes_are_reported_before_opening() {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path();
-        assert!(changes(data, true).is_empty(), "there is nothing yet");
+        assert!(changes(data, true).is_empty(), "the store is empty");
         Database::open(data).await.unwrap().close().await;
         assert!(changes(data, false).is_empty());
         assert!(changes(data, true)[0].contains("first node of a cluster"));

@@ -87,7 +87,7 @@ mod tests {
             was_asked = true;
             answer
         };
-        let all = acknowledged.all(barrier).now_or_never().expect("nothing to wait for");
+        let all = acknowledged.all(barrier).now_or_never().expect("the lock is free");
         (was_asked, all)
     }
 

@@ -309,7 +309,7 @@ mod tests {
             session.listen(&number.to_string()).expect("room");
         }
         session.commit();
-        session.listen("7").expect("it listens there");
+        session.listen("7").expect("the session listens on the channel");
         assert_eq!(
             session.listen("more").expect_err("none").state,
             SqlState::PROGRAM_LIMIT_EXCEEDED

@@ -306,7 +306,7 @@ fn multiple_statements_keep_their_text_and_error_positions() {
 }
 
 fn called(sql: &str) -> (&'static str, Vec<String>) {
-    let Bound::Call(call) = bound(sql) else { panic!("{sql} is no CALL") };
+    let Bound::Call(call) = bound(sql) else { panic!("{sql} is not a CALL") };
     let shown = |value: &Expr| match value {
         Expr::Literal(value, ty) => format!("{value:?} {ty}"),
         Expr::Array { elements, ty } => format!("{} {ty}", elements.len()),

@@ -7,9 +7,10 @@ use super::database::Database;
 
 /// Runs the statements of a file; returns those that fail, with their errors.
 fn failures(file: &str) -> Vec<String> {
-    let path = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("tests/catalog/corpus")
-        .join(file);
+    let path =
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
+            .join("tests/catalog/corpus")
+            .join(file);
     let text = std::fs::read_to_string(path).expect("a file of the corpus");
     let database = Database::new();
     let mut failures = Vec::new();

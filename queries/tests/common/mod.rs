@@ -214,7 +214,9 @@ pub(crate) fn context() -> ExecContext {
 
 /// Returns the path of a directory under `tests`.
 pub(crate) fn directory(name: &str) -> PathBuf {
-    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).join("tests").join(name)
+    Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
+        .join("tests")
+        .join(name)
 }
 
 /// Builds a catalog of the sample schedule tables, with the rows from `tests/data`.
@@ -366,7 +368,7 @@ pub(crate) fn record(conninfo: &str, query: &str) -> String {
         ])
         .env("PGTZ", "UTC")
         .output()
-        .expect("psql is there");
+        .expect("psql is installed");
     let errors = String::from_utf8(output.stderr).unwrap();
     match errors.strip_prefix("ERROR:  ") {
         Some(state) => format!("ERROR {}\n", state.trim()),

@@ -74,12 +74,12 @@ mod tests {
     fn memory_is_limited_per_transaction_and_per_node() {
         let all = BlockMemory::default();
         let mut first = MemoryCharge::new(all.clone());
-        first.set(TRANSACTION_BYTES_MAX).expect("as much as it may");
+        first.set(TRANSACTION_BYTES_MAX).expect("the budget allows this amount");
         assert_eq!(
             first.set(TRANSACTION_BYTES_MAX + 1).unwrap_err().state,
             SqlState::OUT_OF_MEMORY
         );
-        first.set(TRANSACTION_BYTES_MAX).expect("as much as it may");
+        first.set(TRANSACTION_BYTES_MAX).expect("the budget allows this amount");
         let mut second = MemoryCharge::new(all.clone());
         second.set(TRANSACTION_BYTES_MAX).expect("both together");
         let mut third = MemoryCharge::new(all.clone());

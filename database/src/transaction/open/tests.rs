@@ -89,7 +89,11 @@ fn rollback_lowers_read_versions_to_the_base_version() {
     let mut txn = txn();
     txn.savepoint("s".to_owned(), before()).expect("a savepoint");
     txn.decide(&[register("FRA")]).expect("new");
-    txn.reads().expect("it notes").note([(airport("FRA"), Version(1), Part::Itself)]);
+    txn.reads().expect("the transaction tracks reads").note([(
+        airport("FRA"),
+        Version(1),
+        Part::Itself,
+    )]);
     txn.roll_back_to("s").expect("there");
     txn.decide(&[register("MUC")]).expect("new");
     let finished = txn.finish().expect("an event");

@@ -44,7 +44,7 @@ fn assert_same_after(change: impl FnOnce(&mut Good), warnings: &[&str]) {
 fn fault(change: impl FnOnce(&mut Good)) -> String {
     let mut good = Good::new();
     change(&mut good);
-    let error = &good.load().expect_err("it could be read in two ways").errors[0];
+    let error = &good.load().expect_err("the record is ambiguous").errors[0];
     format!("{}/{} {}", error.record, error.byte, error.code)
 }
 

@@ -7,9 +7,10 @@ use rotabase_ssim::{SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummar
 
 /// Reads a sample file of the repository.
 pub(crate) fn example(name: &str) -> Vec<u8> {
-    let path = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../../tests/data/ssim")
-        .join(name);
+    let path =
+        PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
+            .join("../../tests/data/ssim")
+            .join(name);
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
@@ -25,9 +26,10 @@ pub(crate) fn sample(name: &str) -> Option<Vec<u8>> {
 
 /// Returns a path in the `shared` directory beside the repository, if it exists.
 pub(crate) fn shared(path: &str) -> Option<PathBuf> {
-    let path = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it"))
-        .join("../../../shared")
-        .join(path);
+    let path =
+        PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
+            .join("../../../shared")
+            .join(path);
     path.exists().then_some(path)
 }
 

@@ -114,7 +114,7 @@ mod tests {
     fn within(value: &str, lower: &Bound, upper: &Bound) -> bool {
         let text = |bound: &Datum| match bound {
             Datum::Text(text) => text.to_string(),
-            other => panic!("{other:?} is no text"),
+            other => panic!("{other:?} is not text"),
         };
         let above = match lower {
             Bound::Open => true,
