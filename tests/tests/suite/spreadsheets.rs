@@ -99,7 +99,7 @@ fn header_is_recognised_in_all_common_forms() {
         let misspelt = format!("{}\n{row}", heading.replacen(first, "foo_bar", 1));
         let copy = format!("{target} FROM STDIN (FORMAT csv, HEADER)");
         let (_, err) = copied(&server, &copy, &misspelt, question);
-        assert!(err.contains("heading \"foo_bar\" matches no column"), "{err}");
+        assert!(err.contains("header field \"foo_bar\" matches no column"), "{err}");
         if target != "rotations" {
             let listed = format!("{target} ({heading}) FROM STDIN (FORMAT csv, HEADER)");
             assert_eq!(copied(&server, &listed, &misspelt, question).0, answer);
@@ -329,5 +329,5 @@ fn rotation_names_match_despite_spaces_and_case() {
     server.psql("INSERT INTO rotations (name) VALUES ('r1')").expect_success();
     assert_eq!(copied(&server, copy, &row("r1"), question).0, "R1 0, r1 1");
     let (_, err) = copied(&server, copy, &row("R 1"), question);
-    assert!(err.contains("rotation \"R 1\" may be"), "{err}");
+    assert!(err.contains("rotation name \"R 1\" is ambiguous"), "{err}");
 }
