@@ -306,8 +306,8 @@ mod tests {
     fn unknown_heading_is_an_error() {
         let options = |header| CopyOptions { header, ..csv() };
         for (line, said) in [
-            ("code,minimum", "heading \"minimum\" matches no column of \"airports\""),
-            ("a,b", "headings \"a\", \"b\" match no column of \"airports\""),
+            ("code,minimum", "header field \"minimum\" matches no column of \"airports\""),
+            ("a,b", "header fields \"a\", \"b\" match no column of \"airports\""),
             ("code,,minimum_ground_time", "header field \"\" matches no column of \"airports\""),
             (",", "the header line names no column of \"airports\""),
             ("code,CODE", "column \"code\" specified more than once"),
