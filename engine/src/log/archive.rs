@@ -149,16 +149,22 @@ impl LogStore {
                 range.start.0
             )));
         };
+        let missing = |index: LogIndex| {
+            StoreError::Corrupted(format!(
+                "entry {} of shard {shard} is missing from the archive",
+                index.0
+            ))
+        };
         let (mut rows, mut bytes, mut next) = (Vec::new(), 0, range.start);
         while next < range.end && bytes < bytes_max {
             let read =
                 archive.read(shard, next..range.end, bytes_max - bytes).map_err(unavailable)?;
+            if read.is_empty() {
+                return Err(missing(next));
+            }
             for row in read {
                 if row.index != next {
-                    return Err(StoreError::Corrupted(format!(
-                        "log entry {} of shard {shard} is missing from the archive",
-                        next.0
-                    )));
+                    return Err(missing(next));
                 }
                 bytes += row.bytes();
                 next.0 += 1;

@@ -220,8 +220,12 @@ impl<D: Domain> Common<D> {
         replica_log: &ReplicaLog,
         machine: StateMachine,
     ) -> Result<Replica, NodeError> {
-        let network =
-            ReplicaNetwork { shard, from: replica, transport: Arc::clone(&self.transport) };
+        let network = ReplicaNetwork {
+            shard,
+            from: replica,
+            transport: Arc::clone(&self.transport),
+            log: replica_log.clone(),
+        };
         let opened = Replica::new(
             replica,
             Arc::clone(&self.raft_config),

@@ -10,6 +10,7 @@ use std::ops::{Bound, RangeBounds, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::Stream;
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
@@ -22,7 +23,7 @@ use rotabase_engine::writer::{OnDurable, WriteTask};
 use tokio::sync::oneshot;
 
 use crate::replica::records::{self, VOTE};
-use crate::replica::type_config::{LogId, RaftEntry, TypeConfig, Vote};
+use crate::replica::type_config::{EncodedEntry, LogId, Payload, RaftEntry, TypeConfig, Vote};
 use crate::storage::shard_log::{ShardLog, submit};
 
 /// The size limit of one read for replication or applying. A read always returns at least one entry.
@@ -45,6 +46,8 @@ struct ReplicaLogState {
     committed: Option<LogId>,
     /// Whether `committed` has been submitted. It is written with the next append, so it needs no write of its own.
     committed_saved: bool,
+    /// Whether the latest read from the archive failed.
+    archive_failing: bool,
 }
 
 impl ReplicaLog {
@@ -55,7 +58,8 @@ impl ReplicaLog {
         let committed = log
             .committed(shard)?
             .map(|committed| records::log_id_of(committed.index, committed.leader));
-        let state = ReplicaLogState { vote, committed, committed_saved: true };
+        let state =
+            ReplicaLogState { vote, committed, committed_saved: true, archive_failing: false };
         Ok(Self { shard, log, state: Arc::new(Mutex::new(state)) })
     }
 
@@ -113,11 +117,42 @@ impl ReplicaLog {
             .map(|row| records::entry_of(row).map_err(io::Error::other))
             .collect()
     }
+
+    /// Returns placeholders for the archived entries at the start of `start..end`, if there are any. A placeholder has
+    /// the entry's log id and an empty payload.
+    fn placeholders(&self, start: u64, end: u64) -> Option<Vec<RaftEntry>> {
+        let archived = start..end.min(self.log.first_local(self.shard).0);
+        if archived.is_empty() {
+            return None;
+        }
+        let placeholder = |index| {
+            let log_id = records::log_id_of(index, self.log.leader_at(self.shard, index)?);
+            let payload = Payload::Normal(EncodedEntry { bytes: Bytes::new() });
+            Some(RaftEntry { log_id, payload })
+        };
+        archived.map(LogIndex).map(placeholder).collect()
+    }
+
+    /// Reads the entries for which `placeholders` stand, or as many as [`READ_BYTES_MAX`] allows. If the read fails,
+    /// logs the first error of the outage and returns `None` after a pause.
+    pub(crate) async fn read_archived(&self, placeholders: &[RaftEntry]) -> Option<Vec<RaftEntry>> {
+        let (first, last) = (placeholders.first()?.log_id, placeholders.last()?.log_id);
+        let read = self.read(first.index, last.index + 1, READ_BYTES_MAX).await;
+        let was_failing = std::mem::replace(&mut self.state.lock().archive_failing, read.is_err());
+        if let Err(error) = &read {
+            if !was_failing {
+                let shard = self.shard.0;
+                tracing::warn!(shard, %error, "replication to a node is waiting for the log archive");
+            }
+            tokio::time::sleep(ARCHIVE_RETRY).await;
+        }
+        read.ok()
+    }
 }
 
-fn is_archive_unavailable(error: &io::Error) -> bool {
-    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<StoreError>());
-    cause.is_some_and(StoreError::is_archive_unavailable)
+/// Returns whether an entry stands for an archived one. A real proposal is never empty.
+pub(crate) fn is_placeholder(entry: &RaftEntry) -> bool {
+    matches!(&entry.payload, Payload::Normal(proposal) if proposal.bytes.is_empty())
 }
 
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
@@ -176,21 +211,13 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         start: u64,
         end: u64,
     ) -> Result<Vec<RaftEntry>, io::Error> {
-        // openraft stops the replica after any storage error. Only the task that replicates to one follower calls this
-        // method, so waiting for the archive delays that follower and nothing else.
-        let mut is_logged = false;
-        loop {
-            match self.read(start, end, READ_BYTES_MAX).await {
-                Err(error) if is_archive_unavailable(&error) => {
-                    if !std::mem::replace(&mut is_logged, true) {
-                        let shard = self.shard.0;
-                        tracing::warn!(shard, %error, "replication to a node is waiting for the log archive");
-                    }
-                    tokio::time::sleep(ARCHIVE_RETRY).await;
-                }
-                read => return read,
-            }
+        // Only replication calls this method. The transport replaces the placeholders.
+        if let Some(placeholders) = self.placeholders(start, end) {
+            return Ok(placeholders);
         }
+        // The entries may have been archived since the check, and openraft stops the replica after any storage error.
+        let read = self.read(start, end, READ_BYTES_MAX).await;
+        read.or_else(|error| self.placeholders(start, end).ok_or(error))
     }
 
     async fn get_key_log_ids(

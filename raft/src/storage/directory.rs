@@ -191,6 +191,10 @@ impl ShardLog for DirectoryLog {
         self.store.in_memory_from(shard)
     }
 
+    fn first_local(&self, shard: ShardId) -> LogIndex {
+        self.store.first(shard)
+    }
+
     fn read(
         &self,
         shard: ShardId,

@@ -41,6 +41,11 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Returns the first index from which entries can be read without disk I/O.
     fn in_memory_from(&self, shard: ShardId) -> LogIndex;
 
+    /// Returns the first index that is stored locally. Earlier entries are read from the archive.
+    fn first_local(&self, _shard: ShardId) -> LogIndex {
+        LogIndex(0)
+    }
+
     /// Reads and verifies the entries in `range`. Stops at the end of the log, or after the entry that reaches
     /// `bytes_max`.
     fn read(

@@ -4,13 +4,13 @@
 //! unreachable, because no other replica may assume its id. [`crate::transport::router::Router`] is the in-process
 //! implementation.
 
+mod archived;
 pub mod router;
 pub mod simulated;
 
 use std::fmt::Debug;
 use std::future::Future;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
@@ -25,12 +25,9 @@ use openraft::{AnyError, OptionalSend, Raft, RaftNetworkFactory, RaftNetworkV2, 
 use rotabase_engine::position::ShardId;
 
 use crate::net::handshake::PROTOCOL_VERSION;
+use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{LogId, Machine, MachineId, ReplicaId, TypeConfig, Vote};
-
-/// Time after which a stream without a first request ends. openraft cannot cancel that wait, which lasts as long as an
-/// archive outage. Once the stream ends, openraft opens another one if it still replicates to the follower.
-const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A handle to an openraft replica.
 pub type Replica = Raft<TypeConfig, StateMachine>;
@@ -170,6 +167,7 @@ pub(crate) struct ReplicaNetwork {
     pub(crate) shard: ShardId,
     pub(crate) from: ReplicaId,
     pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) log: ReplicaLog,
 }
 
 impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
@@ -177,7 +175,12 @@ impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
 
     async fn new_client(&mut self, target: ReplicaId, node: &Machine) -> Peer {
         let route = Route { shard: self.shard, from: self.from, to: target, machine: node.clone() };
-        Peer { route, transport: Arc::clone(&self.transport), heartbeats: false }
+        Peer {
+            route,
+            transport: Arc::clone(&self.transport),
+            log: self.log.clone(),
+            heartbeats: false,
+        }
     }
 
     async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &Machine) -> Peer {
@@ -190,6 +193,7 @@ impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
 pub(crate) struct Peer {
     route: Route,
     transport: Arc<dyn Transport>,
+    log: ReplicaLog,
     /// Whether this client is for heartbeats, each of which openraft sends as a separate stream.
     heartbeats: bool,
 }
@@ -245,12 +249,21 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             // openraft applies its backoff only while producing the next request. Failing before taking one would cause
             // a busy retry loop.
             let mut input = input;
-            let Ok(Some(first)) = tokio::time::timeout(FIRST_REQUEST_TIMEOUT, input.next()).await
-            else {
-                let answers: AppendAnswers<'s> = Box::pin(futures::stream::empty());
-                return Ok(answers);
+            let Some(first) = input.next().await else {
+                return Ok(futures::stream::empty().boxed());
             };
-            let requests = futures::stream::once(std::future::ready(first)).chain(input);
+            if archived::has_placeholders(&first)
+                && let Some(response) = archived::probe(&transport, &route, &first, &option).await?
+            {
+                return Ok(futures::stream::iter([Ok(response)]).boxed());
+            }
+            let requests = futures::stream::iter([first]).chain(input);
+            let mut requests = archived::load_entries(self.log.clone(), Box::pin(requests));
+            let first = requests
+                .next()
+                .await
+                .ok_or_else(|| unreachable("the log archive is unavailable"))?;
+            let requests = futures::stream::iter([first]).chain(requests);
             let answers: AppendAnswers<'s> =
                 transport.stream_append(route, Box::pin(requests), option).await?;
             Ok(answers)
