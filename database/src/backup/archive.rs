@@ -21,6 +21,9 @@ use crate::database::Database;
 /// The interval between archiving runs.
 const INTERVAL: Duration = Duration::from_secs(600);
 
+/// The delay before a failed run is repeated.
+const RETRY: Duration = Duration::from_secs(60);
+
 /// The delay before the first archiving run.
 const FIRST: Duration = Duration::from_secs(5);
 
@@ -62,6 +65,7 @@ pub(crate) async fn run(
         pause = INTERVAL;
         if let Err(error) = archive_once(&database, &log, &archive, &options).await {
             tracing::error!(error = error.message, "could not archive the log");
+            pause = RETRY;
         }
     }
 }

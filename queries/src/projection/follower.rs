@@ -21,6 +21,7 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use smallvec::SmallVec;
 
+use super::archive_wait::ArchiveWait;
 use super::batch::Batched;
 use super::finding::Finding;
 use super::fold::Fold;
@@ -63,10 +64,18 @@ struct ShardRead {
 }
 
 impl ShardRead {
-    fn read(feed: &dyn Feed, shard: ShardId, after: LogIndex) -> Result<Self> {
-        let mut entries = Vec::new();
-        let read_to = feed.read(shard, after, &mut entries)?;
-        Ok(Self { after, entries, read_to })
+    fn read(
+        feed: &dyn Feed,
+        shard: ShardId,
+        after: LogIndex,
+        wait: Option<&ArchiveWait>,
+    ) -> Result<Self> {
+        let read = || {
+            let mut entries = Vec::new();
+            let read_to = feed.read(shard, after, &mut entries)?;
+            Ok(Self { after, entries, read_to })
+        };
+        wait.map_or_else(read, |wait| wait.retry(read))
     }
 }
 
@@ -84,6 +93,8 @@ pub(crate) struct Follower {
     positions: Positions,
     newest: Timestamp,
     clock: Option<Arc<dyn Clock>>,
+    /// Without it, an outage of the log archive fails the step.
+    archive_wait: Option<ArchiveWait>,
     // The oldest timestamp applied since the store last had no partial transaction.
     oldest: Timestamp,
     // Entries with a later timestamp are skipped.
@@ -137,6 +148,7 @@ impl Follower {
             positions,
             newest,
             clock: None,
+            archive_wait: None,
             oldest: Timestamp(u64::MAX),
             until: None,
             open,
@@ -154,6 +166,11 @@ impl Follower {
             watching: false,
             appeared: Vec::new(),
         })
+    }
+
+    /// Makes steps wait while the log archive is unavailable.
+    pub(crate) fn with_archive_wait(self, wait: ArchiveWait) -> Self {
+        Self { archive_wait: Some(wait), ..self }
     }
 
     /// Creates a follower for a new store that skips all events after `until`. It filters by timestamp, not position,
@@ -241,8 +258,8 @@ impl Follower {
                 unread.push((*shard, after));
             }
         }
-        let feed = &*self.feed;
-        let read = |(shard, after)| (shard, ShardRead::read(feed, shard, after));
+        let (feed, wait) = (&*self.feed, self.archive_wait.as_ref());
+        let read = |(shard, after)| (shard, ShardRead::read(feed, shard, after, wait));
         for (shard, ahead) in Parallelism::all_cores().each(unread, read) {
             self.ahead.entry(shard).or_default().push_back(ahead?);
         }
@@ -378,8 +395,10 @@ impl Follower {
     fn read(&mut self, shard: ShardId) -> Result<bool> {
         let after = self.read_to.get(shard).index();
         let ahead = self.take_ahead(shard, after);
-        let ShardRead { entries, read_to, .. } =
-            ahead.map_or_else(|| ShardRead::read(&*self.feed, shard, after), Ok)?;
+        let ShardRead { entries, read_to, .. } = ahead.map_or_else(
+            || ShardRead::read(&*self.feed, shard, after, self.archive_wait.as_ref()),
+            Ok,
+        )?;
         let mut last = after;
         for entry in entries {
             // The fold relies on the order within a shard, and on no other order.

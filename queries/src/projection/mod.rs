@@ -25,6 +25,7 @@
 //! - After every event, the maintained violations equal those [recomputed](mod@recompute) from scratch.
 
 pub(crate) mod apply;
+mod archive_wait;
 pub(crate) mod assignment;
 mod batch;
 mod changes;

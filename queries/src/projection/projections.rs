@@ -22,6 +22,7 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Positions, ShardId, SharedPositions};
 
+use super::archive_wait::ArchiveWait;
 use super::count::{Count, Estimates};
 use super::fold_pacing::FoldPacing;
 use super::follower::{Folded, Follower};
@@ -154,7 +155,7 @@ struct ProjectionState {
     rebuilding: AtomicBool,
     // Whether a statement has read since the last step.
     read: AtomicBool,
-    stop: AtomicBool,
+    stop: Arc<AtomicBool>,
 }
 
 /// The result of one step of the projection thread.
@@ -210,7 +211,8 @@ impl Projections {
     pub fn open(root: &Path, feed: Arc<dyn Feed>, options: ProjectionOptions) -> Result<Arc<Self>> {
         let Stepped { projections, follower } = Self::stepped(root, feed, options)?;
         let shared = Arc::clone(&projections.shared);
-        *shared.following.lock() = Some(follower);
+        *shared.following.lock() =
+            Some(follower.with_archive_wait(ArchiveWait::until(&shared.stop)));
         projections.spawn("projections", move || shared.follow())?;
         Ok(projections)
     }
@@ -251,7 +253,7 @@ impl Projections {
             replacement: Mutex::new(None),
             rebuilding: AtomicBool::new(false),
             read: AtomicBool::new(false),
-            stop: AtomicBool::new(false),
+            stop: Arc::default(),
         });
         shared.estimate()?;
         let projections = Arc::new(Self { shared, threads: Mutex::default() });
@@ -402,8 +404,10 @@ impl ProjectionState {
         // Taking the lock waits for any reader that is running a step.
         let follower = self.following.lock().take();
         let flushed = || follower.map_or(Ok(()), |follower| follower.store().flush());
-        if let Err(error) = followed.and_then(|()| flushed()) {
-            self.fail(&error);
+        match followed.and_then(|()| flushed()) {
+            // Only a shutdown ends the wait for the archive.
+            Err(error) if !error.is_archive_unavailable() => self.fail(&error),
+            _ => {}
         }
     }
 
@@ -551,7 +555,8 @@ impl ProjectionState {
         let store =
             Store::open(&directory(&self.root, generation), self.feed.shards(), &self.options.db)?;
         let mut follower = Follower::open(store, Arc::clone(&self.feed), self.options.retention)?
-            .with_clock(self.options.clock.clone());
+            .with_clock(self.options.clock.clone())
+            .with_archive_wait(ArchiveWait::until(&self.stop));
         while !self.stop.load(Ordering::Acquire) {
             // Aim at the current positions, because continuous writes could otherwise keep this loop from ending.
             let committed = self.feed.committed_positions();

@@ -86,8 +86,43 @@ fn voters_survive_an_archive_outage_and_new_nodes_catch_up_after_it() {
     end_outage();
     cluster.wait_for_voters(&[1, 2, 3]);
     wait_for_output(cluster.node(3), "SELECT count(*) FROM airports;", "4\n");
+
+    // After the restart, node 1 has no archived entry in memory. As the new leader, it probes the followers' logs with
+    // entries that it has archived.
+    cluster.stop(1);
+    begin_outage();
+    cluster.restart(1);
+    eventually("node 1 leads and cannot load the rotation", || {
+        cluster.command(1, &["transfer-leader", "0", "1"]);
+        let printed = cluster.node(1).psql(UPDATE_ARCHIVED);
+        printed.err.contains("log archive is unavailable").then_some(()).ok_or(printed.err)
+    });
+    insert_airport(cluster.node(1), "CGN");
+    assert!(cluster.node(1).http("/healthz").0.contains("200"));
+    end_outage();
     eventually("node 1 reads the archive again", || {
         let printed = cluster.node(1).psql(HISTORY);
         printed.success.then_some(()).ok_or(printed.err)
     });
+}
+
+#[test]
+fn lost_projections_are_rebuilt_once_the_archive_is_back() {
+    let directory = tempfile::tempdir().unwrap();
+    let [data, archive, hidden] =
+        ["data", "archive", "hidden"].map(|name| directory.path().join(name));
+    create_archived(&data, &archive);
+    std::fs::remove_dir_all(data.join("projections")).unwrap();
+    std::fs::rename(&archive, &hidden).unwrap();
+    let arguments = ["--set", &format!("log_archive={}", archive.display())];
+    let start = || {
+        let server = Server::start_on(&data, &arguments);
+        server.wait_for_log("the projections are waiting for the log archive");
+        server
+    };
+    assert!(start().terminate().success());
+    let server = start();
+    assert!(server.http("/healthz").0.contains("200"));
+    std::fs::rename(&hidden, &archive).unwrap();
+    wait_for_output(&server, "SELECT count(*) FROM airports;", "3\n");
 }

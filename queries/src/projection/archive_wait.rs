@@ -1,0 +1,42 @@
+//! Lets the projection and rebuild threads wait out an outage of the log archive. A failed read would otherwise stop
+//! the projections, and with them the node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use super::rows::Result;
+
+/// The pause before a failed read from the archive is repeated.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Repeats reads that fail in the archive, until the projections shut down.
+#[derive(Clone, Debug)]
+pub(crate) struct ArchiveWait {
+    stop: Arc<AtomicBool>,
+}
+
+impl ArchiveWait {
+    /// Waiting ends when `stop` is set.
+    pub(crate) fn until(stop: &Arc<AtomicBool>) -> Self {
+        Self { stop: Arc::clone(stop) }
+    }
+
+    /// Calls `read` until it succeeds or fails for another reason than the archive.
+    pub(crate) fn retry<T>(&self, mut read: impl FnMut() -> Result<T>) -> Result<T> {
+        let mut is_logged = false;
+        loop {
+            match read() {
+                Err(error)
+                    if error.is_archive_unavailable() && !self.stop.load(Ordering::Acquire) =>
+                {
+                    if !std::mem::replace(&mut is_logged, true) {
+                        tracing::warn!(%error, "the projections are waiting for the log archive");
+                    }
+                    std::thread::sleep(RETRY_PAUSE);
+                }
+                result => return result,
+            }
+        }
+    }
+}
