@@ -4,11 +4,13 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rotabase_raft::net::{Connection, Security};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -17,6 +19,9 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// The ALPN protocol name that a node offers when it connects to another node, on any port.
 pub const NODE_PROTOCOL: &[u8] = b"rotabase-node";
+
+/// How long a node waits for the client to close its side after a failed handshake.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An error in loading a TLS certificate or key.
 #[derive(Debug, thiserror::Error)]
@@ -125,8 +130,27 @@ impl Security for PeerTls {
     fn server(&self, socket: TcpStream) -> BoxFuture<'static, io::Result<Connection>> {
         let acceptor = TlsAcceptor::from(Arc::clone(&self.server));
         Box::pin(async move {
-            let connection: Connection = Box::new(acceptor.accept(socket).await?);
-            Ok(connection)
+            match acceptor.accept(socket).into_fallible().await {
+                Ok(stream) => {
+                    let connection: Connection = Box::new(stream);
+                    Ok(connection)
+                }
+                Err((error, socket)) => {
+                    close_after_alert(socket).await;
+                    Err(error)
+                }
+            }
         })
     }
+}
+
+/// Closes the socket of a failed handshake. Closing it with unread input would reset the connection, and the client
+/// might then miss the TLS alert that explains the failure.
+async fn close_after_alert(mut socket: TcpStream) {
+    let drain = async {
+        socket.shutdown().await?;
+        tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
+    };
+    // The handshake's error is the one to report.
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, drain).await;
 }
