@@ -126,12 +126,12 @@ impl Cluster {
 
     /// Kills a node with SIGKILL.
     pub fn kill(&mut self, number: usize) {
-        self.nodes.remove(&number).expect("Python runs").kill();
+        self.nodes.remove(&number).expect("the node is running").kill();
     }
 
     /// Stops a node gracefully and waits for it to exit.
     pub fn stop(&mut self, number: usize) {
-        let status = self.nodes.remove(&number).expect("Python runs").terminate();
+        let status = self.nodes.remove(&number).expect("the node is running").terminate();
         assert!(status.success(), "node {number} stopped with {status}");
     }
 

@@ -27,7 +27,7 @@ impl Postgres {
     /// Returns the process id of the postmaster.
     pub fn pid(&self) -> u32 {
         let file = self.directory.path().join("data/postmaster.pid");
-        let text = std::fs::read_to_string(file).expect("Python runs");
+        let text = std::fs::read_to_string(file).expect("the server is running");
         text.lines().next().and_then(|line| line.parse().ok()).expect("a process id")
     }
 

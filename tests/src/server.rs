@@ -262,7 +262,7 @@ impl Server {
 
     /// Kills the process with SIGKILL.
     pub fn kill(&mut self) {
-        self.child.kill().expect("Python runs");
+        self.child.kill().expect("the server is running");
         self.child.wait().expect("it was started");
     }
 

@@ -48,7 +48,7 @@ impl Node {
     }
 
     fn stop(&mut self) {
-        let status = self.server.take().expect("Python runs").terminate();
+        let status = self.server.take().expect("the node is running").terminate();
         assert!(status.success(), "a node stopped with {status}");
     }
 }

@@ -19,8 +19,8 @@ fn spent(server: &Server) -> [f64; 4] {
         let mut lines = metrics.lines().filter_map(|line| line.strip_prefix(name));
         lines.next().and_then(|it| it.trim().parse().ok()).unwrap_or_else(|| panic!("no {name}"))
     };
-    let stat =
-        std::fs::read_to_string(format!("/proc/{}/stat", server.pid())).expect("Python runs");
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.pid()))
+        .expect("the server is running");
     // The process name may contain any character. After it come the state, 10 more fields, and user and system time in
     // ticks.
     let after = stat.rsplit(')').next().expect("a name");

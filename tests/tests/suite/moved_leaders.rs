@@ -27,7 +27,7 @@ impl Copied {
         tokio::spawn(async move {
             let (client, connection) = tokio_postgres::connect(&conninfo, tokio_postgres::NoTls)
                 .await
-                .expect("Python runs");
+                .expect("the server is running");
             tokio::spawn(connection);
             let mut refused = Vec::new();
             while !copied.stop.load(Ordering::Relaxed) {

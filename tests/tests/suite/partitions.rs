@@ -77,7 +77,7 @@ impl Lab {
     }
 
     fn kill(&mut self, host: u8) {
-        self.servers.remove(&host).expect("Python runs").kill();
+        self.servers.remove(&host).expect("the node is running").kill();
     }
 
     fn wait_for_voters(&self) {
@@ -351,7 +351,7 @@ async fn writes_and_reads_stay_consistent_under_partitions_and_kills() {
     println!("{writes:?} writes, {unknown} unknown, {refused} refused, {reads:?} reads");
     check(&lab, &record);
     for host in [1, 2, 3, 11, 12] {
-        let mut server = lab.servers.remove(&host).expect("Python runs");
+        let mut server = lab.servers.remove(&host).expect("the node is running");
         let data = server.data().to_owned();
         assert!(server.terminate().success(), "host {host} did not stop");
         verify(&data);

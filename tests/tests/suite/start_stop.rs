@@ -177,13 +177,13 @@ fn short_addresses_work_and_invalid_ones_are_rejected() {
         .stdout(std::process::Stdio::null())
         .stderr(std::process::Stdio::null())
         .spawn()
-        .expect("Python runs");
+        .expect("the program starts");
     eventually("it listens there", || {
         let conninfo = format!("host=127.0.0.1 port={port} user=rotabase dbname=rotabase");
         let printed = psql(&conninfo, "SELECT 1");
         if printed.success { Ok(()) } else { Err(format!("{printed:?}")) }
     });
-    child.kill().expect("Python runs");
+    child.kill().expect("the program is running");
     child.wait().expect("it was started");
 }
 

@@ -244,7 +244,7 @@ fn abandoned_request_cancels_its_statement() {
     .unwrap();
     let running = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE '%pg_sleep(25)%' AND pid <> pg_backend_pid()";
     let count = || client.value(running);
-    eventually("Python runs", || if count() == "1" { Ok(()) } else { Err(count()) });
+    eventually("the statement is running", || if count() == "1" { Ok(()) } else { Err(count()) });
     drop(socket);
     eventually("it has ended", || if count() == "0" { Ok(()) } else { Err(count()) });
 }
