@@ -11,9 +11,10 @@ use serde_json::{Value, json};
 
 use crate::error::{HttpError, Result};
 use crate::logins::AuthenticatedRequest;
+use crate::parameter::Parameter;
 use crate::receipts::{KEY_BYTES_MAX, Receipt};
 use crate::sessions::{SessionResult, TextRow, settings, texts};
-use crate::sql::{notice, result, text_of};
+use crate::sql::{notice, result};
 
 /// The maximum number of attempts at a change that fails with serialization failures.
 const ATTEMPTS_MAX: usize = 3;
@@ -41,7 +42,7 @@ pub(crate) struct ChangeRequest {
 struct Statement {
     sql: String,
     #[serde(default)]
-    parameters: Vec<Value>,
+    parameters: Vec<Parameter>,
     /// The expected number of affected rows. Another count means that the rows changed after the client read them.
     rows: Option<u64>,
 }
@@ -171,7 +172,7 @@ fn attempt_at<'s>(
         session.run_text("BEGIN", &[], 0).await?;
         for (index, statement) in change.statements.iter().enumerate() {
             let parameters: Vec<Option<String>> =
-                statement.parameters.iter().map(text_of).collect();
+                statement.parameters.iter().map(|it| it.0.clone()).collect();
             for reply in session.run_text(&statement.sql, &parameters, 1000).await? {
                 let rows = reply.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
                 made.results.push(result(&reply, session));

@@ -24,6 +24,7 @@ mod login;
 mod logins;
 mod network;
 mod pages;
+mod parameter;
 mod proxy;
 mod receipts;
 mod sessions;

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::error::{Result, as_json};
 use crate::logins::AuthenticatedRequest;
+use crate::parameter::Parameter;
 use crate::sessions::{Plan, SessionResult};
 
 /// The maximum number of rows returned per statement.
@@ -20,7 +21,7 @@ const ROWS_MAX: usize = 10_000;
 pub(crate) struct SqlRequest {
     sql: String,
     #[serde(default)]
-    parameters: Vec<Value>,
+    parameters: Vec<Parameter>,
     #[serde(default)]
     settings: BTreeMap<String, String>,
     #[serde(flatten)]
@@ -35,7 +36,7 @@ pub(crate) async fn answer(
     let SqlRequest { sql, parameters, settings: wanted, plan } = question;
     let mut settings = plan.settings()?;
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
-    let parameters: Vec<Option<String>> = parameters.iter().map(text_of).collect();
+    let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
     let told = visit
         .work(settings, move |session| {
             Box::pin(async move { run(session, &sql, &parameters).await })
@@ -86,38 +87,4 @@ pub(crate) fn notice(notice: &Notice) -> Value {
         Severity::Debug => "DEBUG",
     });
     told
-}
-
-/// Converts a JSON parameter to PostgreSQL's text format. A JSON array becomes an array literal.
-pub(crate) fn text_of(value: &Value) -> Option<String> {
-    match value {
-        Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        Value::Array(items) => {
-            let item = |item: &Value| match text_of(item) {
-                Some(text) => format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"")),
-                None => "NULL".to_owned(),
-            };
-            Some(format!("{{{}}}", items.iter().map(item).collect::<Vec<_>>().join(",")))
-        }
-        other => Some(other.to_string()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn json_parameters_convert_to_text_format() {
-        for (value, text) in [
-            (json!("a"), Some("a")),
-            (json!(1.5), Some("1.5")),
-            (json!(true), Some("true")),
-            (json!(null), None),
-            (json!(["a\"b", null, 3]), Some("{\"a\\\"b\",NULL,\"3\"}")),
-        ] {
-            assert_eq!(text_of(&value).as_deref(), text);
-        }
-    }
 }

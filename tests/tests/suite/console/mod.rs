@@ -6,6 +6,7 @@ mod concurrent_users;
 mod live;
 mod modules;
 mod pages;
+mod parameters;
 mod picture;
 mod planner_tasks;
 mod proxy;
