@@ -11,12 +11,11 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json};
-use serde_json::{Map, Value};
 
 use crate::error::{Result, SqlError};
 use crate::relation::{self, Access, Bound, Index, RelationSchema, RowScan};
-use crate::types::Datum;
-use crate::types::PgType::{self, Int4, Int8, Jsonb, Text, TimestampTz};
+use crate::types::PgType::{self, Int4, Int8, Jsonb as JsonbType, Text, TimestampTz};
+use crate::types::{Datum, Jsonb, json};
 
 use super::stored::{Projected, no_column};
 use crate::projection::count::{Count, Estimates};
@@ -91,18 +90,18 @@ static COLUMNS: [Column; 10] = [
     },
     Column {
         name: "payload",
-        ty: Jsonb,
+        ty: JsonbType,
         comment: "Data of the event, as JSON.",
         value: |committed, at| Ok(Datum::Jsonb(Arc::new(payload(committed.entry.events.at(at))?))),
     },
     Column {
         name: "metadata",
-        ty: Jsonb,
+        ty: JsonbType,
         comment: "User, application and transaction that caused the event.",
         value: |committed, at| {
             let Entry { events, metadata: of_entry, .. } = &*committed.entry;
             let of_event = of_entry.get(usize::from(events.at(at).metadata)).map(metadata);
-            Ok(Datum::Jsonb(Arc::new(of_event.unwrap_or_else(|| Value::Object(Map::new())))))
+            Ok(Datum::Jsonb(Arc::new(of_event.unwrap_or_else(|| json::object(Vec::new())))))
         },
     },
     Column {
@@ -403,46 +402,45 @@ pub(crate) fn event_row(
 /// Appends a heartbeat row, which reports a position and a time instead of an event. Its `shard` is -1 and its
 /// `event_type` is `heartbeat`. `metadata` holds the position and `recorded_at` the time. All other columns are null.
 pub(crate) fn heartbeat_row(positions: &Positions, now: i64, out: &mut Vec<Datum>) {
-    let mut metadata = Map::new();
-    metadata.insert("position".to_owned(), positions.to_string().into());
+    let mut metadata = vec![("position".to_owned(), Jsonb::from(positions.to_string()))];
     out.extend(COLUMNS.iter().map(|column| match column.name {
         "shard" => Datum::Int4(HEARTBEAT_SHARD),
         "event_type" => Datum::text(HEARTBEAT_TYPE),
-        "metadata" => Datum::Jsonb(Arc::new(Value::Object(std::mem::take(&mut metadata)))),
+        "metadata" => Datum::Jsonb(Arc::new(json::object(std::mem::take(&mut metadata)))),
         "recorded_at" => Datum::TimestampTz(now),
         _ => Datum::Null,
     }));
 }
 
-fn payload(event: StoredEvent<'_>) -> Result<Value, StoreError> {
+fn payload(event: StoredEvent<'_>) -> Result<Jsonb, StoreError> {
     let event =
         Schedule::decode_event(event.kind, event.payload).map_err(|error| undecoded(&error))?;
     let mut text = String::new();
     payload_json(&event, &mut text);
-    serde_json::from_str(&text)
+    json::read_stored(&text)
         .map_err(|error| StoreError::Corrupted(format!("event payload is not valid JSON: {error}")))
 }
 
-/// Converts event metadata to `jsonb`, whose key order puts shorter keys first. Absent fields are omitted.
-fn metadata(metadata: &Metadata) -> Value {
+/// Converts event metadata to `jsonb`. Absent fields are omitted. Adding the fields in key order avoids a sort.
+fn metadata(metadata: &Metadata) -> Jsonb {
     let Metadata { user, application, correlation, transaction, note, undoes } = metadata;
-    let mut object = Map::new();
+    let mut fields: Vec<(String, Jsonb)> = Vec::with_capacity(6);
     if let Some(note) = note {
-        object.insert("note".to_owned(), note.as_str().into());
+        fields.push(("note".to_owned(), note.as_str().into()));
     }
-    object.insert("user".to_owned(), user.as_str().into());
+    fields.push(("user".to_owned(), user.as_str().into()));
     if !undoes.is_empty() {
-        let undoes = undoes.iter().map(|it| Value::from(it.to_string())).collect();
-        object.insert("undoes".to_owned(), Value::Array(undoes));
+        let undoes = undoes.iter().map(|it| Jsonb::from(it.to_string())).collect();
+        fields.push(("undoes".to_owned(), Jsonb::Array(undoes)));
     }
-    object.insert("application".to_owned(), application.as_str().into());
+    fields.push(("application".to_owned(), application.as_str().into()));
     if let Some(transaction) = transaction {
-        object.insert("transaction".to_owned(), transaction.to_string().into());
+        fields.push(("transaction".to_owned(), transaction.to_string().into()));
     }
     if let Some(correlation) = correlation {
-        object.insert("correlation_id".to_owned(), correlation.as_str().into());
+        fields.push(("correlation_id".to_owned(), correlation.as_str().into()));
     }
-    Value::Object(object)
+    json::object(fields)
 }
 
 /// Reports an undecodable log event as corruption.

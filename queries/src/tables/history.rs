@@ -419,7 +419,7 @@ impl SubjectState {
         };
         let mut text = String::new();
         payload_json(&event, &mut text);
-        let value: Jsonb = serde_json::from_str(&text)
+        let value = json::read_stored(&text)
             .map_err(|error| corrupted(&format!("event payload is not valid JSON: {error}")))?;
         let Jsonb::Object(map) = value else {
             return Err(corrupted("event payload is not a JSON object"));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 use uuid::Uuid;
 
-use super::PgType;
+use super::{Jsonb, PgType};
 
 /// An `interval`. Months, days and microseconds are kept separately, because months and days vary in length.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,9 +35,6 @@ pub enum Numeric {
     /// Negative infinity.
     NegativeInfinity,
 }
-
-/// A `jsonb` value; objects keep PostgreSQL's key order (shorter keys first, then bytewise).
-pub type Jsonb = serde_json::Value;
 
 /// An array of one element type, of any number of dimensions.
 #[derive(Clone, Debug)]

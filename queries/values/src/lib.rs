@@ -34,7 +34,8 @@ pub mod typmod;
 
 pub use built_in::BuiltInNames;
 pub use compare::{HashFn, compare, hash, is_comparable, is_ordered};
-pub use datum::{ArrayValue, Datum, Interval, Jsonb, Numeric};
+pub use datum::{ArrayValue, Datum, Interval, Numeric};
 pub use encoding::{Decoder, Encoding};
+pub use json::Jsonb;
 pub use objects::{ObjectNames, undefined as undefined_object};
 pub use pg_type::{Category, PgType};

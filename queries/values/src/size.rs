@@ -1,6 +1,6 @@
 //! Estimates of the memory that values use, for statement budgets and the size limit on a single value.
 
-use super::{Datum, Numeric};
+use super::{Datum, Jsonb, Numeric};
 
 /// Estimates the size of `values` in bytes, including their heap allocations.
 #[inline]
@@ -45,14 +45,13 @@ fn bytes_behind(value: &Datum) -> usize {
 }
 
 /// Estimates the size of a `jsonb` value in bytes.
-pub fn json_bytes(json: &serde_json::Value) -> usize {
-    use serde_json::Value;
+pub fn json_bytes(json: &Jsonb) -> usize {
     match json {
-        Value::Null | Value::Bool(_) => 32,
-        Value::Number(number) => 48 + number.as_str().len(),
-        Value::String(text) => 56 + text.len(),
-        Value::Array(items) => 56 + items.iter().map(json_bytes).sum::<usize>(),
-        Value::Object(entries) => {
+        Jsonb::Null | Jsonb::Bool(_) => 32,
+        Jsonb::Number(number) => 48 + number.as_str().len(),
+        Jsonb::String(text) => 56 + text.len(),
+        Jsonb::Array(items) => 56 + items.iter().map(json_bytes).sum::<usize>(),
+        Jsonb::Object(entries) => {
             96 + entries
                 .iter()
                 .map(|(key, value)| 64 + key.len() + json_bytes(value))

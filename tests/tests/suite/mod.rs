@@ -27,6 +27,7 @@ mod histories;
 mod idle;
 mod import_cycles;
 mod isolation;
+mod jsonb;
 mod keywords;
 mod large_tables;
 mod leaks;

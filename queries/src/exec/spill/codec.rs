@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::error::{Result, SqlError};
 use crate::exec::spill::failed;
-use crate::types::{ArrayValue, Datum, Interval, Numeric, PgType};
+use crate::types::{ArrayValue, Datum, Interval, Numeric, PgType, json};
 
 /// Appends the encoding of a value to `out`.
 pub(super) fn write(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
@@ -45,7 +45,7 @@ pub(super) fn write(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
         }
         Datum::Oid(value) => fixed(18, &value.to_le_bytes(), out),
         Datum::Json(value) => counted(19, value.as_bytes(), out),
-        Datum::Jsonb(value) => counted(20, value.to_string().as_bytes(), out),
+        Datum::Jsonb(value) => counted(20, json::to_text(value).as_bytes(), out),
         Datum::Array(value) => array(value, out)?,
         Datum::Record(fields) => {
             out.push(22);
@@ -173,9 +173,7 @@ fn value(tag: u8, from: &mut Reader<'_>) -> Result<Datum> {
         }),
         18 => Datum::Oid(u32::from_le_bytes(from.take()?)),
         19 => Datum::Json(from.text()?.into()),
-        20 => {
-            Datum::Jsonb(Arc::new(serde_json::from_slice(&from.counted()?).map_err(|_| broken())?))
-        }
+        20 => Datum::Jsonb(Arc::new(json::read_stored(&from.text()?).map_err(|_| broken())?)),
         21 => Datum::Array(Arc::new(read_array(from)?)),
         22 => {
             let count = from.length()?;

@@ -28,11 +28,14 @@ pub(super) struct Lexer<'a> {
     pub(super) string: String,
     /// Whether to unescape strings, which also detects invalid surrogates and NUL characters.
     pub(super) resolve: bool,
+    /// Whether `\u0000` is accepted in a string.
+    pub(super) allows_nul: bool,
 }
 
 impl<'a> Lexer<'a> {
     pub(super) fn new(text: &'a str, resolve: bool) -> Self {
-        Self { text, token: Token::End, start: 0, end: 0, string: String::new(), resolve }
+        let string = String::new();
+        Self { text, token: Token::End, start: 0, end: 0, string, resolve, allows_nul: false }
     }
 
     fn byte(&self, place: usize) -> Option<u8> {
@@ -228,7 +231,7 @@ impl<'a> Lexer<'a> {
             (Some(_), _) | (None, 0xdc00..=0xdfff) => {
                 return Err(self.error("Unicode low surrogate must follow a high surrogate."));
             }
-            (None, 0) => {
+            (None, 0) if !self.allows_nul => {
                 let error = self.error("\\u0000 cannot be converted to text.");
                 return Err(SqlError {
                     state: SqlState::UNTRANSLATABLE_CHARACTER,

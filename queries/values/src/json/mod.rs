@@ -5,20 +5,23 @@
 //! lexer and reports PostgreSQL's error details.
 
 pub(crate) mod build;
+mod convert;
 mod lex;
 mod parse;
+mod value;
 
 use std::cmp::Ordering;
 use std::hash::Hasher;
 
 use rustc_hash::FxHasher;
-use serde_json::Map;
+use smol_str::ToSmolStr as _;
 
-use super::{Jsonb, Numeric, numeric};
+use super::{Numeric, numeric};
 use crate::error::Result;
 
 pub(crate) use parse::{Event, events};
-pub use parse::{check, read};
+pub use parse::{check, read, read_stored};
+pub use value::{Fields, Jsonb, JsonbIndex, Number, Object};
 
 /// The maximum nesting depth. PostgreSQL is limited by its stack size instead.
 pub const DEPTH_MAX: usize = 1000;
@@ -29,34 +32,30 @@ pub(crate) fn compare_keys(left: &str, right: &str) -> Ordering {
 }
 
 /// Builds an object with sorted keys. The last duplicate key wins.
-pub fn object(mut fields: Vec<(String, Jsonb)>) -> Jsonb {
-    fields.sort_by(|(a, _), (b, _)| compare_keys(a, b));
-    let mut map = Map::with_capacity(fields.len());
-    for (key, value) in fields {
-        map.insert(key, value);
-    }
-    Jsonb::Object(map)
+pub fn object(fields: Vec<(String, Jsonb)>) -> Jsonb {
+    Jsonb::Object(fields.into())
 }
 
 /// Converts a `numeric` to a JSON number. NaN and the infinities become strings.
 pub(crate) fn number(value: &Numeric) -> Jsonb {
     match value {
-        Numeric::Finite { .. } => {
-            // With the feature `arbitrary_precision`, parsing keeps all digits, trailing zeros included.
-            let number = value.to_string().parse();
-            Jsonb::Number(number.expect("a finite numeric is written as a JSON number"))
-        }
+        Numeric::Finite { .. } => Jsonb::Number(Number(value.to_smolstr())),
         other => Jsonb::String(other.to_string()),
     }
 }
 
 /// Converts a JSON number to `numeric`.
-pub(crate) fn to_numeric(value: &serde_json::Number) -> Result<Numeric> {
+pub(crate) fn to_numeric(value: &Number) -> Result<Numeric> {
     numeric::read(value.as_str())
 }
 
-/// Writes a `jsonb`.
+/// Writes a `jsonb` as PostgreSQL does.
 pub fn write(value: &Jsonb, out: &mut Vec<u8>) {
+    write_spaced::<true>(value, out);
+}
+
+/// Writes a `jsonb`. `SPACED` adds a space after each comma and colon.
+fn write_spaced<const SPACED: bool>(value: &Jsonb, out: &mut Vec<u8>) {
     match value {
         Jsonb::Null => out.extend_from_slice(b"null"),
         Jsonb::Bool(it) => out.extend_from_slice(if *it { b"true" } else { b"false" }),
@@ -66,9 +65,9 @@ pub fn write(value: &Jsonb, out: &mut Vec<u8>) {
             out.push(b'[');
             for (place, item) in items.iter().enumerate() {
                 if place > 0 {
-                    out.extend_from_slice(b", ");
+                    out.extend_from_slice(if SPACED { b", " } else { b"," });
                 }
-                write(item, out);
+                write_spaced::<SPACED>(item, out);
             }
             out.push(b']');
         }
@@ -76,29 +75,20 @@ pub fn write(value: &Jsonb, out: &mut Vec<u8>) {
             out.push(b'{');
             for (place, (key, item)) in fields.iter().enumerate() {
                 if place > 0 {
-                    out.extend_from_slice(b", ");
+                    out.extend_from_slice(if SPACED { b", " } else { b"," });
                 }
                 write_string(key, out);
-                out.extend_from_slice(b": ");
-                write(item, out);
+                out.extend_from_slice(if SPACED { b": " } else { b":" });
+                write_spaced::<SPACED>(item, out);
             }
             out.push(b'}');
         }
     }
 }
 
-/// Normalises a JSON tree to `jsonb` form, sorting keys and formatting numbers like `numeric`.
-pub fn normalize(value: Jsonb) -> Jsonb {
-    match value {
-        Jsonb::Object(fields) => {
-            object(fields.into_iter().map(|(key, value)| (key, normalize(value))).collect())
-        }
-        Jsonb::Array(items) => Jsonb::Array(items.into_iter().map(normalize).collect()),
-        Jsonb::Number(it) => {
-            to_numeric(&it).map_or_else(|_| Jsonb::Number(it.clone()), |it| number(&it))
-        }
-        other => other,
-    }
+/// Converts a `serde_json::Value` to `jsonb`, sorting keys and formatting numbers like `numeric`.
+pub fn normalize(value: impl Into<Jsonb>) -> Jsonb {
+    value.into()
 }
 
 /// Formats a `jsonb` value as text.

@@ -1,7 +1,7 @@
 //! The JSON parser. It validates text, builds a tree, or produces a sequence of [`Event`]s.
 
 use super::lex::{Lexer, Token};
-use super::{DEPTH_MAX, number, object};
+use super::{DEPTH_MAX, Number, number, object};
 use crate::error::{Result, SqlError, SqlState};
 use crate::functions::limit::too_long;
 use crate::{Jsonb, numeric};
@@ -50,11 +50,32 @@ fn check_parts(text: &str) -> Result<()> {
 /// Parses text into a `jsonb` value.
 pub fn read(text: &str) -> Result<Jsonb> {
     check_parts(text)?;
-    let mut parser = Parser { lexer: Lexer::new(text, true), depth: 0 };
+    read_tree(Lexer::new(text, true))
+}
+
+/// Parses JSON that Rotabase wrote, such as an event payload or a spilled value. It accepts NUL characters and any number
+/// of values, because the limits on input must not make existing data unreadable.
+pub fn read_stored(text: &str) -> Result<Jsonb> {
+    read_tree(Lexer { allows_nul: true, ..Lexer::new(text, true) })
+}
+
+fn read_tree(lexer: Lexer<'_>) -> Result<Jsonb> {
+    let mut parser = Parser { lexer, depth: 0 };
     parser.lexer.advance()?;
     let value = parser.tree()?;
     parser.finish()?;
     Ok(value)
+}
+
+/// The longest number token that skips the range check of `numeric`.
+const PLAIN_NUMBER_BYTES_MAX: usize = 64;
+
+/// Converts a valid number token. Without an exponent, and except for negative zero, it is already in `numeric`'s format.
+fn read_number(token: &str) -> Result<Jsonb> {
+    let is_plain = token.len() <= PLAIN_NUMBER_BYTES_MAX
+        && !token.starts_with("-0")
+        && !token.bytes().any(|byte| matches!(byte, b'e' | b'E'));
+    Ok(if is_plain { Jsonb::Number(Number(token.into())) } else { number(&numeric::read(token)?) })
 }
 
 /// Parses text into its events, in document order.
@@ -201,7 +222,7 @@ impl Parser<'_> {
                 Jsonb::Array(items)
             }
             Token::String => Jsonb::String(std::mem::take(&mut self.lexer.string)),
-            Token::Number => number(&numeric::read(self.lexer.token_text())?),
+            Token::Number => read_number(self.lexer.token_text())?,
             Token::True => Jsonb::Bool(true),
             Token::False => Jsonb::Bool(false),
             Token::Null => Jsonb::Null,

@@ -8,6 +8,7 @@ pub(super) mod modify;
 pub(super) mod path;
 pub(super) mod record;
 
+use crate::Jsonb;
 use crate::error::Result;
 use crate::json::{self, Event};
 
@@ -63,7 +64,7 @@ pub(super) fn unquoted(text: &str) -> Result<Option<String>> {
     }
     if trimmed.starts_with('"') {
         return Ok(match json::read(trimmed)? {
-            serde_json::Value::String(text) => Some(text),
+            Jsonb::String(text) => Some(text),
             _ => None,
         });
     }
@@ -71,10 +72,10 @@ pub(super) fn unquoted(text: &str) -> Result<Option<String>> {
 }
 
 /// Converts a `jsonb` value to text as `->>` does: a string is unquoted, and JSON null gives `None`.
-pub(super) fn unquoted_jsonb(value: &serde_json::Value) -> Option<String> {
+pub(super) fn unquoted_jsonb(value: &Jsonb) -> Option<String> {
     match value {
-        serde_json::Value::Null => None,
-        serde_json::Value::String(text) => Some(text.clone()),
+        Jsonb::Null => None,
+        Jsonb::String(text) => Some(text.clone()),
         other => Some(json::to_text(other)),
     }
 }

@@ -1,0 +1,18 @@
+//! Tests that `jsonb` values are unchanged after a spill to disk.
+
+use rotabase_tests::server::Server;
+
+/// The sort holds about 20 MB of values, with a budget of 1 MB. Each is nested deeper than `serde_json` can parse.
+#[test]
+fn spilled_jsonb_keeps_its_digits_key_order_and_depth() {
+    let server = Server::start_with(&["--set", "work_bytes=1048576"]);
+    let text = r#"'{"b": ' || n || '.123456789012345678901234567890, "aa": '
+        || repeat('[', 200) || '"' || repeat('x', 8000) || '"' || repeat(']', 200) || '}'"#;
+    let sql = format!(
+        "SELECT count(*) FILTER (WHERE value::text = {text}) FROM (
+            SELECT n, ({text})::jsonb AS value FROM generate_series(1, 1000) n ORDER BY 2 DESC OFFSET 0
+        ) sorted"
+    );
+    let output = server.psql_with(&["-At"], &sql).expect_success();
+    assert_eq!(output.trim(), "1000");
+}
