@@ -4,12 +4,11 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// An IP network: an address and a prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
-    address: IpAddr,
-    bits: u8,
-}
+pub struct Network(IpNet);
 
 /// The error for text that is not a valid IP network.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,34 +22,24 @@ impl fmt::Display for NetworkError {
 
 impl std::error::Error for NetworkError {}
 
-/// Returns the address left-aligned in 128 bits, and its length in bits.
-fn bits_of(address: IpAddr) -> (u128, u8) {
-    match address.to_canonical() {
-        IpAddr::V4(address) => (u128::from(address.to_bits()) << 96, 32),
-        IpAddr::V6(address) => (address.to_bits(), 128),
-    }
-}
-
 impl Network {
-    /// Returns whether the network contains `address`.
+    /// Returns whether the network contains `address`. An IPv4-mapped IPv6 address counts as its IPv4 address.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let ((own, length), (other, other_length)) = (bits_of(self.address), bits_of(address));
-        let differs = (own ^ other).leading_zeros();
-        length == other_length && differs >= u32::from(self.bits)
+        self.0.contains(&address.to_canonical())
     }
 }
 
 impl FromStr for Network {
     type Err = NetworkError;
 
+    /// Unlike the parser of `IpNet`, accepts surrounding spaces and a single address without a prefix length.
     fn from_str(text: &str) -> Result<Self, NetworkError> {
         let (address, bits) = text.split_once('/').map_or((text, None), |(a, b)| (a, Some(b)));
-        let network = address.trim().parse::<IpAddr>().ok().and_then(|address| {
-            let (_, length) = bits_of(address);
-            let bits = bits.map_or(Some(length), |bits| bits.trim().parse().ok())?;
-            (bits <= length).then_some(Self { address, bits })
+        let network = address.trim().parse::<IpAddr>().ok().and_then(|address| match bits {
+            Some(bits) => IpNet::new(address.to_canonical(), bits.trim().parse().ok()?).ok(),
+            None => Some(IpNet::from(address.to_canonical())),
         });
-        network.ok_or_else(|| NetworkError(text.to_owned()))
+        network.map(Self).ok_or_else(|| NetworkError(text.to_owned()))
     }
 }
 
@@ -65,6 +54,8 @@ mod tests {
             ("192.168.1.7", "192.168.1.7", "192.168.1.8"),
             ("0.0.0.0/0", "1.2.3.4", "::1"),
             ("fd00::/8", "fdff::1", "fe00::1"),
+            (" 10.1.2.3 / 8", "10.255.0.1", "11.0.0.1"),
+            ("::ffff:10.0.0.0/8", "10.255.0.1", "11.0.0.1"),
             ("172.16.0.0/12", "::ffff:172.31.0.1", "172.32.0.1"),
         ] {
             let network: Network = network.parse().unwrap();

@@ -4,6 +4,7 @@ use std::fmt;
 
 use pgwire::api::auth::sasl::scram::{ScramSecret, ScramServerAuth};
 use pgwire::error::PgWireError;
+use postgres_protocol::authentication::sasl::{SCRAM_SHA_256, SCRAM_SHA_256_PLUS};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 
@@ -12,9 +13,6 @@ use super::input::Body;
 use super::link::Link;
 use crate::scram::ScramVerifier;
 use crate::session::Login;
-
-const SCRAM: &str = "SCRAM-SHA-256";
-const SCRAM_PLUS: &str = "SCRAM-SHA-256-PLUS";
 
 /// The method by which a client authenticates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,10 +117,10 @@ async fn scram(
     link.output.message(b'R', |body| {
         body.extend_from_slice(&10_i32.to_be_bytes());
         if bound.is_some() {
-            body.extend_from_slice(SCRAM_PLUS.as_bytes());
+            body.extend_from_slice(SCRAM_SHA_256_PLUS.as_bytes());
             body.push(0);
         }
-        body.extend_from_slice(SCRAM.as_bytes());
+        body.extend_from_slice(SCRAM_SHA_256.as_bytes());
         body.extend_from_slice(&[0, 0]);
     });
     let first = password_message(link).await?;
@@ -130,8 +128,8 @@ async fn scram(
     let mechanism = body.text().map_err(Failure::fatal)?;
     let length = body.int32().map_err(Failure::fatal)?;
     let binds = match mechanism {
-        SCRAM => false,
-        SCRAM_PLUS if bound.is_some() => true,
+        SCRAM_SHA_256 => false,
+        SCRAM_SHA_256_PLUS if bound.is_some() => true,
         _ => {
             return Err(Failure::protocol_violation(
                 "client selected an invalid SASL authentication mechanism",

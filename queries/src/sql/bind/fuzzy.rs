@@ -24,7 +24,7 @@ impl ColumnSuggestion {
         if penalty > self.distance {
             return;
         }
-        let columns = distance(column, written);
+        let columns = strsim::levenshtein(column, written);
         // Reject a candidate if more than half of the name differs.
         if columns > written.len() / 2 {
             return;
@@ -55,20 +55,4 @@ impl ColumnSuggestion {
             ),
         })
     }
-}
-
-/// The Levenshtein distance between two names.
-pub(crate) fn distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (n, from) in left.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = n + 1;
-        for (m, to) in right.iter().enumerate() {
-            let replaced = diagonal + usize::from(from != *to);
-            diagonal = row[m + 1];
-            row[m + 1] = replaced.min(row[m] + 1).min(diagonal + 1);
-        }
-    }
-    row[right.len()]
 }

@@ -93,7 +93,7 @@ pub(super) fn relation_hint(
     let schemas = catalog.schemas().filter(searched).chain(catalogs);
     let entries = schemas.flat_map(|schema| catalog.entries(schema));
     let near = entries.filter_map(|entry| {
-        let distance = fuzzy::distance(entry.name(), name);
+        let distance = strsim::levenshtein(entry.name(), name);
         let alike = distance <= fuzzy::DISTANCE_MAX && distance <= name.len() / 2;
         alike.then(|| (distance, shown(entry.schema(), entry.name())))
     });

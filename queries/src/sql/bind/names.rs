@@ -148,7 +148,7 @@ impl Binder<'_> {
         let mut error =
             SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(self.text.at_ident(column));
         for relation in self.scopes.relations() {
-            let penalty = alias.map_or(0, |alias| fuzzy::distance(alias, &relation.name));
+            let penalty = alias.map_or(0, |alias| strsim::levenshtein(alias, &relation.name));
             for column in &relation.columns {
                 if column.name == *name && penalty == 0 {
                     return error.with_hint(format!(
