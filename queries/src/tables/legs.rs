@@ -29,6 +29,10 @@ use crate::types::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};
 /// Extracts a column's value from a leg and its rotation, which is `None` for an open leg.
 pub(super) type LegValue = fn(&Leg, Option<RotationId>) -> Datum;
 
+/// The UTC offset at an airport without a time zone. It is an expression, because ORMs such as Prisma send a constant
+/// default themselves, which would override the time zone. It must also be valid in a dump for PostgreSQL.
+const UTC_OFFSET_DEFAULT: &str = "COALESCE(NULL::integer, 0)";
+
 pub(super) static COLUMNS: [Column<LegValue>; 19] = [
     Column {
         definition: defaulted("id", Uuid, super::NEW_ID, "").once(super::IDENTITY).kept(ColumnKind::Uuid),
@@ -84,12 +88,12 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::TimestampTz(leg.block.arrival().0),
     },
     Column {
-        definition: defaulted("departure_utc_offset", Int4, "0", "Minutes that local time is ahead of UTC at departure.").kept(ColumnKind::Int4),
+        definition: defaulted("departure_utc_offset", Int4, UTC_OFFSET_DEFAULT, "Minutes that local time is ahead of UTC at departure.").kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::DEPARTURE_OFFSET),
         value: |leg, _| Datum::Int4(leg.departure_utc_offset_minutes),
     },
     Column {
-        definition: defaulted("arrival_utc_offset", Int4, "0", "Minutes that local time is ahead of UTC at arrival.").kept(ColumnKind::Int4),
+        definition: defaulted("arrival_utc_offset", Int4, UTC_OFFSET_DEFAULT, "Minutes that local time is ahead of UTC at arrival.").kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::ARRIVAL_OFFSET),
         value: |leg, _| Datum::Int4(leg.arrival_utc_offset_minutes),
     },
